@@ -3,6 +3,7 @@
 use crate::invariants::{About, Deviation, InvariantSelection, Point};
 use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
+use crate::plan::draw::disk_model::DiskModelKeys;
 use crate::plan::{Draft, Entry, Fault, Key, LinkPlan, Plan, PlanError, Scenario, Section, Told};
 use crate::units::{NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
@@ -182,9 +183,13 @@ pub struct Vocabulary {
 }
 
 impl Vocabulary {
-    /// Every key of its sections, in order.
+    /// Every key of its sections, in order. `[machines]` includes the keys of the disk model.
     pub fn keys(&self) -> impl Iterator<Item = &'static Key> {
-        self.sections.iter().flat_map(|section| section.keys.iter().copied())
+        self.sections.iter().flat_map(|section| {
+            let disk_model = DiskModelKeys::SECTION;
+            let added = if section.name == disk_model.name { disk_model.keys } else { &[] };
+            section.keys.iter().chain(added).copied()
+        })
     }
 
     /// The injected bugs of these ids.

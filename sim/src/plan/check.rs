@@ -143,6 +143,9 @@ impl Plan {
         for ns in [latency.metadata_ns, latency.transfer_ns, latency.flush_ns, latency.flush_directory_ns] {
             within("profile.disk_latency", ns, 0, MAX_WAIT_US * 1_000)?;
         }
+        if let Some(model) = self.disk_model() {
+            model.check(latency)?;
+        }
         for link in &self.links {
             let place = format_args!("link {} - {}", link.a, link.b);
             within(place, link.latency_us, 0, MAX_WAIT_US)?;

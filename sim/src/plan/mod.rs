@@ -5,6 +5,7 @@
 
 pub(crate) mod check;
 mod dice;
+pub(crate) mod disk_model;
 pub mod draw;
 pub(crate) mod fault;
 mod pace;
@@ -86,8 +87,9 @@ pub struct Plan {
     /// the faults themselves stand above.
     #[serde(default, skip_serializing_if = "swarm::Levels::is_empty")]
     pub swarm: swarm::Levels,
-    /// What else the protection says of the whole run.
-    #[serde(flatten)]
+    /// What else the protection says of the whole run. Edit it with [`Entry::change`]: assigning a new entry also drops the
+    /// plan's disk model.
+    #[serde(flatten, with = "disk_model::beside_own_fields")]
     pub own: Entry,
 }
 
@@ -109,7 +111,11 @@ pub struct Action<A = Entry> {
 /// is written, with its fields in their order, and the world reads nothing in it but what the protection's vocabulary says
 /// of its fields.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Entry(Arc<str>);
+pub struct Entry {
+    text: Arc<str>,
+    /// Set only in [`Plan::own`], and invisible to protections. It is stored here because [`Plan`] cannot gain a field.
+    disk_model: Option<Arc<disk_model::DiskModel>>,
+}
 
 impl Entry {
     /// The entry that says this.
@@ -119,7 +125,7 @@ impl Entry {
     pub fn of(said: &impl Serialize) -> Self {
         let text = serde_json::to_string(said).expect("it has a form in JSON");
         assert!(text.starts_with('{'), "an entry is an object, not {text}");
-        Self(text.into())
+        Self { text: text.into(), disk_model: None }
     }
 
     /// What it says, in a type of the protection.
@@ -128,7 +134,7 @@ impl Entry {
     /// When it is no such thing: the error names the field or the value.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
         // A place in this text would mean nothing to whoever reads the plan, and errors of values name none.
-        serde_json::from_str(&self.0).or_else(|_| serde_json::from_value(self.fields().into()))
+        serde_json::from_str(&self.text).or_else(|_| serde_json::from_value(self.fields().into()))
     }
 
     /// The same, where it is known to be such a thing.
@@ -146,7 +152,7 @@ impl Entry {
     pub fn change<T: Serialize + DeserializeOwned>(&mut self, change: impl FnOnce(&mut T)) {
         let mut said = self.said();
         change(&mut said);
-        *self = Self::of(&said);
+        self.text = Self::of(&said).text;
     }
 
     /// A whole number that it says; 0 where it has no such field.
@@ -156,20 +162,20 @@ impl Entry {
 
     /// Its fields, in their order.
     pub fn fields(&self) -> Map<String, Value> {
-        serde_json::from_str(&self.0).expect("an entry is an object")
+        serde_json::from_str(&self.text).expect("an entry is an object")
     }
 }
 
 /// It says nothing.
 impl Default for Entry {
     fn default() -> Self {
-        Self("{}".into())
+        Self { text: "{}".into(), disk_model: None }
     }
 }
 
 impl fmt::Debug for Entry {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.0)
+        formatter.write_str(&self.text)
     }
 }
 

@@ -1,6 +1,8 @@
 //! How long machines take for what protections do while no fault is on: estimates from above, by what a plan says of them.
 
-use super::Profile;
+use super::disk_model::Percentiles;
+use super::{DiskLatency, Plan, Profile};
+use groundhog_engine::store::CONCURRENT_FILES;
 
 /// How often each byte of a message is hashed, encoded or decoded between its sender and the application.
 const PASSES_OVER_BYTES: u64 = 6;
@@ -14,11 +16,39 @@ impl Profile {
         let of_a_kib = costs.hash_kib_ns.saturating_add(costs.code_kib_ns).saturating_mul(PASSES_OVER_BYTES);
         frames.saturating_mul(of_a_frame).saturating_add(bytes.div_ceil(1_024).saturating_mul(of_a_kib))
     }
+}
+
+impl Plan {
+    /// Latencies of a disk without queues that is at least as slow as this plan's disk, for a node that has up to
+    /// [`CONCURRENT_FILES`] operations in flight. Use it instead of [`Profile::disk_latency`] to bound a duration.
+    pub fn disk_latency_bound(&self) -> DiskLatency {
+        let latency = self.profile.disk_latency;
+        let Some(model) = self.disk_model() else { return latency };
+        let in_flight = CONCURRENT_FILES as u64;
+        let turns = |depth: u32| if depth == 0 { 1 } else { in_flight.div_ceil(depth.into()) };
+        let flush_ns = |percentiles: &Percentiles, minimum_ns: u64| {
+            let alone_ns = percentiles.highest_ns().unwrap_or(minimum_ns);
+            if model.merge_flushes {
+                // It waits for the flush in progress, and is part of the next.
+                alone_ns.saturating_mul(2).saturating_add(model.merged_flush_ns.saturating_mul(in_flight))
+            } else {
+                alone_ns.saturating_mul(turns(model.flush_depth))
+            }
+        };
+        let metadata_ns = latency.metadata_ns.max(model.create_ns).max(model.rename_ns).max(model.replace_ns);
+        DiskLatency {
+            metadata_ns: metadata_ns.saturating_mul(turns(model.queue_depth)),
+            transfer_ns: latency.transfer_ns.saturating_mul(turns(model.queue_depth)),
+            flush_ns: flush_ns(&model.flush, latency.flush_ns),
+            flush_directory_ns: flush_ns(&model.flush_directory, latency.flush_directory_ns),
+            jitter_per_mille: latency.jitter_per_mille,
+        }
+    }
 
     /// How long one record, its marker included, takes to be durable on an idle disk: each is looked for, created, written,
     /// flushed, renamed, its directory flushed, and what stood there before is removed.
     pub(crate) fn record_ns(&self) -> u64 {
-        let latency = &self.disk_latency;
+        let latency = self.disk_latency_bound();
         let operations_ns = latency
             .metadata_ns
             .saturating_mul(4)

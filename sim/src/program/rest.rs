@@ -59,6 +59,6 @@ pub(super) fn at_rest_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) -> u64 {
 pub(crate) fn work_ms(plan: &Plan, messages: u64, records: u64) -> u64 {
     let bytes = messages.saturating_mul(packet_bytes(plan));
     let on_processors_ns = plan.profile.work_ns((messages, VERIFICATIONS), bytes);
-    let on_disks_ns = plan.profile.record_ns().saturating_mul(records);
+    let on_disks_ns = plan.record_ns().saturating_mul(records);
     on_processors_ns.saturating_add(on_disks_ns).div_ceil(1_000_000)
 }

@@ -47,7 +47,7 @@ pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
         }
     }
     let streams = work.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
-    let on_disks_ns = plan.profile.record_ns().saturating_mul(2 * streams.min(RECORDS_IN_A_ROW));
+    let on_disks_ns = plan.record_ns().saturating_mul(2 * streams.min(RECORDS_IN_A_ROW));
     let done_us = work.queues.values().copied().max().unwrap_or(0).max(plan.quiesce_us);
     done_us.saturating_add(on_disks_ns.div_ceil(1_000)).saturating_add(way_us(plan))
 }
@@ -57,7 +57,7 @@ pub(crate) fn way_us(plan: &Plan) -> u64 {
     let hops = plan.ring.as_ref().map_or(2, |ring| hops(plan.nodes.len()).min(ring.hop_budget.into()));
     let on_links = longest_passage_ns(plan).saturating_mul(2 * hops);
     // Its reservation, its admission, and for each the batch that is in flight before it.
-    let on_disks = plan.profile.record_ns().saturating_mul(4);
+    let on_disks = plan.record_ns().saturating_mul(4);
     let work_ns = plan.profile.work_ns((1, RELAYED_VERIFICATIONS), PROOF_BYTES);
     let on_processors = work_ns.saturating_add(plan.profile.costs.handler_ns).saturating_mul(hops);
     on_links.saturating_add(on_disks).saturating_add(on_processors).div_ceil(1_000)

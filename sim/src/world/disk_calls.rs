@@ -11,7 +11,7 @@ use super::slots::SlotKey;
 use super::timeline::Due;
 use crate::draw::{Draws, Identity, Purpose};
 use crate::ledger::event::Event;
-use crate::plan::{DiskFault, DiskOperation, Fault, FaultKind, Phase, Plan, Survivors};
+use crate::plan::{DiskFault, DiskOperation, Fault, FaultKind, Phase, Survivors};
 use crate::units::{FaultId, Life, NodeId};
 use groundhog_engine::host::disk::DiskRequest;
 
@@ -24,6 +24,8 @@ pub struct DiskCallMeta {
     pub(super) request: DiskRequest,
     /// The engine no longer waits; the operation happens all the same.
     abandoned: bool,
+    /// It waits in a queue, so its completion is not scheduled yet.
+    pub(super) queued: bool,
     /// What faults do to it.
     pub(super) effect: DiskEffect,
     /// A death of the plan that strikes at this operation.
@@ -34,22 +36,6 @@ impl DiskCallMeta {
     /// Whom its draws are for.
     pub(super) fn identity(&self, seed: u64) -> Identity {
         Draws::new(seed).identity([self.node.0.into(), self.life.0.into(), self.number])
-    }
-
-    /// How long it takes without faults.
-    fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
-        let latency = &plan.profile.disk_latency;
-        let transfer_ns = |bytes: u64| latency.transfer_ns * bytes.div_ceil(4096).max(1);
-        let base_ns = match &self.request {
-            DiskRequest::Write { bytes, .. } => transfer_ns(bytes.len() as u64),
-            DiskRequest::Read { file } => transfer_ns(disk.length(*file).unwrap_or(0)),
-            DiskRequest::Flush { .. } => latency.flush_ns,
-            DiskRequest::FlushDirectory { .. } => latency.flush_directory_ns,
-            _ => latency.metadata_ns,
-        };
-        let span = u128::from(base_ns) * u128::from(latency.jitter_per_mille) / 1_000;
-        let span = u64::try_from(span).expect("a latency in nanoseconds is below 2^64");
-        base_ns + self.identity(plan.seed).draw(Purpose::DiskLatency).below(span + 1)
     }
 }
 
@@ -62,22 +48,29 @@ impl World {
         let number = self.node(node).next_operation;
         self.node(node).next_operation += 1;
         let effect = DiskEffect { fault: None, slow_factor: 1, stuck: None };
-        let mut call = DiskCallMeta { node, life, number, request, abandoned: false, effect, strike: None };
+        let mut call = DiskCallMeta {
+            node,
+            life,
+            number,
+            request,
+            abandoned: false,
+            queued: false,
+            effect,
+            strike: None,
+        };
         call.strike = self.strike_at_operation(&call);
         // Somebody may have stopped the node at this very operation.
         if !self.is_alive(node, life) {
             return None;
         }
         self.strike_disk_call(&mut call);
-        let latency_ns =
-            call.latency_ns(&self.plan, &self.disks[node.index()]).saturating_mul(call.effect.slow_factor);
         let (strike, is_stuck) = (call.strike, call.effect.stuck.is_some());
         let key = self.disk_answers.open(call);
         if self.is_struck(key, strike, Phase::Before) {
             return None;
         }
         if !is_stuck {
-            self.timeline.at(self.now().plus_ns(latency_ns), Due::Disk(key));
+            self.schedule_disk_call(key);
         }
         Some(key)
     }
@@ -116,14 +109,17 @@ impl World {
 
     /// An operation's time has come.
     pub(super) fn complete_disk(&mut self, key: SlotKey) {
-        let Some(strike) = self.disk_answers.waiting(key).map(|call| call.strike) else { return };
+        let Some(&mut DiskCallMeta { node, strike, ref request, .. }) = self.disk_answers.waiting(key) else {
+            return;
+        };
+        let operation = DiskOperation::from(request);
+        self.advance_disk_queue(node, operation, key);
         if self.is_struck(key, strike, Phase::Partly) {
             return;
         }
         let meta = self.disk_answers.meta(key).expect("the slot is open");
-        let (node, life, number, fault) = (meta.node, meta.life, meta.number, meta.effect.fault.as_ref());
+        let (life, number, fault) = (meta.life, meta.number, meta.effect.fault.as_ref());
         let answer = self.disks[node.index()].apply(&meta.request, fault);
-        let operation = DiskOperation::from(&meta.request);
         let (abandoned, injected) = (meta.abandoned, fault.is_some());
         let bytes = match &meta.request {
             DiskRequest::Write { bytes, .. } => u32::try_from(bytes.len()).expect("a write is below 4 GiB"),
@@ -143,6 +139,7 @@ impl World {
 
     /// What was under way when a life ended happens before, partly or whole, in the order of its numbers.
     pub(super) fn end_disk_calls(&mut self, node: NodeId, life: Life, survival: &mut Survival) {
+        self.disk_queues.remove(&node);
         for (_, key) in self.disk_calls_under_way(node, life) {
             let waiting = self.disk_answers.waits(key);
             let call = self.disk_answers.free(key).expect("the slot is open");
@@ -194,7 +191,9 @@ impl World {
             let call = self.disk_answers.meta(key).expect("the slot is open");
             call.effect.fault = None;
             call.strike = None;
-            if call.effect.slow_factor > 1 && call.effect.stuck.is_none() {
+            if call.queued {
+                call.effect.slow_factor = 1;
+            } else if call.effect.slow_factor > 1 && call.effect.stuck.is_none() {
                 // Whichever of the two times is earlier counts.
                 let latency_ns = call.latency_ns(&self.plan, &self.disks[call.node.index()]);
                 self.timeline.at(self.timeline.now().plus_ns(latency_ns), Due::Disk(key));
@@ -309,8 +308,16 @@ mod tests {
         for request in [write, DiskRequest::Read { file: read }] {
             let effect = DiskEffect { fault: None, slow_factor: 1, stuck: None };
             let (node, life) = (NodeId(0), Life(0));
-            let call =
-                DiskCallMeta { node, life, number: 0, request, abandoned: false, effect, strike: None };
+            let call = DiskCallMeta {
+                node,
+                life,
+                number: 0,
+                request,
+                abandoned: false,
+                queued: false,
+                effect,
+                strike: None,
+            };
             assert_eq!(call.latency_ns(&plan, &disk), 3 * plan.profile.disk_latency.transfer_ns);
         }
     }

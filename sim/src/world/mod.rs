@@ -6,6 +6,7 @@
 pub mod clock;
 pub mod disk;
 mod disk_calls;
+mod disk_timing;
 mod driver;
 mod faults;
 mod links;
@@ -29,6 +30,7 @@ pub use machine::Wait;
 
 use self::disk::{Disk, DiskConfig};
 use self::disk_calls::DiskCallMeta;
+use self::disk_timing::DiskQueues;
 use self::faults::ActiveFaults;
 use self::lives::NodeState;
 use self::network::{Frame, Network, Unnoticed};
@@ -91,6 +93,7 @@ pub struct World {
     faults: ActiveFaults,
     ledger: Ledger,
     disk_answers: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
+    disk_queues: BTreeMap<NodeId, DiskQueues>,
     timers: Slots<Timer, ()>,
     unnoticed: Slots<Unnoticed, ()>,
     quiesced: bool,
@@ -135,6 +138,7 @@ impl World {
                 faults: ActiveFaults::new(&plan),
                 ledger,
                 disk_answers: Slots::default(),
+                disk_queues: BTreeMap::new(),
                 timers: Slots::default(),
                 unnoticed: Slots::default(),
                 quiesced: false,

@@ -104,7 +104,7 @@ fn numbered(plan: &Plan, order: &[NodeId]) -> Plan {
     numbered.links.sort_by_key(|link| (link.a, link.b, link.number));
     let mut rename = |node: NodeId| ids.get(&node).copied();
     in_plan(&mut numbered, &mut rename);
-    in_fields(&mut numbered.own, names(plan), &mut rename);
+    numbered.own.change(|own: &mut Value| in_fields(own, names(plan), &mut rename));
     numbered
 }
 

@@ -5,6 +5,7 @@
 
 pub mod clocks;
 pub mod crashes;
+pub(crate) mod disk_model;
 pub mod disks;
 pub mod links;
 pub mod machines;
@@ -213,6 +214,7 @@ pub(crate) fn with_levels(scenario: &Scenario, seed: u64, levels: impl FnOnce(&S
 fn finish(mut draft: Draft) -> Plan {
     let nodes = clocks::draw(&mut draft);
     let profile = machines::profile(&draft);
+    draft.own.disk_model = disk_model::sample(&draft).map(Into::into);
     let Draft { scenario, seed, levels, mut actions, mut faults, .. } = draft;
     actions.sort_by_key(|action| (action.at_us, action.node));
     actions.iter_mut().zip(0..).for_each(|(action, id)| action.id = ActionId(id));

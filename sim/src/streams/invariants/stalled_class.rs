@@ -191,11 +191,11 @@ fn bound_ns(plan: &Plan) -> u64 {
     let way_us = plan.links.iter().map(|link| link.latency_us + link.jitter_us).max().unwrap_or(0);
     let of_a_link = IN_FLIGHT_OF_A_LINK * frame_bytes * 1_000_000_000;
     let wire = plan.links.iter().filter_map(|link| of_a_link.checked_div(link.bandwidth_bytes_per_s));
-    let disk = &plan.profile.disk_latency;
+    let disk = plan.disk_latency_bound();
     let blocks = frame_bytes.div_ceil(4_096);
     let record_ns = 4 * disk.metadata_ns + blocks * disk.transfer_ns + disk.flush_ns;
     let batch_ns = in_flight * record_ns + disk.flush_directory_ns;
-    let batch_ns = batch_ns + batch_ns * u64::from(disk.jitter_per_mille) / 1_000;
+    let batch_ns = batch_ns + batch_ns.saturating_mul(disk.jitter_per_mille.into()) / 1_000;
     let costs = &plan.profile.costs;
     let work_ns = VERIFICATIONS_OF_A_FRAME * costs.verification_ns
         + frame_bytes.div_ceil(1_024) * (2 * costs.hash_kib_ns + costs.code_kib_ns)

@@ -76,7 +76,7 @@ impl Disk {
     }
 
     /// What a reader finds under a path.
-    pub(super) fn inode_at(&self, path: &DiskPath) -> Option<u32> {
+    pub(in crate::world) fn inode_at(&self, path: &DiskPath) -> Option<u32> {
         self.names.get(path).and_then(|entry| self.entries[*entry].now)
     }
 

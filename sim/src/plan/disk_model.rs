@@ -1,0 +1,144 @@
+//! The optional part of a disk's timing: queues, merged flushes, latency percentiles and per-operation costs.
+//!
+//! A zero disables a setting. With all of them zero, timing depends on [`DiskLatency`] alone and the plan omits the model.
+
+use super::check::{MAX_WAIT_US, ensure, within};
+use super::{DiskLatency, Plan, PlanError, is_usual};
+use serde::{Deserialize, Serialize};
+
+/// The resolution of a quantile: the median is at half of this.
+pub(crate) const QUANTILES: u64 = 1_000_000;
+
+/// Each field is documented at the scenario key that sets it, in `draw::disk_model`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct DiskModel {
+    pub queue_depth: u32,
+    pub flush_depth: u32,
+    pub merge_flushes: bool,
+    pub merged_flush_ns: u64,
+    pub create_ns: u64,
+    pub rename_ns: u64,
+    pub replace_ns: u64,
+    #[serde(skip_serializing_if = "is_usual")]
+    pub flush: Percentiles,
+    #[serde(skip_serializing_if = "is_usual")]
+    pub flush_directory: Percentiles,
+}
+
+impl DiskModel {
+    /// The number of flushes served at once; 0 is unlimited. Only flushes that wait can merge, so merging implies a limit.
+    pub fn concurrent_flushes(&self) -> u32 {
+        if self.merge_flushes { self.flush_depth.max(1) } else { self.flush_depth }
+    }
+
+    pub(super) fn check(&self, latency: &DiskLatency) -> Result<(), PlanError> {
+        for (field, ns) in [
+            ("merged_flush_ns", self.merged_flush_ns),
+            ("create_ns", self.create_ns),
+            ("rename_ns", self.rename_ns),
+            ("replace_ns", self.replace_ns),
+        ] {
+            within(format_args!("disk model, {field}"), ns, 0, MAX_WAIT_US * 1_000)?;
+        }
+        self.flush.check("flush", latency.flush_ns)?;
+        self.flush_directory.check("flush_directory", latency.flush_directory_ns)
+    }
+}
+
+/// A latency distribution. Its minimum is the corresponding field of [`DiskLatency`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Percentiles {
+    pub p50_ns: u64,
+    pub p95_ns: u64,
+    pub p99_ns: u64,
+    pub max_ns: u64,
+}
+
+impl Percentiles {
+    /// The label, quantile and latency of each percentile that is set.
+    fn points(&self) -> impl Iterator<Item = (&'static str, u64, u64)> {
+        let points = [
+            ("p50", QUANTILES * 50 / 100, self.p50_ns),
+            ("p95", QUANTILES * 95 / 100, self.p95_ns),
+            ("p99", QUANTILES * 99 / 100, self.p99_ns),
+            ("max", QUANTILES, self.max_ns),
+        ];
+        points.into_iter().filter(|(.., ns)| *ns > 0)
+    }
+
+    /// The highest latency, or `None` if no percentile is set.
+    pub fn highest_ns(&self) -> Option<u64> {
+        self.points().map(|(.., ns)| ns).max()
+    }
+
+    /// The latency at a quantile.
+    ///
+    /// The reciprocal of the latency is interpolated linearly, which gives a Pareto tail. Interpolating the latency itself
+    /// would let one outlying maximum dominate the mean.
+    pub fn latency_ns(&self, minimum_ns: u64, quantile: u64) -> u64 {
+        let mut low_quantile = 0;
+        let mut low_ns = minimum_ns.max(1);
+        for (_, high_quantile, high_ns) in self.points() {
+            if quantile <= high_quantile {
+                let above = u128::from(quantile - low_quantile);
+                let below = u128::from(high_quantile - quantile);
+                let product = u128::from(low_ns) * u128::from(high_ns) * (above + below);
+                let ns = product / (u128::from(high_ns) * below + u128::from(low_ns) * above);
+                return u64::try_from(ns).expect("the result is between the two percentiles");
+            }
+            low_quantile = high_quantile;
+            low_ns = high_ns;
+        }
+        low_ns
+    }
+
+    fn check(&self, operation: &str, minimum_ns: u64) -> Result<(), PlanError> {
+        let mut previous_key = format!("machines.{operation}_us");
+        let mut previous_ns = minimum_ns;
+        for (label, _, ns) in self.points() {
+            let key = format!("machines.{operation}_{label}_us");
+            within(format_args!("disk model, {operation}.{label}_ns"), ns, 0, MAX_WAIT_US * 1_000)?;
+            let problem = format!("{key} ({}) is below {previous_key} ({})", ns / 1_000, previous_ns / 1_000);
+            ensure(ns >= previous_ns, "disk model", problem)?;
+            previous_key = key;
+            previous_ns = ns;
+        }
+        Ok(())
+    }
+}
+
+impl Plan {
+    /// The disk model, if the plan has one.
+    pub(crate) fn disk_model(&self) -> Option<&DiskModel> {
+        self.own.disk_model.as_deref()
+    }
+}
+
+/// Serializes [`Plan::own`] together with the disk model that it carries.
+pub(super) mod beside_own_fields {
+    use super::DiskModel;
+    use crate::plan::Entry;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use std::sync::Arc;
+
+    #[derive(Serialize, Deserialize)]
+    struct Fields {
+        /// The prefix avoids a collision with a field of a third-party protection.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        groundhog_disk_model: Option<DiskModel>,
+        #[serde(flatten)]
+        own: Entry,
+    }
+
+    pub fn serialize<S: Serializer>(own: &Entry, serializer: S) -> Result<S::Ok, S::Error> {
+        Fields { groundhog_disk_model: own.disk_model.as_deref().cloned(), own: own.clone() }
+            .serialize(serializer)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Entry, D::Error> {
+        let fields = Fields::deserialize(deserializer)?;
+        Ok(Entry { disk_model: fields.groundhog_disk_model.map(Arc::new), ..fields.own })
+    }
+}

@@ -1,0 +1,70 @@
+//! The scenario keys of the disk model. They extend `[machines]`, whose public struct cannot gain fields.
+
+use super::Draft;
+use crate::plan::disk_model::{DiskModel, Percentiles};
+use crate::plan::{Key, is_usual};
+
+crate::section! {
+    /// Disk queues and latency distributions.
+    DISK_MODEL DiskModelKeys machines {
+        /// Number of disk operations other than flushes that a node serves at once; 0 is unlimited.
+        queue_depth = 0, 0..=1_024;
+        /// Number of flushes that a node serves at once; 0 is unlimited, or one if flushes are merged.
+        flush_depth = 0, 0..=1_024;
+        /// If 1, all waiting file flushes are served as one flush, and so are all waiting directory flushes.
+        merge_flushes = 0, 0..=1;
+        /// Time that each further flush adds to a merged flush, in microseconds.
+        merged_flush_us = 0, 0..=1_000_000;
+        /// Time to create a file, in microseconds; 0 uses machines.metadata_us.
+        create_us = 0, 0..=1_000_000;
+        /// Time to rename a file, in microseconds; 0 uses machines.metadata_us.
+        rename_us = 0, 0..=1_000_000;
+        /// Time to rename a file over an existing one, in microseconds; 0 uses the time of any other rename.
+        replace_us = 0, 0..=1_000_000;
+        /// Median time to flush a file, in microseconds; 0 is unset. Percentiles replace jitter, and machines.flush_us is their minimum.
+        flush_p50_us = 0, 0..=10_000_000;
+        /// 95th percentile of the time to flush a file, in microseconds; 0 is unset.
+        flush_p95_us = 0, 0..=10_000_000;
+        /// 99th percentile of the time to flush a file, in microseconds; 0 is unset.
+        flush_p99_us = 0, 0..=10_000_000;
+        /// Longest time to flush a file, in microseconds; 0 is unset.
+        flush_max_us = 0, 0..=10_000_000;
+        /// Median time to flush a directory, in microseconds; 0 is unset. Percentiles replace jitter, and machines.flush_directory_us is their minimum.
+        flush_directory_p50_us = 0, 0..=10_000_000;
+        /// 95th percentile of the time to flush a directory, in microseconds; 0 is unset.
+        flush_directory_p95_us = 0, 0..=10_000_000;
+        /// 99th percentile of the time to flush a directory, in microseconds; 0 is unset.
+        flush_directory_p99_us = 0, 0..=10_000_000;
+        /// Longest time to flush a directory, in microseconds; 0 is unset.
+        flush_directory_max_us = 0, 0..=10_000_000;
+    }
+}
+
+/// Samples the model; `None` if every key is zero.
+pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
+    let value = |key: &Key| draft.roll::<u32>(key, &mut draft.dice(key.path, 0));
+    let ns = |key| u64::from(value(key)) * 1_000;
+    let keys = &DISK_MODEL;
+    let model = DiskModel {
+        queue_depth: value(&keys.queue_depth),
+        flush_depth: value(&keys.flush_depth),
+        merge_flushes: value(&keys.merge_flushes) == 1,
+        merged_flush_ns: ns(&keys.merged_flush_us),
+        create_ns: ns(&keys.create_us),
+        rename_ns: ns(&keys.rename_us),
+        replace_ns: ns(&keys.replace_us),
+        flush: Percentiles {
+            p50_ns: ns(&keys.flush_p50_us),
+            p95_ns: ns(&keys.flush_p95_us),
+            p99_ns: ns(&keys.flush_p99_us),
+            max_ns: ns(&keys.flush_max_us),
+        },
+        flush_directory: Percentiles {
+            p50_ns: ns(&keys.flush_directory_p50_us),
+            p95_ns: ns(&keys.flush_directory_p95_us),
+            p99_ns: ns(&keys.flush_directory_p99_us),
+            max_ns: ns(&keys.flush_directory_max_us),
+        },
+    };
+    if is_usual(&model) { None } else { Some(model) }
+}

@@ -1,0 +1,139 @@
+//! When a disk operation completes: its service time, and the queue in front of the disk.
+//!
+//! Each node has two FIFO queues, one for flushes and one for all other operations. A flush never joins one that has already
+//! started, because that one need not cover its data. A slowed operation holds its slot for longer; a stuck one holds none.
+
+use super::World;
+use super::disk::Disk;
+use super::disk_calls::DiskCallMeta;
+use super::slots::SlotKey;
+use super::timeline::Due;
+use crate::draw::Purpose;
+use crate::plan::disk_model::{DiskModel, QUANTILES};
+use crate::plan::{DiskOperation, Plan};
+use crate::units::NodeId;
+use groundhog_engine::host::disk::DiskRequest;
+use std::collections::VecDeque;
+
+/// The queues of one node's disk.
+#[derive(Debug, Default)]
+pub(super) struct DiskQueues {
+    flushes: Queue,
+    others: Queue,
+}
+
+impl DiskQueues {
+    fn of(&mut self, operation: DiskOperation) -> &mut Queue {
+        if is_flush(operation) { &mut self.flushes } else { &mut self.others }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    /// The calls that hold a slot. A merged flush is represented by its first call.
+    serving: Vec<SlotKey>,
+    waiting: VecDeque<(SlotKey, DiskOperation)>,
+}
+
+impl Queue {
+    /// Frees the slot that `key` holds, if any, and returns the calls that take it over.
+    fn release(&mut self, key: SlotKey, merge: bool) -> Option<Vec<SlotKey>> {
+        let slot = self.serving.iter().position(|serving| *serving == key)?;
+        self.serving.swap_remove(slot);
+        let (first, operation) = self.waiting.pop_front()?;
+        self.serving.push(first);
+        let mut group = vec![first];
+        if merge {
+            group.extend(self.waiting.iter().filter(|(_, other)| *other == operation).map(|(key, _)| *key));
+            self.waiting.retain(|(_, other)| *other != operation);
+        }
+        Some(group)
+    }
+}
+
+const fn is_flush(operation: DiskOperation) -> bool {
+    matches!(operation, DiskOperation::Flush | DiskOperation::FlushDirectory)
+}
+
+impl World {
+    /// Starts to serve a call, or queues it if the disk is busy.
+    pub(super) fn schedule_disk_call(&mut self, key: SlotKey) {
+        let call = self.disk_answers.meta(key).expect("the slot is open");
+        let operation = DiskOperation::from(&call.request);
+        let depth = match self.plan.disk_model() {
+            Some(model) if is_flush(operation) => model.concurrent_flushes(),
+            Some(model) => model.queue_depth,
+            None => 0,
+        };
+        if depth > 0 {
+            let queue = self.disk_queues.entry(call.node).or_default().of(operation);
+            if queue.serving.len() >= depth as usize {
+                call.queued = true;
+                queue.waiting.push_back((key, operation));
+                return;
+            }
+            queue.serving.push(key);
+        }
+        self.serve_disk_calls(&[key]);
+    }
+
+    /// Passes the slot of a completed call to the next in its queue.
+    pub(super) fn advance_disk_queue(&mut self, node: NodeId, operation: DiskOperation, completed: SlotKey) {
+        let Some(queues) = self.disk_queues.get_mut(&node) else { return };
+        let merge = is_flush(operation) && self.plan.disk_model().is_some_and(|model| model.merge_flushes);
+        if let Some(group) = queues.of(operation).release(completed, merge) {
+            self.serve_disk_calls(&group);
+        }
+    }
+
+    /// Schedules the completion of calls that are served as one. A fault that slows one of them slows them all.
+    fn serve_disk_calls(&mut self, group: &[SlotKey]) {
+        let factors = group.iter().filter_map(|key| Some(self.disk_answers.meta(*key)?.effect.slow_factor));
+        let slow_factor = factors.max().unwrap_or(1);
+        let first = self.disk_answers.meta(group[0]).expect("the slot is open");
+        let first_ns = first.latency_ns(&self.plan, &self.disks[first.node.index()]);
+        let merged_ns = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
+        let latency_ns = first_ns + merged_ns * (group.len() as u64 - 1);
+        let done = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
+        for key in group {
+            let call = self.disk_answers.meta(*key).expect("the slot is open");
+            call.queued = false;
+            call.effect.slow_factor = slow_factor;
+            self.timeline.at(done, Due::Disk(*key));
+        }
+    }
+}
+
+impl DiskCallMeta {
+    /// The service time, without faults or queueing.
+    pub(super) fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
+        let latency = &plan.profile.disk_latency;
+        let disabled = DiskModel::default();
+        let model = plan.disk_model().unwrap_or(&disabled);
+        let transfer_ns = |bytes: u64| latency.transfer_ns * bytes.div_ceil(4096).max(1);
+        let base_ns = match &self.request {
+            DiskRequest::Write { bytes, .. } => transfer_ns(bytes.len() as u64),
+            DiskRequest::Read { file } => transfer_ns(disk.length(*file).unwrap_or(0)),
+            DiskRequest::Flush { .. } => latency.flush_ns,
+            DiskRequest::FlushDirectory { .. } => latency.flush_directory_ns,
+            DiskRequest::Create { .. } if model.create_ns > 0 => model.create_ns,
+            DiskRequest::Rename { to, .. } if model.replace_ns > 0 && disk.inode_at(to).is_some() => {
+                model.replace_ns
+            }
+            DiskRequest::Rename { .. } if model.rename_ns > 0 => model.rename_ns,
+            _ => latency.metadata_ns,
+        };
+        let percentiles = match &self.request {
+            DiskRequest::Flush { .. } => Some(&model.flush),
+            DiskRequest::FlushDirectory { .. } => Some(&model.flush_directory),
+            _ => None,
+        };
+        let draw = self.identity(plan.seed).draw(Purpose::DiskLatency);
+        if let Some(percentiles) = percentiles.filter(|percentiles| percentiles.highest_ns().is_some()) {
+            return percentiles.latency_ns(base_ns, draw.between(0, QUANTILES));
+        }
+        let span = u128::from(base_ns) * u128::from(latency.jitter_per_mille) / 1_000;
+        let span = u64::try_from(span).expect("a latency in nanoseconds is below 2^64");
+        base_ns + draw.below(span + 1)
+    }
+}
