@@ -157,6 +157,7 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let plan = |text: &str| -> Result<Target, String> {
         let plan = Plan::from_json(text).map_err(|error| format!("{name}: {error}"))?;
         let plan = target(name.to_owned(), Source::Plan(Box::new(plan)), false);
+        plan.draws("--profile", settings.iter().any(|setting| setting.key == scenario_file::profile::KEY))?;
         plan.draws("--set", !settings.is_empty()).map(|()| plan)
     };
     let known = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name).map(|entry| {

@@ -2,7 +2,7 @@
 
 use super::Result;
 use crate::catalogue::scenario_of;
-use crate::scenario_file::Setting;
+use crate::scenario_file::{Setting, profile};
 use crate::shrinking::{self, Budget};
 use crate::target::{self, Target};
 use clap::Args;
@@ -45,6 +45,9 @@ pub struct Drawing {
     /// Change one key of the scenario, such as nodes=1000 or links.channels=2.
     #[arg(long, value_name = "KEY=VALUE", value_parser = target::setting)]
     pub set: Vec<Setting>,
+    /// Simulate this machine: nfs, laptop-ssd, or a file written by `groundhog calibrate`. --set overrides its keys.
+    #[arg(long, value_name = "NAME|FILE")]
+    pub profile: Option<String>,
     /// Switch on an injected bug, a known bug of the engine; `groundhog list bugs` names them.
     #[arg(long, value_name = "ID", value_parser = target::bug)]
     pub bug: Vec<Bug>,
@@ -54,10 +57,15 @@ pub struct Drawing {
 }
 
 impl Drawing {
+    /// `--profile` and every `--set`, as settings.
+    pub fn settings(&self) -> Vec<Setting> {
+        self.profile.as_deref().map(profile::setting).into_iter().chain(self.set.iter().cloned()).collect()
+    }
+
     /// What `name` stands for, with the settings on top. Of several scenarios only those are run whose protection has the injected
     /// bugs that are asked for.
     pub fn targets(&self, name: &str) -> Result<Vec<Target>> {
-        let mut targets = target::swarmed(target::find(name, &self.set)?, self.swarm)?;
+        let mut targets = target::swarmed(target::find(name, &self.settings())?, self.swarm)?;
         let strange = |target: &Target| {
             self.bug.iter().find(|bug| !target.protection().vocabulary().bugs.contains(bug)).copied()
         };
@@ -83,15 +91,24 @@ impl Drawing {
         if target.pristine && !target.swarm {
             return Ok(());
         }
+        let settings = self.settings();
         let is_guilty = |place: &usize| {
-            let fewer = [&self.set[..*place], &self.set[place + 1..]].concat();
+            let fewer = [&settings[..*place], &settings[place + 1..]].concat();
             let found = target::find(&target.spelled, &fewer).ok().and_then(|mut found| found.pop());
             let found = found.map(|found| Target { swarm: target.swarm, ..found });
             found.is_some_and(|found| found.plan(seed, &self.bug).check().is_ok())
         };
-        let guilty = (0..self.set.len()).find(is_guilty).map(|place| &self.set[place..=place]);
-        let spelled = |setting: &Setting| format!("--set {}={}", setting.key, setting.value);
-        let culprit = match guilty.unwrap_or(&self.set) {
+        // Blame a --set before the profile that it conflicts with.
+        let first_set = settings.len() - self.set.len();
+        let guilty = (first_set..settings.len())
+            .chain(0..first_set)
+            .find(is_guilty)
+            .map(|place| &settings[place..=place]);
+        let spelled = |setting: &Setting| match setting.key.as_str() {
+            profile::KEY => format!("--profile {}", setting.value),
+            key => format!("--set {key}={}", setting.value),
+        };
+        let culprit = match guilty.unwrap_or(&settings) {
             [] => target.spelled.clone(),
             settings => settings.iter().map(spelled).collect::<Vec<_>>().join(" "),
         };
@@ -164,7 +181,7 @@ mod tests {
 
     fn refused(scenario: &str, settings: &[&str]) -> Option<String> {
         let set = settings.iter().map(|setting| target::setting(setting).expect("it is a setting")).collect();
-        let drawing = Drawing { set, bug: Vec::new(), swarm: false };
+        let drawing = Drawing { set, profile: None, bug: Vec::new(), swarm: false };
         drawing.target(scenario, 0).err().map(|error| error.to_string())
     }
 

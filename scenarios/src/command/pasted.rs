@@ -43,7 +43,9 @@ pub fn given(options: &[&str]) -> String {
     let mut words = String::new();
     for argument in command.get_arguments() {
         let (id, name) = (argument.get_id().as_str(), argument.get_long().unwrap_or_default());
-        if !options.contains(&name) || called.value_source(id) != Some(ValueSource::CommandLine) {
+        // --profile is short for a --set.
+        let is_wanted = options.contains(&name) || (name == "profile" && options.contains(&"set"));
+        if !is_wanted || called.value_source(id) != Some(ValueSource::CommandLine) {
             continue;
         }
         for value in called.get_raw(id).into_iter().flatten() {

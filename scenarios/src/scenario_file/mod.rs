@@ -2,6 +2,7 @@
 //!
 //! Promise: a file is read whole or refused with its file, line and key, what was expected and the nearest valid name.
 
+pub mod profile;
 mod reader;
 #[cfg(test)]
 mod tests;
@@ -30,7 +31,7 @@ const CRYPTO: [(&str, Crypto); 2] = [("ed25519", Crypto::Ed25519), ("keyed-hash"
 const DISK: [(&str, DiskProfile); 2] = [("strict", DiskProfile::Strict), ("ordered", DiskProfile::Ordered)];
 
 /// Keys that belong to no section, each with what it means, and its values.
-pub fn head() -> [(&'static str, &'static str, String); 9] {
+pub fn head() -> [(&'static str, &'static str, String); 10] {
     let range = |range: RangeInclusive<i64>| format!("{} to {}", range.start(), range.end());
     let one_of = |ids: &[&str]| format!("{}; usually {}", ids.join(", "), ids[0]);
     let protections: Vec<&str> = protection::all().iter().map(|one| one.id()).collect();
@@ -58,6 +59,11 @@ pub fn head() -> [(&'static str, &'static str, String); 9] {
             "disk",
             "What a power failure leaves of what was not flushed: any part of it, or what a disk with ordered writes may leave, as ext4 with data=ordered.",
             one_of(&DISK.map(|(id, _)| id)),
+        ),
+        (
+            profile::KEY,
+            "A machine profile, which supplies the keys of [machines] that the scenario does not set.",
+            format!("{}, or a path relative to the scenario file", profile::shipped_names()),
         ),
         (
             "seeds_per_thousand",
@@ -122,6 +128,7 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
         let draw = reader.read(key.path, |value| distribution(value, key))?;
         scenario.draws.extend(draw.map(|draw| (key.path, draw)));
     }
+    profile::apply(&reader, file, settings, &mut scenario)?;
     for (deviation, key) in deviations.iter().zip(&ceilings) {
         let expected = "expected how often the tolerated deviation may occur in one run, an integer from 0";
         let ceiling = reader.read(key, |value| {
