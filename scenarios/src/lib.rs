@@ -20,6 +20,7 @@ mod incidents;
 mod names;
 mod night;
 mod print;
+mod random_settings;
 mod results;
 mod scenario_file;
 mod self_test;

@@ -14,6 +14,7 @@ mod nightly;
 mod options;
 mod pasted;
 mod plan;
+mod random_settings;
 mod replay;
 pub mod run;
 pub mod self_test;
@@ -77,6 +78,8 @@ enum Command {
     SelfTest(self_test::Arguments),
     /// Regression cases, self-test, and new seeds of every scenario until the time is over.
     Nightly(nightly::Arguments),
+    /// Run scenarios with random legal settings, and tally the results.
+    RandomSettings(random_settings::Arguments),
     /// Join what the shards of a night found, as if one machine had done all of it.
     Merge(merge::Arguments),
     /// What did the nights find? When did an invariant last break, and since which commit?
@@ -156,6 +159,7 @@ pub fn main() -> ExitCode {
         Some(Command::Bench(Bench::World(arguments))) => bench::world::main(&arguments),
         Some(Command::SelfTest(arguments)) => self_test::main(&arguments),
         Some(Command::Nightly(arguments)) => nightly::main(&arguments),
+        Some(Command::RandomSettings(arguments)) => random_settings::main(&arguments),
         Some(Command::Merge(arguments)) => merge::main(&arguments),
         Some(Command::History(arguments)) => history::main(&arguments),
         Some(Command::Judge(arguments)) => judge::main(&arguments),

@@ -5,6 +5,7 @@
 //! takes is known before it begins.
 
 use super::corpus::Folders;
+use super::random_settings::NightlyPhase;
 use super::self_test::{self, SEEDS};
 use super::{Jobs, Result, YEAR, command, enough_seeds, given, taken, time};
 use crate::campaign::Campaign;
@@ -40,6 +41,9 @@ pub struct Arguments {
     /// Run so many seeds, however long that takes, and do not look at the time.
     #[arg(long, value_name = "N", conflicts_with = "time", value_parser = clap::value_parser!(u64).range(1..=SEEDS_A_DAY))]
     seeds: Option<u64>,
+    /// Number of runs with random settings [default: up to 10,000 in a fifth of the time left; none with --seeds]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(0..=SEEDS_A_DAY))]
+    random_runs: Option<u64>,
     /// Do only the K-th of every N things that the night has to do: other machines do the others, and `groundhog merge` joins
     /// what they found. `auto` takes K and N from Slurm or GitLab, `auto/N` also K from Kubernetes.
     #[arg(long, value_name = "K/N", value_parser = shard, default_value = "1/1", hide_default_value = true)]
@@ -182,7 +186,7 @@ fn whole(arguments: &Arguments, night: &Night) -> String {
     let ms = arguments.time.as_millis();
     let time = if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") };
     if arguments.list.is_some() {
-        return command(["nightly", "--for", &time]) + &given(&["list", "corpus"]);
+        return command(["nightly", "--for", &time]) + &given(&["list", "corpus", "random-runs"]);
     }
     let (option, value) = night.seeds.map_or(("--for", time), |seeds| ("--seeds", seeds.to_string()));
     let from = night.first_seed.to_string();
@@ -191,7 +195,7 @@ fn whole(arguments: &Arguments, night: &Night) -> String {
     // Without any night before it the history has no say.
     let is_weighed = night::shares(&arguments.scenarios).is_ok_and(|shares| shares != night.shares);
     let options: &[&str] = if is_weighed { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
-    whole + &given(options)
+    whole + &given(options) + &given(&["random-runs"])
 }
 
 /// One fresh seed in so many is run again in another process.
@@ -236,6 +240,7 @@ impl Worker<'_> {
             progress.finish();
         }
         self.self_test(injected, jobs);
+        self.random_settings(jobs);
         self.fresh_seeds(jobs);
         let write = || self.results.write_failing(&manner, self.monitor);
         self.until(self.part(1_000), &manner.stop, write);
@@ -289,6 +294,17 @@ impl Worker<'_> {
         let saw = format!("{why} {number} of {of} injected bugs; --for gives more: {left}");
         let failure = || Failure::new(Exit::Incomplete, "self-test", saw).repeat(&self.results.whole);
         (number > 0).then(failure)
+    }
+
+    /// Runs with random settings. They take at most a fifth of the time left, or four fifths if their number was requested.
+    fn random_settings(&self, jobs: usize) {
+        let requested = self.arguments.random_runs.or(self.night.seeds.map(|_| 0));
+        let fifths = if requested.is_some() { 4 } else { 1 };
+        let now = Instant::now();
+        let deadline = now + self.part(1_000).saturating_duration_since(now) * fifths / 5;
+        let first_seed = self.night.first_seed;
+        let phase = NightlyPhase { requested, first_seed, shard: self.arguments.shard, jobs, deadline };
+        phase.run(self.results, self.monitor);
     }
 
     /// Fresh seeds of every scenario until the time is nearly over; what fails is cut down between two stretches of them.

@@ -6,6 +6,7 @@
 pub mod causes;
 pub mod failures;
 pub mod history;
+mod random;
 pub mod saved;
 mod told;
 
@@ -16,6 +17,7 @@ use crate::command::{Result, Unwritten, now, print_failures, this_call};
 use crate::corpus::{self, Account};
 use crate::print::columns::{Columns, Until};
 use crate::print::{github, text};
+use crate::random_settings::RandomTally;
 use crate::shrinking::{Budget, TEXT_COLUMNS, shrink};
 use crate::simulate::{Invariants, Manner, gather};
 use crate::target::{Source, Target};
@@ -105,6 +107,7 @@ pub struct More {
     /// What kept those parts from passing.
     failures: Vec<Failure>,
     smallest: SmallestCases,
+    random: RandomTally,
     /// After how many seeds each injected bug was detected.
     detected_after: BTreeMap<String, u64>,
     /// How long all runs took, once they are done: cutting down what failed is no part of it.
@@ -317,6 +320,7 @@ impl<'a> Results<'a> {
         let told = self.told(state);
         let report = self.report(&told);
         let exit = if is_running { Exit::Incomplete } else { report.exit };
+        self.write_random(folder.path())?;
         write(folder.path(), &Report { exit, ..report }, is_running)?;
         self.save(folder.path(), state)
     }
@@ -351,6 +355,7 @@ impl<'a> Results<'a> {
             text::out(&summary(&report));
         } else {
             let (width, colour) = (text::width() as u16, text::colour());
+            text::out(&self.more().random.table(text::width()));
             text::out(&terminal(&report, Look { width, colour, verbose: self.shown.verbose }));
             // How far a night gets is a matter of time.
             if only.is_none() && self.share.is_none() {

@@ -8,6 +8,7 @@ use crate::campaign::tally::Lane;
 use crate::command::Result;
 use crate::night::Night;
 use crate::print::columns::{self, Until};
+use crate::random_settings::RandomTally;
 use crate::shrinking::TEXT_COLUMNS;
 use crate::target::{read_text, unusable};
 use groundhog_reports::{Exit, Failure, Part, Story, write_files};
@@ -52,6 +53,8 @@ pub struct Saved {
     is_over: bool,
     smallest: SmallestCases,
     detected_after: BTreeMap<String, u64>,
+    #[serde(default)]
+    random: RandomTally,
 }
 
 impl Saved {
@@ -91,6 +94,7 @@ impl Results<'_> {
             is_over: !matches!(state, State::Running),
             smallest: more.smallest.clone(),
             detected_after: more.detected_after.clone(),
+            random: more.random.clone(),
         };
         drop((tally, more));
         let bytes = rmp_serde::to_vec_named(&saved).expect("all of it has a form");
@@ -128,6 +132,7 @@ impl Results<'_> {
         }
         more.add_failures(saved.failures);
         more.detected_after.extend(saved.detected_after);
+        more.random.merge(saved.random);
         drop(more);
         if !saved.is_over {
             self.add_unfinished(saved.share.shards.iter().copied(), saved.share.of, "was killed");

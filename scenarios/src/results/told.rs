@@ -79,6 +79,7 @@ impl Results<'_> {
         }
         failures.extend(scenarios.iter().flat_map(|scenario| failures::uncovered(scenario, &self.whole)));
         failures.extend(more.failures.iter().cloned());
+        failures.extend(more.random.failures());
         let is_left = |(target, lane): &(usize, &Lane)| {
             self.begins(*target) && lane.totals.seeds == 0 && lane.failed.is_none()
         };
@@ -117,7 +118,8 @@ impl Results<'_> {
     pub(super) fn told(&self, state: State<'_>) -> Told {
         let scenarios = self.scenarios(state);
         let failures = self.failures(&scenarios, state);
-        (scenarios, self.more().parts.clone(), failures)
+        let more = self.more();
+        (scenarios, more.parts.iter().cloned().chain(more.random.part()).collect(), failures)
     }
 
     pub(super) fn report<'r>(&'r self, (scenarios, parts, failures): &'r Told) -> Report<'r> {

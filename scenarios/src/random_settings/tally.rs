@@ -1,0 +1,136 @@
+//! Counts runs with random settings by result. Tallies of shards add up to the tally of the whole.
+
+use groundhog_reports::{Exit, Failure, Part, count, exit, table};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The result of one run.
+pub enum Verdict {
+    Passed,
+    NothingChecked,
+    /// Each setting is legal, but the combination was rejected with this error.
+    Contradictory(String),
+    /// Stopped at the work limit, with no violation until then.
+    TooLong,
+    /// Every invariant held, but this tolerated deviation occurred more often than the scenario allows.
+    ExceedsGuarantee(&'static str),
+    Failed(Box<Failure>),
+}
+
+impl std::fmt::Display for Verdict {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Passed => write!(formatter, "passed"),
+            Self::NothingChecked => write!(formatter, "nothing checked"),
+            Self::Contradictory(error) => write!(formatter, "refused as contradictory: {error}"),
+            Self::TooLong => write!(formatter, "stopped at the work limit"),
+            Self::ExceedsGuarantee(deviation) => write!(formatter, "exceeds deviations.{deviation}"),
+            Self::Failed(failure) => write!(formatter, "failed {}: {}", failure.what, failure.saw),
+        }
+    }
+}
+
+/// Runs by result.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
+pub struct RandomTally {
+    pub runs: u64,
+    /// Runs that were requested and not done.
+    pub not_run: u64,
+    passed: u64,
+    nothing_checked: u64,
+    contradictory: u64,
+    stopped_at_work_limit: u64,
+    /// By tolerated deviation.
+    exceeds_guarantee: BTreeMap<&'static str, u64>,
+    /// By the invariant that was violated first, and then by seed.
+    failed: BTreeMap<String, BTreeMap<u64, Failure>>,
+}
+
+impl RandomTally {
+    /// Counts one run.
+    pub fn record(&mut self, seed: u64, verdict: Verdict) {
+        self.runs += 1;
+        self.not_run = self.not_run.saturating_sub(1);
+        match verdict {
+            Verdict::Passed => self.passed += 1,
+            Verdict::NothingChecked => self.nothing_checked += 1,
+            Verdict::Contradictory(_) => self.contradictory += 1,
+            Verdict::TooLong => self.stopped_at_work_limit += 1,
+            Verdict::ExceedsGuarantee(id) => *self.exceeds_guarantee.entry(id).or_default() += 1,
+            Verdict::Failed(failure) => {
+                self.failed.entry(failure.what.clone()).or_default().insert(seed, *failure);
+            }
+        }
+    }
+
+    /// Adds the tally of another shard.
+    pub fn merge(&mut self, other: Self) {
+        self.runs += other.runs;
+        self.not_run += other.not_run;
+        self.passed += other.passed;
+        self.nothing_checked += other.nothing_checked;
+        self.contradictory += other.contradictory;
+        self.stopped_at_work_limit += other.stopped_at_work_limit;
+        for (deviation, runs) in other.exceeds_guarantee {
+            *self.exceeds_guarantee.entry(deviation).or_default() += runs;
+        }
+        for (cause, failures) in other.failed {
+            self.failed.entry(cause).or_default().extend(failures);
+        }
+    }
+
+    /// The number of runs that failed.
+    pub fn failed_runs(&self) -> u64 {
+        self.failed.values().map(|failures| failures.len() as u64).sum()
+    }
+
+    /// Whether any run was checked to its end.
+    pub fn checked_anything(&self) -> bool {
+        self.runs > self.nothing_checked + self.contradictory + self.stopped_at_work_limit
+    }
+
+    /// The first failure of each cause, and one for runs that were not done.
+    pub fn failures(&self) -> Vec<Failure> {
+        let first = |failures: &BTreeMap<u64, Failure>| {
+            let runs =
+                format!("{} of {} with random settings", count(failures.len() as u64), count(self.runs));
+            Some(failures.values().next()?.clone().detail("in seeds", runs))
+        };
+        let mut failures: Vec<Failure> = self.failed.values().filter_map(first).collect();
+        if self.not_run > 0 {
+            let saw =
+                format!("stopped after {} of {} runs", count(self.runs), count(self.runs + self.not_run));
+            failures.push(Failure::new(Exit::Incomplete, super::PHASE, saw));
+        }
+        failures
+    }
+
+    /// The phase's row in a nightly report, unless it did not run.
+    pub fn part(&self) -> Option<Part> {
+        let of = self.runs + self.not_run;
+        let passed = self.runs - self.failed_runs();
+        (of > 0).then(|| Part { what: super::PHASE, passed, of, verdict: exit(&self.failures()) })
+    }
+
+    /// The tally as a table for a terminal. Empty if there was no run.
+    pub fn table(&self, width: usize) -> String {
+        if self.runs == 0 {
+            return String::new();
+        }
+        let row = |result: &str, runs: u64| vec![result.to_owned(), count(runs)];
+        let mut rows = vec![
+            row("passed", self.passed),
+            row("nothing checked", self.nothing_checked),
+            row("refused as contradictory", self.contradictory),
+            row("stopped at the work limit", self.stopped_at_work_limit),
+        ];
+        for (deviation, runs) in &self.exceeds_guarantee {
+            rows.push(row(&format!("exceeds deviations.{deviation}"), *runs));
+        }
+        for (cause, failures) in &self.failed {
+            rows.push(row(&format!("failed {cause}"), failures.len() as u64));
+        }
+        table(&["Random settings", "runs"], &rows, width) + "\n"
+    }
+}
