@@ -4,6 +4,7 @@
 //! Promise: every figure comes from the outcome, every file is whole or absent, and equal outcomes give equal bytes, but for
 //! the real time that a [`Report`] brings, which is labelled wherever it stands.
 
+mod cases;
 mod compare;
 mod failure;
 mod folder;

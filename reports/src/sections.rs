@@ -1,5 +1,6 @@
 //! What was counted, as tables that a page and a terminal show alike: each shape of figure in one form, whatever it is about.
 
+use crate::cases;
 use crate::format::{count, counted, duration, share};
 use crate::report::{PointRate, ScenarioFacts, Standing};
 use crate::totals::{DeviationUse, FigureTotal, Totals};
@@ -52,6 +53,7 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     sections.extend(totals.figures.iter().filter_map(|(id, total)| of_figure(id, total)));
     let limits = totals.figures.values().filter_map(|total| limit(total, totals.seeds)).collect();
     sections.push(Section::of(vec!["", "most", "limit", "used"], limits).named("limits", "Limits"));
+    sections.extend(cases::section(totals));
     let deviation = |met: &DeviationUse| {
         let ceiling = met.ceiling.map_or_else(|| "none stated".to_owned(), count);
         vec![met.deviation.to_owned(), count(met.times), count(met.seeds), count(met.most), ceiling]
@@ -121,6 +123,7 @@ fn limit(FigureTotal { figure, seed }: &FigureTotal, seeds: u64) -> Option<Vec<S
 
 fn of_figure(id: &'static str, FigureTotal { figure, .. }: &FigureTotal) -> Option<Section> {
     let section = match &figure.shape {
+        _ if cases::shows(id) => return None,
         Shape::Limit { .. } | Shape::Rates(_) | Shape::Longest(_) => return None,
         Shape::Counts(all) => counts(figure.unit, all),
         Shape::Sizes(sizes) => Section::of(vec![figure.unit, "times", "share"], doublings(sizes)),

@@ -3,6 +3,7 @@
 //! Promise: no line is longer than the width, down to [`LEAST_WIDTH`], but for the fingerprint, which tools look for on a
 //! line of its own; nothing depends on the terminal.
 
+use crate::cases;
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, hex, real, swarm_words};
 use crate::report::Report;
@@ -55,6 +56,9 @@ impl Lines {
         self.item("simulated", &format!("{}{more}", size(totals)));
         self.section(&counts("", &totals.faults).named("faults", ""));
         self.item("messages", &message_words(totals));
+        if let Some(cases) = cases::summary(totals) {
+            self.item("cases", &cases);
+        }
         if self.look.verbose && totals.signatures == Crypto::KeyedHash {
             self.item("signatures", "replaced by a keyed hash");
         }

@@ -4,6 +4,7 @@
 //! Promise: outcome invariants read observed events and the disk only, so that an engine that misreports is still detected;
 //! mechanism invariants may read what an engine reports.
 
+use crate::cases::CaseCounts;
 use crate::figures::Figure;
 use crate::ledger::event::Event;
 use crate::outcome::Violation;
@@ -119,6 +120,17 @@ pub struct Deviation {
     pub invariants: &'static [&'static str],
 }
 
+/// Describes a tolerated deviation that occurred more often than the plan allows, and names the key that allows it.
+pub(crate) fn exceeded_guarantee(known: &[Deviation], id: &str, count: u64, ceiling: u64) -> String {
+    let times = crate::words::counted(count, "time");
+    let meaning = known.iter().find(|deviation| deviation.id == id);
+    let meaning = meaning.map_or_else(String::new, |deviation| format!(" {}", deviation.means));
+    format!(
+        "the run exceeds what the protection guarantees: {id} occurred {times}; the plan allows at most {ceiling}.{meaning} \
+         To accept this, raise deviations.{id}"
+    )
+}
+
 /// A place or a state that a run over many seeds must reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Point {
@@ -146,9 +158,35 @@ pub trait Invariant: Send {
     fn deviations(&self, _into: &mut BTreeMap<&'static str, u64>) {}
     /// Adds the coverage points that it saw reached: id -> how often.
     fn coverage(&self, _into: &mut BTreeMap<&'static str, u64>) {}
+    /// The cases that it checked and skipped. By default it does not count them, and reports show no numbers for it.
+    fn cases(&self) -> Option<CaseCounts> {
+        None
+    }
     /// What it counted, in the order in which it is shown.
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         Vec::new()
+    }
+}
+
+/// Adds case counts to an invariant that watches whole incarnations: each boot is one case.
+#[derive(Default)]
+pub(crate) struct PerBoot<I> {
+    invariant: I,
+    boots: u64,
+}
+
+impl<I: Invariant> Invariant for PerBoot<I> {
+    fn about(&self) -> &'static About {
+        self.invariant.about()
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
+        self.boots += u64::from(matches!(event, Event::Booted { .. }));
+        self.invariant.event(at, event, view, broken);
+    }
+
+    fn cases(&self) -> Option<CaseCounts> {
+        Some(CaseCounts::new(self.boots, 0))
     }
 }
 

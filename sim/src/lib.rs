@@ -9,6 +9,7 @@ compile_error!(
 );
 
 pub mod accounts;
+pub mod cases;
 pub mod draw;
 pub mod explore;
 pub mod figures;

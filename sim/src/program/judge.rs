@@ -2,6 +2,7 @@
 //! for whoever decides about packets.
 
 use super::prelude::*;
+use crate::cases::CaseCounts;
 use crate::invariants::{InvariantKind, View};
 use crate::outcome::Violation;
 use crate::world::network::REPLAYED;
@@ -19,6 +20,9 @@ pub trait Judge: Send + 'static {
 
     /// Coverage points that are told even where none is reached.
     const POINTS: &'static [&'static str] = &[];
+
+    /// Whether it calls [`Found::checked`] and [`Found::skipped`]. If so, reports list it even if it met no case.
+    const COUNTS_CASES: bool = false;
 
     /// A run of this plan begins.
     fn begin(&mut self, _plan: &Plan) {}
@@ -50,9 +54,25 @@ pub struct Found<'a> {
 struct Met {
     deviations: BTreeMap<&'static str, u64>,
     points: BTreeMap<&'static str, u64>,
+    cases: CaseCounts,
 }
 
 impl Found<'_> {
+    /// Counts a case that the invariant judged, whatever the result.
+    pub fn checked(&mut self) {
+        self.met.cases.checked += 1;
+    }
+
+    /// Counts a case that the invariant applies to but cannot judge.
+    pub fn skipped(&mut self) {
+        self.met.cases.skipped += 1;
+    }
+
+    /// Counts a case as checked if it can be judged and as skipped otherwise. Returns `can_judge`.
+    pub fn checked_if(&mut self, can_judge: bool) -> bool {
+        self.met.cases.count(can_judge)
+    }
+
     /// The invariant is broken, at one node if it names one.
     pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: String) {
         self.broken.push(Violation { invariant: self.invariant, at: self.at, node: node.into(), saw });
@@ -82,7 +102,7 @@ struct Judged<J> {
 /// The invariant that a judge is.
 pub fn judged<J: Judge>(judge: J) -> Box<dyn Invariant> {
     let points = J::POINTS.iter().map(|point| (*point, 0)).collect();
-    Box::new(Judged { judge, met: Met { deviations: BTreeMap::new(), points } })
+    Box::new(Judged { judge, met: Met { deviations: BTreeMap::new(), points, cases: CaseCounts::default() } })
 }
 
 impl<J: Judge> Invariant for Judged<J> {
@@ -112,6 +132,10 @@ impl<J: Judge> Invariant for Judged<J> {
         into.extend(&self.met.points);
     }
 
+    fn cases(&self) -> Option<CaseCounts> {
+        (J::COUNTS_CASES || self.met.cases != CaseCounts::default()).then_some(self.met.cases)
+    }
+
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         self.judge.figures()
     }
@@ -123,10 +147,12 @@ pub struct ActedOnce(BTreeMap<(NodeId, MessageId), SimTime>);
 
 impl Judge for ActedOnce {
     const ID: &'static str = "program/acted-once";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node acts on each message at most once, across crashes and restarts.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(Seen::Acted { message, node, .. }) = event.seen::<Seen>() else { return };
+        found.checked();
         if let Some(before) = self.0.insert((node, message), found.at) {
             found.did_wrong(node, format!("acted on message {message} twice (t={before}, t={})", found.at));
         }
@@ -139,9 +165,13 @@ pub struct Explained(BTreeSet<MessageId>);
 
 impl Judge for Explained {
     const ID: &'static str = "program/explained";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Each message is acted on, refused for a reason, or lost for a known cause.";
 
-    fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::Intended { .. } = event {
+            found.checked();
+        }
         match *event {
             Event::Intended { message, .. } => drop(self.0.insert(message)),
             Event::NotSent { message, .. } | Event::FrameLost { message: Some(message), .. } => {
@@ -175,9 +205,13 @@ pub struct Accepted;
 
 impl Judge for Accepted {
     const ID: &'static str = "program/accepted";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node does not refuse a message that arrives for the first time and in order, across crashes and restarts.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Some(Seen::Acted { .. } | Seen::Refused { .. }) = event.seen::<Seen>() {
+            found.checked();
+        }
         if let Some(Seen::Refused { message, node, in_order: true, why, .. }) = event.seen::<Seen>() {
             let did = format!("refused message {message}, which had arrived first and in order: {why}");
             found.did_wrong(node, did);

@@ -31,7 +31,7 @@ pub mod prelude {
 
 use crate::accounts::account;
 use crate::figures::ByName;
-use crate::invariants::{InvariantSelection, NoPanic, NoThread};
+use crate::invariants::{InvariantSelection, NoPanic, NoThread, PerBoot};
 use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::{Readers, mask::EventMask};
 use crate::plan::check::ensure;
@@ -90,7 +90,8 @@ pub trait Program: Send + Sync + 'static {
 }
 
 fn invariants(program: &impl Program) -> impl Iterator<Item = Box<dyn Invariant>> {
-    let of_all: [Box<dyn Invariant>; 2] = [Box::new(NoPanic), Box::new(NoThread)];
+    let of_all: [Box<dyn Invariant>; 2] =
+        [Box::<PerBoot<NoPanic>>::default(), Box::<PerBoot<NoThread>>::default()];
     program.invariants().into_iter().chain(of_all)
 }
 

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::figures::ByName;
-use crate::invariants::{MOST_VIOLATIONS_PER_INVARIANT, View};
+use crate::invariants::{MOST_VIOLATIONS_PER_INVARIANT, View, exceeded_guarantee};
 use crate::latency::Latency;
 use crate::ledger::Monitor;
 use crate::ledger::loss::LossCause;
@@ -50,7 +50,8 @@ impl Tally {
             for (deviation, count) in met {
                 *all.entry(deviation).or_default() += count;
                 if let Some(most) = self.plan.deviations.get(deviation).filter(|most| count > **most) {
-                    let saw = format!("{deviation} occurred {count} times; the plan allows at most {most}");
+                    let known = &self.plan.protection.vocabulary().deviations;
+                    let saw = exceeded_guarantee(known, deviation, count, *most);
                     broken.push(Violation { invariant: invariant.about().id, at, node: None, saw });
                 }
             }
@@ -125,6 +126,8 @@ impl Monitor for Tally {
         let deaths = std::mem::take(&mut self.deaths);
         figures.insert("deaths", Figure::new("Deaths", "lives", Shape::Counts(deaths)));
         figures.extend(self.invariants.iter_mut().flat_map(|(invariant, _)| invariant.figures()));
+        let cases = self.invariants.iter().filter_map(|(one, _)| Some((one.about().id, one.cases()?)));
+        figures.extend(crate::cases::figures(&cases.collect::<Vec<_>>()));
         Outcome {
             covered: at,
             fault_spans: self.spans.finish(at),

@@ -18,7 +18,7 @@ use super::invariants::slots::Slots;
 use super::invariants::store_limits::StoreLimits;
 use super::invariants::verdict::Verdict;
 use super::known::Known;
-use crate::invariants::{About, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT};
+use crate::invariants::{About, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT, exceeded_guarantee};
 use crate::ledger;
 use crate::ledger::event::Event as Recorded;
 use crate::ledger::mask::KIND_NUMBERS;
@@ -168,9 +168,8 @@ impl ledger::Monitor for Book {
             for (deviation, count) in &member.deviations {
                 let ceiling = now.plan.deviations.get(*deviation);
                 if let Some(ceiling) = ceiling.filter(|ceiling| whole && count > *ceiling) {
-                    let saw = format!(
-                        "tolerated deviation {deviation} occurred {count} times; the plan allows at most {ceiling}"
-                    );
+                    let known = &now.plan.protection.vocabulary().deviations;
+                    let saw = exceeded_guarantee(known, deviation, *count, *ceiling);
                     broken.push(Violation { invariant: member.invariant, at, node: None, saw });
                 }
                 *outcome.deviations.entry(deviation).or_default() += count;

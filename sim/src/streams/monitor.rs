@@ -6,6 +6,7 @@
 use super::coverage::{COVERAGE_POINTS, CoveragePoint};
 use super::event::Event;
 use super::known::Known;
+use crate::cases::CaseCounts;
 use crate::figures::Figure;
 use crate::invariants::View;
 use crate::ledger::mask::EventMask;
@@ -63,12 +64,33 @@ impl Deref for Now<'_> {
 pub struct Found {
     pub(super) broken: Vec<(Option<NodeId>, String)>,
     pub(super) tolerated: Vec<&'static str>,
+    /// The cases of the monitor that is being called.
+    pub(super) cases: CaseCounts,
     reached: [u64; COVERAGE_POINTS.len()],
 }
 
 impl Found {
-    pub(super) const NOTHING: Self =
-        Self { broken: Vec::new(), tolerated: Vec::new(), reached: [0; COVERAGE_POINTS.len()] };
+    pub(super) const NOTHING: Self = Self {
+        broken: Vec::new(),
+        tolerated: Vec::new(),
+        cases: CaseCounts::new(0, 0),
+        reached: [0; COVERAGE_POINTS.len()],
+    };
+
+    /// Counts a case that the invariant judged, whatever the result.
+    pub fn checked(&mut self) {
+        self.cases.checked += 1;
+    }
+
+    /// Counts a case that the invariant applies to but cannot judge.
+    pub fn skipped(&mut self) {
+        self.cases.skipped += 1;
+    }
+
+    /// Counts a case as checked if it can be judged and as skipped otherwise. Returns `can_judge`.
+    pub fn checked_if(&mut self, can_judge: bool) -> bool {
+        self.cases.count(can_judge)
+    }
 
     /// The invariant is broken, at one node or at none in particular: what was seen, in one line; nothing where that is none.
     pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: impl Into<Option<String>>) {

@@ -133,6 +133,7 @@ pub struct ActedOnce(Book);
 
 impl Judge for ActedOnce {
     const ID: &'static str = "guard/acted-once";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node acts on each message of another node at most once, over all its lives, and on none of its own.";
 
     fn begin(&mut self, plan: &Plan) {
@@ -142,6 +143,7 @@ impl Judge for ActedOnce {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.0.event(found.at, event) else { return };
         reach(&decision, found);
+        found.checked();
         let Decision { node, message, signed, before, is_rolled_back, .. } = decision;
         match before {
             _ if decision.refused.is_some() => {}
@@ -166,6 +168,7 @@ pub struct TrueRefusal(Book);
 
 impl Judge for TrueRefusal {
     const ID: &'static str = "guard/true-refusal";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A refusal is true: a copy was accepted before, an old message is old, and the floor after a restart is no higher than what had come.";
 
     fn begin(&mut self, plan: &Plan) {
@@ -175,6 +178,7 @@ impl Judge for TrueRefusal {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.0.event(found.at, event) else { return };
         let Some(why) = decision.refused else { return };
+        found.checked();
         let Decision { node, message, signed, came_ms, before, highest_before, .. } = decision;
         let (age_ms, ahead_ms) =
             (came_ms.saturating_sub(signed.stamped_ms), signed.stamped_ms.saturating_sub(came_ms));
@@ -224,9 +228,13 @@ pub struct BlamesNobody;
 
 impl Judge for BlamesNobody {
     const ID: &'static str = "guard/blames-nobody";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A peer is not blamed for a copy that somebody else sent, for a slow network, or for this node's own disk and clock.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Some(Seen::Refused { .. }) = event.seen::<Seen>() {
+            found.checked();
+        }
         if let Some(Seen::Blamed { message, node, what, .. }) = event.seen::<Seen>() {
             found.did_wrong(node, format!("blamed an honest peer for {what}, because of message {message}"));
         }
@@ -243,6 +251,7 @@ pub struct NewNumbers {
 
 impl Judge for NewNumbers {
     const ID: &'static str = "guard/new-numbers";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "No two messages of a node of this release have the same number, whatever crashes.";
 
@@ -252,7 +261,7 @@ impl Judge for NewNumbers {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Observed::Signed { message, node, life, sequence, .. }) = event.seen::<Observed>()
-            && !self.config.is_earlier(node, life)
+            && found.checked_if(!self.config.is_earlier(node, life))
             && !self.used.insert((node, sequence.0))
         {
             if self.rolled_back.holds(node, found.at) {
@@ -279,7 +288,7 @@ impl DurableFirst {
     /// its node to send.
     fn covers(
         &self,
-        found: &Found<'_>,
+        found: &mut Found<'_>,
         node: NodeId,
         record: RecordName,
         covered: impl Fn(&[u8]) -> bool,
@@ -289,12 +298,14 @@ impl DurableFirst {
             RecordImage::Torn => true,
             RecordImage::Whole { value, .. } => covered(value),
         };
-        self.rolled_back.holds(node, found.at) || found.view.surviving_images(node, record).iter().all(covers)
+        let is_rolled_back = self.rolled_back.holds(node, found.at);
+        !found.checked_if(!is_rolled_back) || found.view.surviving_images(node, record).iter().all(covers)
     }
 }
 
 impl Judge for DurableFirst {
     const ID: &'static str = "guard/durable-first";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "A number is sent or accepted only once a record covers it that every power failure leaves.";
 
@@ -375,6 +386,7 @@ impl WaitEnds {
 
 impl Judge for WaitEnds {
     const ID: &'static str = "guard/wait-ends";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A peer whose record is damaged waits until everything is stale that was accepted from it before, and is then served.";
 
     fn begin(&mut self, plan: &Plan) {
@@ -392,7 +404,7 @@ impl Judge for WaitEnds {
         let Decision { node, signed, refused, is_replayed, waits_since, .. } = decision;
         let waits = matches!(refused, Some("quarantined" | "unsupported")) && !is_replayed;
         let waited_ns = at.0 - waits_since.0;
-        if waits && waited_ns > LONGEST_NS && !self.book.is_untimed {
+        if waits && found.checked_if(!self.book.is_untimed) && waited_ns > LONGEST_NS {
             let (by, seconds) = (signed.by, waited_ns / 1_000_000_000);
             found.did_wrong(node, format!("still makes {by} wait, {seconds} s after it began to"));
         }

@@ -26,6 +26,7 @@ struct Copies {
 
 impl Judge for Answered {
     const ID: &'static str = "receipts/answered-first";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node answers each copy that it takes once, and before it does any work for it. It never answers what it drops.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -55,6 +56,7 @@ impl Judge for Answered {
                 return;
             }
         };
+        found.checked();
         if wrong {
             let Copies { taken, answered, begun, .. } = copies;
             let did = format!(
@@ -66,7 +68,7 @@ impl Judge for Answered {
 
     fn end(&mut self, found: &mut Found<'_>) {
         for ((node, message), Copies { taken, answered, last_taken, .. }) in &self.messages {
-            if answered < taken && last_taken.plus_ns(S) < found.at {
+            if answered < taken && found.checked_if(last_taken.plus_ns(S) < found.at) {
                 let did = format!("took {taken} copies of message {message} and answered {answered}");
                 found.did_wrong(*node, did);
             }
@@ -80,10 +82,16 @@ pub struct NoProofNeeded;
 
 impl Judge for NoProofNeeded {
     const ID: &'static str = "receipts/first-contact";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "A node never drops what a device sends for itself because it does not prove who it is.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Some(Seen::Acted { copy, .. } | Seen::Refused { copy, .. }) = event.seen::<Seen>()
+            && copy != REPLAYED
+        {
+            found.checked();
+        }
         let Some(Seen::Refused { message, node, copy, why: "not-bound", .. }) = event.seen::<Seen>() else {
             return;
         };
@@ -103,6 +111,7 @@ pub struct Counted(BTreeMap<NodeId, u64>);
 
 impl Judge for Counted {
     const ID: &'static str = "receipts/given-up-counted";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "A node counts each message that it gives up after it has answered it, since no sender is told.";
     const POINTS: &'static [&'static str] = &[HELD];
@@ -120,6 +129,7 @@ impl Judge for Counted {
         let Some((Step::GivenUp, node, message, _)) = step(event) else { return };
         let given_up = self.0.entry(node).or_default();
         *given_up += 1;
+        found.checked();
         let counters = found.view.asked(node).and_then(|says| says.downcast::<Counters>().ok());
         let counted = counters.map_or(0, |counters| counters.given_up);
         if counted < *given_up {

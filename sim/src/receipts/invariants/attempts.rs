@@ -74,6 +74,7 @@ impl EachAttemptOnce {
 
 impl Judge for EachAttemptOnce {
     const ID: &'static str = "receipts/each-attempt-once";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node does the work for each attempt that arrives once, for as long as it can remember the attempt.";
     const POINTS: &'static [&'static str] = &[COPY_ANSWERED];
 
@@ -92,6 +93,7 @@ impl Judge for EachAttemptOnce {
         let runs = self.messages.entry((node, message)).or_default();
         match step {
             Step::IsCopy => {
+                found.checked();
                 found.reached(COPY_ANSWERED);
                 if runs.is_last_new {
                     let did = format!("took an attempt of message {message} for one that it had seen");
@@ -99,6 +101,7 @@ impl Judge for EachAttemptOnce {
                 }
             }
             Step::Begun => {
+                found.checked();
                 runs.begun += 1;
                 if runs.begun > runs.due {
                     let Runs { begun, due, .. } = runs;
@@ -160,6 +163,7 @@ impl Retries {
 
 impl Judge for Retries {
     const ID: &'static str = "receipts/retries";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A message without a receipt is sent again 2 s after its window has closed, and for the last time 5 s after the next one; \
          both up to 0.2 s later, so that senders that retry at once part.";
 
@@ -171,10 +175,11 @@ impl Judge for Retries {
         if let Event::FrameSent { message: Some(message), copy, from, .. } = *event {
             self.numbers.entry(u64::from(copy) + 1).or_default().sent += 1;
             self.sent.insert((message, copy), found.at);
-            if self.is_untimed {
+
+            let last = copy.checked_sub(1).and_then(|last| self.sent.get(&(message, last)));
+            if last.is_some() && !found.checked_if(!self.is_untimed) {
                 return;
             }
-            let last = copy.checked_sub(1).and_then(|last| self.sent.get(&(message, last)));
             let wrong = last.copied().and_then(|last| self.wrong(copy, found.at.0 - last.0));
             wrong.into_iter().for_each(|saw| found.broken(from, saw));
         }

@@ -34,6 +34,7 @@ const MANY: u64 = 16;
 
 impl Judge for LoadFalls {
     const ID: &'static str = "receipts/load-falls";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "After all faults have ended, a node that does more work than new messages ask for has less and less left to do.";
     const POINTS: &'static [&'static str] = &[FELL];
 
@@ -62,6 +63,9 @@ impl Judge for LoadFalls {
             }
             Step::GivenUp | Step::IsCopy => load.waiting = load.waiting.saturating_sub(1),
             Step::Answered | Step::Finished => return,
+        }
+        if is_calm {
+            found.checked_if(!self.is_lossy);
         }
         if !is_calm {
             (load.waited, load.new, load.begun) = (None, 0, 0);

@@ -29,6 +29,7 @@ impl SendsEnd {
 
 impl Judge for SendsEnd {
     const ID: &'static str = "receipts/sends-end";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Each send ends within three windows of 10 s and the delays between them, 37.4 s in all. It is refused only while as many \
          others wait for receipts as may.";
     const POINTS: &'static [&'static str] = &[RECOVERED];
@@ -54,12 +55,13 @@ impl Judge for SendsEnd {
         }
         let began = self.sends.remove(&(node, message));
         let took_ns = began.map_or(0, |began| at.0 - began.0);
-        if took_ns > with_drift(LONGEST_SEND_NS) && !self.is_untimed {
+        if found.checked_if(!self.is_untimed) && took_ns > with_drift(LONGEST_SEND_NS) {
             let did = format!("learned after {} s what became of message {message}", took_ns / super::S);
             found.did_wrong(node, did);
         }
         if what == note::WAITS_FULL {
             self.refusing.insert(node);
+            found.checked();
             let waiting = self.sends.keys().filter(|(of, _)| *of == node).count();
             if waiting < self.limit {
                 let did = format!("refused to send, while {waiting} messages waited and {} may", self.limit);
@@ -72,7 +74,8 @@ impl Judge for SendsEnd {
 
     fn end(&mut self, found: &mut Found<'_>) {
         for ((node, message), began) in &self.sends {
-            if found.at.0 - began.0 > with_drift(LONGEST_SEND_NS) && !self.is_untimed {
+            let is_overdue = found.at.0 - began.0 > with_drift(LONGEST_SEND_NS);
+            if found.checked_if(is_overdue && !self.is_untimed) {
                 let did = format!("never learned what became of message {message}, sent at t={began}");
                 found.did_wrong(*node, did);
             }
@@ -92,6 +95,7 @@ pub struct Proven {
 
 impl Judge for Proven {
     const ID: &'static str = "receipts/proven";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "A sender learns that an attempt arrived only after it has, and within 10 s of sending it.";
     const POINTS: &'static [&'static str] = &[SLOW];
@@ -111,11 +115,13 @@ impl Judge for Proven {
             }
             Some(Seen::Noted { message, node, copy, what: note::ACKNOWLEDGED, .. }) => {
                 self.acknowledged.insert(message);
+                // The arrival and the deadline are one case each.
+                found.checked();
                 let attempt = copy + 1;
                 let took_ns = self.sent.get(&(message, copy)).map_or(0, |sent| at.0 - sent.0);
                 let did = if !self.taken.contains(&(message, copy)) {
                     format!("learned that attempt {attempt} of message {message} arrived, and it had not")
-                } else if took_ns > with_drift(WINDOW_NS) && !self.is_untimed {
+                } else if found.checked_if(!self.is_untimed) && took_ns > with_drift(WINDOW_NS) {
                     let ms = took_ns / 1_000_000;
                     format!("learned after {ms} ms that attempt {attempt} of message {message} arrived")
                 } else {

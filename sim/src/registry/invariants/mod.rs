@@ -104,6 +104,7 @@ pub struct HandledOnce(Book);
 
 impl Judge for HandledOnce {
     const ID: &'static str = "registry/handled-once";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "One delivery of a message reaches the handler, over all connections, while the message is valid.";
 
@@ -114,6 +115,7 @@ impl Judge for HandledOnce {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.0.event(found.at, event) else { return };
         reach(&decision, found);
+        found.checked();
         let (Some(before), None) = (decision.before, decision.refused) else { return };
         let was_forgotten = decision.was_forgotten() && decision.now_s <= decision.expires_at_s;
         match before.state {
@@ -136,6 +138,7 @@ pub struct Valid(Book);
 
 impl Judge for Valid {
     const ID: &'static str = "registry/valid";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "What reaches a handler is signed by its author, has not expired, and does not expire too far ahead.";
 
@@ -147,6 +150,7 @@ impl Judge for Valid {
         let Some(decision) = self.0.event(found.at, event) else { return };
         let Decision { node, message, expires_at_s, now_s, lifetime_s, .. } = decision;
         let None = decision.refused else { return };
+        found.checked();
         let wrong = if !decision.authentic {
             "which its author did not sign".to_owned()
         } else if now_s > expires_at_s {
@@ -166,6 +170,7 @@ pub struct TrueRefusal(Book);
 
 impl Judge for TrueRefusal {
     const ID: &'static str = "registry/true-refusal";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A refusal is true: a duplicate was handled before, a full registry is full, and nobody else's forgery or refused message counts.";
 
     fn begin(&mut self, plan: &Plan) {
@@ -178,12 +183,17 @@ impl Judge for TrueRefusal {
         let Decision { node, message, expires_at_s, now_s, held, entries, .. } = decision;
         // What a clock that went back has made the registry forget is new to it.
         let is_known = decision.is_known() && !decision.was_forgotten();
+        if why == "full" && !is_known && held < entries && decision.clock_went_back() {
+            // The registry may still hold ids that had expired before the clock went back.
+            return found.skipped();
+        }
+        found.checked();
         let is_true = match why {
             "expired" => now_s > expires_at_s,
             "too-far" => expires_at_s > now_s + decision.lifetime_s,
             "invalid" => !decision.authentic,
             "already-received" => decision.is_known(),
-            "full" => !is_known && (held >= entries || decision.clock_went_back()),
+            "full" => !is_known && held >= entries,
             "old-certificate" => !is_known && decision.newest > Some(decision.certificate),
             _ => false,
         };
@@ -237,6 +247,7 @@ impl Limit {
 
 impl Judge for Limit {
     const ID: &'static str = "registry/limit";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "A registry never holds more ids than its limit, and forgets none that is valid to make room.";
 
@@ -247,6 +258,9 @@ impl Judge for Limit {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.book.event(found.at, event) else { return };
         self.count(&decision);
+        if decision.refused.is_none() {
+            found.checked();
+        }
         let Decision { node, message, held, entries, .. } = decision;
         if decision.refused.is_none() && held >= entries {
             let held = counted(held as u64, "other id");
@@ -294,6 +308,7 @@ const SLACK_US: u64 = 2_000_000;
 
 impl Judge for OneAnswer {
     const ID: &'static str = "registry/one-answer";
+    const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Each submission gets exactly one answer, unless its server dies first.";
 
     fn begin(&mut self, plan: &Plan) {
@@ -314,6 +329,7 @@ impl Judge for OneAnswer {
         else {
             return;
         };
+        found.checked();
         if self.due.get_mut(&(node, message)).and_then(Vec::pop).is_none() {
             let did = format!("answered {answer} to message {message}, which had its answers already");
             found.did_wrong(node, did);
@@ -324,7 +340,11 @@ impl Judge for OneAnswer {
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        let late = |since: &&SimTime| since.as_us() + self.longest_us < found.at.as_us();
+        let end_us = found.at.as_us();
+        let late = |since: &&SimTime| since.as_us() + self.longest_us < end_us;
+        for since in self.due.values().flatten() {
+            found.checked_if(late(&since));
+        }
         let late = self.due.iter().find_map(|(of, due)| Some((*of, *due.iter().find(late)?)));
         if let Some(((node, message), since)) = late {
             found.did_wrong(node, format!("never answered message {message}, which it took at t={since}"));

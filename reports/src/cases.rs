@@ -1,0 +1,52 @@
+//! Shows how many cases each invariant checked and skipped.
+
+use crate::format::{count, counted};
+use crate::sections::Section;
+use crate::totals::Totals;
+use groundhog_sim::cases::{CHECKED, CaseCounts, SKIPPED};
+use groundhog_sim::figures::Shape;
+
+/// Whether this module shows the metric.
+pub(crate) fn shows(id: &str) -> bool {
+    id == CHECKED || id == SKIPPED
+}
+
+fn by_invariant(totals: &Totals) -> Vec<(&'static str, CaseCounts)> {
+    let shape = |id| totals.figures.get(id).map(|total| &total.figure.shape);
+    let (Some(Shape::Counts(checked)), Some(Shape::Counts(skipped))) = (shape(CHECKED), shape(SKIPPED))
+    else {
+        return Vec::new();
+    };
+    let skipped = |id| skipped.get(id).copied().unwrap_or(0);
+    checked.iter().map(|(id, checked)| (*id, CaseCounts::new(*checked, skipped(id)))).collect()
+}
+
+/// A table with a row for each invariant that counts its cases.
+pub(crate) fn section(totals: &Totals) -> Option<Section> {
+    let row =
+        |(id, cases): (&str, CaseCounts)| vec![id.to_owned(), count(cases.checked), count(cases.skipped)];
+    let rows: Vec<_> = by_invariant(totals).into_iter().map(row).collect();
+    if rows.is_empty() {
+        return None;
+    }
+    Some(Section::of(vec!["invariant", "checked", "skipped"], rows).named("cases", "Cases by invariant").noted(
+        "A skipped case is one that the invariant applies to but could not judge. An invariant with no checked case \
+         was not tested. Invariants that do not count their cases are not listed.",
+    ))
+}
+
+/// The totals in one line. It names the invariants that skipped every case.
+pub(crate) fn summary(totals: &Totals) -> Option<String> {
+    let all = by_invariant(totals);
+    if all.is_empty() {
+        return None;
+    }
+    let checked = count(all.iter().map(|(_, cases)| cases.checked).sum());
+    let skipped = count(all.iter().map(|(_, cases)| cases.skipped).sum());
+    let active = counted(all.iter().filter(|(_, cases)| cases.checked > 0).count() as u64, "invariant");
+    let mut line = format!("{checked} checked by {active}, {skipped} skipped");
+    for (id, _) in all.iter().filter(|(_, cases)| cases.checked == 0 && cases.skipped > 0) {
+        line += &format!("; {id} skipped every case");
+    }
+    Some(line)
+}

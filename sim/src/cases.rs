@@ -1,0 +1,45 @@
+//! Counts the cases that each invariant checked and skipped, so that a pass shows how much evidence it rests on.
+
+use crate::figures::{Figure, Shape};
+
+/// The id of the metric that holds checked cases by invariant.
+pub const CHECKED: &str = "cases-checked";
+
+/// The id of the metric that holds skipped cases by invariant.
+pub const SKIPPED: &str = "cases-skipped";
+
+/// The cases that an invariant met in one run. A case is one thing that the invariant applies to, such as a refusal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CaseCounts {
+    /// Cases that were judged, whatever the result.
+    pub checked: u64,
+    /// Cases that could not be judged, for example because a fault made the expected result unknown.
+    pub skipped: u64,
+}
+
+impl CaseCounts {
+    /// Creates counts.
+    pub const fn new(checked: u64, skipped: u64) -> Self {
+        Self { checked, skipped }
+    }
+
+    /// Counts one case as checked or as skipped, and returns `is_checked`.
+    pub fn count(&mut self, is_checked: bool) -> bool {
+        self.checked += u64::from(is_checked);
+        self.skipped += u64::from(!is_checked);
+        is_checked
+    }
+}
+
+/// The two metrics for an outcome, from counts by invariant id. Leave out invariants that do not count their cases.
+pub fn figures(counts: &[(&'static str, CaseCounts)]) -> [(&'static str, Figure); 2] {
+    let figure = |title, number: fn(&CaseCounts) -> u64| {
+        let counts = counts.iter().map(|(invariant, counts)| (*invariant, number(counts)));
+        Figure::new(title, "cases", Shape::Counts(counts.collect()))
+    };
+    [
+        (CHECKED, figure("Cases checked", |counts| counts.checked)),
+        (SKIPPED, figure("Cases skipped", |counts| counts.skipped)),
+    ]
+}
