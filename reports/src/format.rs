@@ -56,6 +56,19 @@ pub(crate) fn round_duration(ns: u64) -> String {
     }
 }
 
+/// A number with four significant digits, or all of its integer digits: `0.0125`, `5.55`, `90,050`.
+pub(crate) fn decimal(value: f64) -> String {
+    let decimals = (3.0 - value.abs().log10().floor()).clamp(0.0, 9.0) as usize;
+    let digits = format!("{:.decimals$}", value.abs());
+    let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
+    let whole = whole.parse().map_or_else(|_| whole.to_owned(), count);
+    let sign = if value < 0.0 { "-" } else { "" };
+    match fraction.trim_end_matches('0') {
+        "" => format!("{sign}{whole}"),
+        fraction => format!("{sign}{whole}.{fraction}"),
+    }
+}
+
 /// A share in tenths of a percent, rounded to the nearest: `12.3 %`, and `0.1 %` for anything that is not nothing, and
 /// `99.9 %` for anything that is not all.
 pub(crate) fn share(part: u64, whole: u64) -> String {
@@ -144,6 +157,10 @@ mod tests {
         assert_eq!([share(1, 6), share(1, 3), share(2, 3)], ["16.7 %", "33.3 %", "66.7 %"]);
         assert_eq!([share(9_999, 10_000), share(7, 7), share(8, 7)], ["99.9 %", "100.0 %", "114.3 %"]);
         assert_eq!(share(5, 0), "0.0 %");
+        assert_eq!(
+            [0.0, 0.0125, -5.55, 455.26, 90_050.0].map(decimal),
+            ["0", "0.0125", "-5.55", "455.3", "90,050"]
+        );
         assert_eq!(hex(&[0, 255]), "00ff");
     }
 }

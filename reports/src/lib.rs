@@ -6,6 +6,7 @@
 
 mod cases;
 mod compare;
+mod csv;
 mod failure;
 mod folder;
 mod format;
@@ -16,6 +17,7 @@ mod page;
 mod plot;
 mod report;
 mod sections;
+pub mod sizing;
 mod story;
 mod summary;
 mod terminal;
@@ -25,6 +27,7 @@ mod trace;
 mod write;
 
 pub use compare::{CompareError, Comparison, Measured, compare, measured};
+pub use csv::csv;
 pub use failure::{Exit, Failure, block, exit, worst_first};
 pub use folder::{EARLIER, ReportError, RunFolder, moved, write_files};
 pub use format::{count, counted, duration, file_stem, hex, real, simulated};
@@ -38,7 +41,7 @@ pub use terminal::{Look, terminal};
 pub use text::{labelled, table, wrapped};
 pub use totals::{Broken, Cause, CutTotal, DeviationUse, FigureTotal, Totals, cut_id};
 pub use trace::Trace;
-pub use write::{PLAN, write};
+pub use write::{PLAN, write, write_nights, write_sizing};
 
 /// The version of Groundhog.
 const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -3,11 +3,16 @@
 use crate::folder::{ReportError, write_files};
 use crate::format::hex;
 use crate::histograms::histograms;
+use crate::history::Night;
 use crate::junit::junit;
-use crate::page::page_of;
+use crate::page::{Sizing, curves_page, history_page, page_of, search_page};
+use crate::plot::Charts;
 use crate::report::Report;
+use crate::sizing::SearchReport;
 use crate::summary::summary;
 use std::path::{Path, PathBuf};
+
+const PAGE: &str = "report.html";
 
 /// The plan of a run, in its folder.
 pub const PLAN: &str = "plan.json";
@@ -45,7 +50,56 @@ pub fn write(folder: &Path, report: &Report<'_>, is_running: bool) -> Result<Pat
     ];
     let beside = beside.into_iter().filter_map(|(name, what, text)| Some((name, what, text?)));
     let beside: Vec<Beside> = beside.collect();
-    let mut files = vec![("report.html".to_owned(), page_of(report, &beside))];
+    let mut charts = Charts::default();
+    let mut files = vec![(PAGE.to_owned(), page_of(report, &beside, &mut charts))];
+    if !is_running {
+        write_charts(folder, &charts)?;
+    }
     files.extend(beside.into_iter().map(|(name, _, text)| (name.to_owned(), text)));
     write_files(folder, &files).map(|mut written| written.swap_remove(0))
+}
+
+impl SearchReport {
+    /// Writes `report.html` and `charts/*.svg`, and returns the path of the former.
+    ///
+    /// # Errors
+    /// [`ReportError`] if a file cannot be written.
+    pub fn write(&self, folder: &Path) -> Result<PathBuf, ReportError> {
+        write_page(folder, PAGE, |charts| search_page(self, charts))
+    }
+}
+
+/// Writes the [`sizing_page`](crate::sizing_page) as `report.html`, with its chart, and returns its path.
+///
+/// # Errors
+/// [`ReportError`] if a file cannot be written.
+pub fn write_sizing(folder: &Path, sizing: &Sizing<'_>, repeat: &str) -> Result<PathBuf, ReportError> {
+    write_page(folder, PAGE, |charts| curves_page(sizing, repeat, charts))
+}
+
+/// Writes the [`nights_page`](crate::nights_page) as `nightly.html`, with its charts, and returns its path.
+///
+/// # Errors
+/// [`ReportError`] if a file cannot be written.
+pub fn write_nights(folder: &Path, nights: &[Night]) -> Result<PathBuf, ReportError> {
+    write_page(folder, "nightly.html", |charts| history_page(nights, charts))
+}
+
+fn write_page(
+    folder: &Path,
+    name: &str,
+    render: impl FnOnce(&mut Charts) -> String,
+) -> Result<PathBuf, ReportError> {
+    let mut charts = Charts::default();
+    let page = render(&mut charts);
+    write_charts(folder, &charts)?;
+    write_files(folder, &[(name.to_owned(), page)])?;
+    Ok(folder.join(name))
+}
+
+fn write_charts(folder: &Path, charts: &Charts) -> Result<(), ReportError> {
+    if !charts.files.is_empty() {
+        write_files(&folder.join("charts"), &charts.files)?;
+    }
+    Ok(())
 }

@@ -3,6 +3,7 @@
 use super::story::story;
 use crate::failure::{Failure, worst_first};
 use crate::format::count;
+use crate::plot::style_sheet;
 use crate::sections::Section;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
@@ -18,7 +19,7 @@ pub(super) fn page(title: &str, body: &Markup) -> String {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
                 title { (title) " \u{2013} Groundhog" }
-                style { (PreEscaped(STYLE)) }
+                style { (PreEscaped(STYLE)) (PreEscaped(style_sheet())) }
             }
             body { (body) }
         }
@@ -75,18 +76,27 @@ const MOST_ROWS: usize = 500;
 /// From so many columns on the cells of a row stand below each other on a narrow page.
 const MANY_COLUMNS: usize = 5;
 
-/// Its note and its table: a share has a bar behind it, and a verdict or what is missing a colour.
+/// The note and the table of a section.
 pub(super) fn section(section: &Section) -> Markup {
     let Section { note, head, rows, .. } = section;
+    html! {
+        @if !rows.is_empty() && !note.is_empty() { p.note { (note) } }
+        (table(head, rows))
+    }
+}
+
+/// A table in which percentages have a bar and verdicts have a colour.
+pub(super) fn table(head: &[&str], rows: &[Vec<String>]) -> Markup {
+    // Only a number may reach the style attribute: a cell can hold a user's text.
+    let percentage = |cell: &str| cell.strip_suffix(" %")?.parse::<f64>().ok();
     let is_wide = head.len() >= MANY_COLUMNS;
     html! {
         @if rows.is_empty() { p.none { "None." } } @else {
-            @if !note.is_empty() { p.note { (note) } }
             table.stacked[is_wide] {
                 thead { tr { @for name in head { th { (name) } } } }
                 tbody { @for row in rows.iter().take(MOST_ROWS) { tr { @for (cell, name) in row.iter().zip(head) {
                     td class=[Some(class(cell)).filter(|class| !class.is_empty())] data-head=[is_wide.then_some(name)]
-                        style=[cell.strip_suffix(" %").map(|share| format!("--share:{share}%"))] { (cell) }
+                        style=[percentage(cell).map(|share| format!("--share:{share}%"))] { (cell) }
                 } } } }
             }
             @if rows.len() > MOST_ROWS { p.note { "The first " (MOST_ROWS) " of " (count(rows.len() as u64)) "." } }

@@ -3,7 +3,7 @@
 use super::frame::{facts, page, section, verdict_line};
 use crate::format::{count, counted, simulated};
 use crate::history::{Night, OfScenario, Trouble, figure_words};
-use crate::plot;
+use crate::plot::{self, Charts};
 use crate::sections::Section;
 use maud::{Markup, PreEscaped, html};
 use std::cmp::Reverse;
@@ -24,6 +24,10 @@ const AGE: &str = "const age = document.getElementById('age'), days = (Date.now(
 
 /// The page of these nights, the oldest first.
 pub fn of_nights(nights: &[Night]) -> String {
+    history_page(nights, &mut Charts::default())
+}
+
+pub(crate) fn history_page(nights: &[Night], charts: &mut Charts) -> String {
     let title = counted(nights.len() as u64, "night");
     let Some(last) = nights.last() else { return page(&title, &html! { h1 { (title) } }) };
     let all = || nights.iter().flat_map(|night| night.scenarios.values());
@@ -44,7 +48,7 @@ pub fn of_nights(nights: &[Night]) -> String {
         }
         main {
             h2 { "What kept nights from passing" } (section(&troubles(nights)))
-            h2 { "Trends" } (trends(nights))
+            h2 { "Trends" } (trends(nights, charts))
             h2 { "Figures that moved most" } (section(&moved(nights)))
             h2 { "Coverage points" } (section(&coverage(nights)))
             h2 { "Slowest detections" } (section(&detections(nights)))
@@ -81,18 +85,19 @@ fn troubles(nights: &[Night]) -> Section {
         .noted("The first bad commit is the first that showed it after one that did not.")
 }
 
-fn trends(nights: &[Night]) -> Markup {
+fn trends(nights: &[Night], charts: &mut Charts) -> Markup {
     let line = |name: &str, of: &dyn Fn(&Night) -> u64| (name.to_owned(), nights.iter().map(of).collect());
     let all = |of: fn(&OfScenario) -> u64| move |night: &Night| night.scenarios.values().map(of).sum();
     let reached = |night: &Night| night.coverage.values().filter(|times| **times > 0).count() as u64;
     let days: Vec<&str> = nights.iter().map(Night::day).collect();
+    let mut chart = |title, lines| charts.add(&plot::by_night(title, &days, lines));
     html! {
-        (plot::by_night("Seeds each night", &days, vec![line("seeds", &all(|scenario| scenario.seeds))]))
-        (plot::by_night("What failed each night", &days, vec![
+        (chart("Seeds each night", vec![line("seeds", &all(|scenario| scenario.seeds))]))
+        (chart("What failed each night", vec![
             line("seeds that failed", &all(|scenario| scenario.failed)),
             line("causes", &|night| night.failures.len() as u64),
         ]))
-        (plot::by_night("Coverage points each night", &days, vec![
+        (chart("Coverage points each night", vec![
             line("reached", &reached), line("due", &|night| night.coverage.len() as u64),
         ]))
     }

@@ -6,28 +6,32 @@
 mod figures;
 mod frame;
 mod history;
+mod search;
 mod story;
 
+use crate::VERSION;
 use crate::format::{count, counted, file_stem, hex, real, swarm_words, unused};
+use crate::plot::{self, Charts};
 use crate::report::{Part, Report, Run, ScenarioFacts};
 use crate::sections::{Section, coverage_of, coverage_of_run, spans, swarm};
 use crate::terminal::{message_words, size};
 use crate::totals::{Broken, Totals};
 use crate::write::Beside;
-use crate::{VERSION, plot};
 use frame::{facts, failures, page, section, verdict_line};
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::protection;
+pub(crate) use history::history_page;
 pub use history::of_nights;
 use maud::{Markup, html};
+pub(crate) use search::search_page;
 use std::collections::BTreeSet;
 
 /// What the list of contents leads to: a title, and what stands under it.
 type Chapter<'r> = (&'r str, Markup);
 
 /// The page of a report, as HTML.
-pub(crate) fn page_of(report: &Report<'_>, beside: &[Beside]) -> String {
+pub(crate) fn page_of(report: &Report<'_>, beside: &[Beside], charts: &mut Charts) -> String {
     let ((seeds, passed), scenarios) = (report.seeds_and_passed(), report.scenarios);
     let (title, words) = match (report.run, scenarios) {
         (Some((plan, outcome)), _) => {
@@ -46,7 +50,10 @@ pub(crate) fn page_of(report: &Report<'_>, beside: &[Beside]) -> String {
         chapters.push(("What was checked", section(&checked(report))));
     }
     for scenario in scenarios {
-        let parts = of_scenario(scenario, report.run);
+        if is_many {
+            charts.prefix.clone_from(&scenario.totals.scenario);
+        }
+        let parts = of_scenario(scenario, report.run, charts);
         if is_many {
             let body = html! { @for (title, body) in &parts { h2 { (title) } (body) } };
             chapters.push((scenario.totals.scenario.as_str(), body));
@@ -90,6 +97,8 @@ fn about(report: &Report<'_>, beside: &[Beside]) -> Markup {
         h3 { "Files beside this page" }
         dl.facts {
             @for (name, what, _) in beside { dt { code { (name) } } dd { (what) } }
+            dt { code { "charts/" } }
+            dd { "each chart as an SVG file, once all runs are done" }
             dt { code { "histograms/" } }
             dd { "latencies, once all runs are done: the plotter of HdrHistogram reads .hgrm, its log analyzer .hlog" }
         }
@@ -159,13 +168,17 @@ fn checked(report: &Report<'_>) -> Section {
     Section::of(vec!["", "passed", "of", "invariants broken", "coverage missed", "verdict"], rows)
 }
 
-fn of_scenario<'r>(scenario: &'r ScenarioFacts, run: Option<Run<'_>>) -> Vec<Chapter<'r>> {
+fn of_scenario<'r>(
+    scenario: &'r ScenarioFacts,
+    run: Option<Run<'_>>,
+    charts: &mut Charts,
+) -> Vec<Chapter<'r>> {
     let (totals, outcome) = (&scenario.totals, run.map(|(_, outcome)| outcome));
     let mut chapters = vec![("What was simulated", simulated(totals, run))];
     if !totals.broken.is_empty() {
         chapters.push(("Broken invariants", broken(totals, outcome)));
     }
-    chapters.extend(figures::figures(totals, outcome));
+    chapters.extend(figures::figures(totals, outcome, charts));
     let coverage = if run.is_some() { coverage_of_run(totals) } else { coverage_of(scenario) };
     chapters.push(("Coverage points", section(&coverage)));
     if run.is_none() && !totals.swarm.is_empty() {
@@ -227,11 +240,15 @@ pub struct Sizing<'a> {
 
 /// The page, as HTML. `repeat` is the command that gives it again.
 pub fn of_sizing(sizing: &Sizing<'_>, repeat: &str) -> String {
+    curves_page(sizing, repeat, &mut Charts::default())
+}
+
+pub(crate) fn curves_page(sizing: &Sizing<'_>, repeat: &str, charts: &mut Charts) -> String {
     let table = Section::of(sizing.head.clone(), sizing.rows.clone());
     let body = html! {
         header { h1 { (sizing.title) } p { (sizing.answer) } dl.facts { dt { "Repeat" } dd { code { (repeat) } } } }
         main {
-            (plot::sizing(sizing))
+            (charts.add(&plot::sizing(sizing)))
             p.note { "Dots are simulated, lines are what the formula says." }
             (section(&table))
         }

@@ -1,6 +1,7 @@
 //! Latency by percentile, both axes logarithmic: the horizontal one in 1 / (1 - percentile), so that the tail has room.
 
-use super::{Axis, Line, Plot, log10};
+use super::axis::log10;
+use super::{Axis, Colour, Line, Plot};
 use crate::format::round_duration;
 use groundhog_sim::latency::{LADDER, SAMPLES_ABOVE};
 use hdrhistogram::Histogram;
@@ -9,7 +10,7 @@ use hdrhistogram::Histogram;
 const TICKS_PER_HALF_DISTANCE: u32 = 10;
 
 /// A line for each histogram, none of which is empty.
-pub(crate) fn latency(about: String, histograms: &[(usize, &str, &Histogram<u64>)]) -> Plot {
+pub(crate) fn latency(title: &str, histograms: &[(usize, &str, &Histogram<u64>)]) -> Plot {
     let all = || histograms.iter().map(|(_, _, histogram)| histogram);
     let least = all().map(|histogram| histogram.min()).min().unwrap_or(1);
     let most = all().map(|histogram| histogram.max()).max().unwrap_or(1);
@@ -23,13 +24,8 @@ pub(crate) fn latency(about: String, histograms: &[(usize, &str, &Histogram<u64>
         steps.drain(..steps.len().saturating_sub(labels));
         Axis { from: 0.0, until, labels: steps }
     };
-    Plot {
-        about,
-        x: Box::new(x),
-        y: Axis::logarithmic(least, most, round_duration),
-        bands: Vec::new(),
-        lines: histograms.iter().map(|(colour, name, histogram)| line(*colour, name, histogram)).collect(),
-    }
+    let lines = histograms.iter().map(|(colour, name, histogram)| line(*colour, name, histogram)).collect();
+    Plot { lines, ..Plot::new(title, "percentile", x, Axis::logarithmic(least, most, round_duration)) }
 }
 
 /// It ends where fewer than [`SAMPLES_ABOVE`] samples lie above; the dot is the greatest of all.
@@ -43,7 +39,7 @@ fn line(colour: usize, name: &str, histogram: &Histogram<u64>) -> Line {
     let points = steps.map(|step| point(step.quantile_iterated_to(), step.value_iterated_to()));
     let points = std::iter::once((0.0, log10(histogram.min()))).chain(points).collect();
     let dots = vec![(log10(histogram.len()), log10(histogram.max()))];
-    Line { name: name.to_owned(), colour, points, dots }
+    Line { dots, ..Line::new(name, Colour::series(colour), points) }
 }
 
 #[cfg(test)]
@@ -66,7 +62,7 @@ mod tests {
     fn the_axis_names_percentiles_as_far_as_samples_go() {
         let mut histogram = Histogram::<u64>::new(3).unwrap();
         histogram.record_n(5, 10_000).unwrap();
-        let plot = latency(String::new(), &[(0, "e2e", &histogram)]);
+        let plot = latency("", &[(0, "e2e", &histogram)]);
         let names = |labels| (plot.x)(labels).labels.into_iter().map(|(_, name)| name).collect::<Vec<_>>();
         assert_eq!(names(9), ["p50", "p75", "p90", "p99", "p99.9", "p99.99"]);
         assert_eq!(names(3), ["p99", "p99.9", "p99.99"]);

@@ -1,6 +1,7 @@
 //! Figures over things that stand side by side: nights, or a load that doubles from point to point.
 
-use super::{Axis, Line, Plot, place};
+use super::theme::{Colour, FAILED};
+use super::{Axis, Line, Marker, Plot, place};
 use crate::format::count;
 use crate::page::{CurvePoints, Sizing};
 use std::collections::BTreeSet;
@@ -12,8 +13,7 @@ fn side_by_side(about: &str, names: Vec<String>, until: f64, most: u64, lines: V
         let labels = named.map(|(at, name)| (place(at as u64), name.clone())).collect();
         Axis { from: -0.4, until, labels }
     };
-    let (about, y) = (about.to_owned(), Axis::linear(most, 6, count));
-    Plot { about, x: Box::new(x), y, bands: Vec::new(), lines }
+    Plot { lines, ..Plot::new(about, "", x, Axis::linear(most, 6, count)) }
 }
 
 /// A line for each name, with a value for each of these days.
@@ -22,7 +22,7 @@ pub(crate) fn by_night(about: &str, days: &[&str], lines: Vec<(String, Vec<u64>)
     let line = |(colour, (name, values)): (usize, (String, Vec<u64>))| {
         let points = values.iter().enumerate().map(|(at, value)| (place(at as u64), place(*value)));
         let points: Vec<_> = points.collect();
-        Line { name, colour, dots: points.clone(), points }
+        Line { dots: points.clone(), ..Line::new(&name, Colour::series(colour), points) }
     };
     let lines = lines.into_iter().enumerate().map(line).collect();
     let until = place(days.len() as u64) - 0.6;
@@ -39,13 +39,14 @@ pub(crate) fn sizing(sizing: &Sizing<'_>) -> Plot {
     let until = place(loads.len().max(2) as u64) - 0.6;
     let curve = |(colour, (name, points)): (usize, &(String, CurvePoints))| Line {
         name: name.clone(),
-        colour,
+        colour: Colour::series(colour),
+        marker: Marker::Dot,
         points: points.iter().map(|(load, _, formula)| (at(*load), place(*formula))).collect(),
         dots: points.iter().map(|(load, simulated, _)| (at(*load), place(*simulated))).collect(),
     };
     let limit = sizing.limit.map(|(name, limit)| {
         let points = vec![(-0.4, place(limit)), (until, place(limit))];
-        Line { name: name.to_owned(), colour: 4, points, dots: Vec::new() }
+        Line::new(name, FAILED, points)
     });
     let lines = sizing.curves.iter().enumerate().map(curve).chain(limit).collect();
     side_by_side(sizing.plotted, loads.into_iter().map(count).collect(), until, most.unwrap_or(1), lines)

@@ -1,25 +1,25 @@
 //! What happened over simulated time: each kind of fault in a row of its own, and figures with the faults behind them.
 
-use super::{Axis, Band, Line, NARROW, Plot, WIDE, place, sides};
+use super::theme::{Colour, FAILED, FAULT};
+use super::{Axis, Band, Line, Plot, place};
 use crate::format::{count, counted, round_duration};
 use crate::sections::span_words;
 use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
 use groundhog_sim::outcome::{FaultSpan, Outcome};
-use maud::{Markup, html};
 use std::collections::BTreeMap;
 
 const NS_PER_S: u64 = 1_000_000_000;
-const FAULTS: &str = "faults on, the stronger the more at once";
+const FAULTS: &str = "active faults (stronger: more at once)";
 
 /// Faults named at most to whoever points at a place.
 const MOST_NAMED: usize = 5;
 
-/// Everything that a run has over simulated time and that is not nothing all the time: how long messages took first.
+/// The charts of a run over simulated time: faults, latency, rates and limits. Empty ones are omitted.
 pub(crate) fn over_time(outcome: &Outcome) -> Vec<Plot> {
     let plots = |of: fn(&Figure, &Outcome) -> Option<Plot>| {
         outcome.figures.values().filter_map(move |figure| of(figure, outcome))
     };
-    plots(longest).chain(plots(rates)).chain(limits(outcome)).collect()
+    faults(outcome).into_iter().chain(plots(longest)).chain(plots(rates)).chain(limits(outcome)).collect()
 }
 
 /// How long the slowest of several things took, as dots: where there was none is nothing.
@@ -67,9 +67,9 @@ fn limits(outcome: &Outcome) -> Option<Plot> {
     for figure in outcome.figures.values() {
         let Shape::Spans(spans) = &figure.shape else { continue };
         plot.bands.extend(spans.iter().map(|span| Band {
-            class: "span",
-            name: figure.title,
-            title: span.label.clone(),
+            colour: FAILED,
+            name: figure.title.to_owned(),
+            tooltip: span.label.clone(),
             across: (place(span.from.0), place(span.until.0)),
             up: (top - height, top),
             opacity: 1.0,
@@ -85,26 +85,36 @@ fn per_mille(now: u64, LimitUse { limit, .. }: LimitUse) -> u64 {
 
 /// One number for each slice and line; what is zero all the time is left out.
 fn plot(about: String, lines: &ByName<Vec<u64>>, y: Axis, outcome: &Outcome) -> Plot {
-    let until = outcome.covered.0.max(outcome.slice_ns).max(1);
     let middle = |slice: usize| place(outcome.slice_ns) * (place(slice as u64) + 0.5);
-    let line = |(colour, (name, numbers)): (usize, (&&str, &Vec<u64>))| Line {
-        name: (*name).to_owned(),
-        colour,
-        points: numbers.iter().enumerate().map(|(slice, number)| (middle(slice), place(*number))).collect(),
-        dots: Vec::new(),
+    let line = |(colour, (name, numbers)): (usize, (&&str, &Vec<u64>))| {
+        let points = numbers.iter().enumerate().map(|(slice, number)| (middle(slice), place(*number)));
+        Line::new(name, Colour::series(colour), points.collect())
     };
     let lines = lines.iter().enumerate().filter(|(_, (_, numbers))| numbers.iter().any(|number| *number > 0));
     let lines = lines.map(line).collect();
-    let x = Box::new(move |labels| time(until, labels));
-    Plot { about, x, bands: behind(outcome, &y), y, lines }
+    Plot { bands: behind(outcome, &y), lines, ..against_time(&about, y, outcome) }
 }
 
-/// The axis of simulated time.
-fn time(until: u64, labels: usize) -> Axis {
-    let mut axis = Axis::linear(until, labels, round_duration);
-    axis.until = place(until);
-    axis.labels.retain(|(at, _)| *at <= axis.until);
-    axis
+/// An empty chart with simulated time on the horizontal axis.
+fn against_time(title: &str, y: Axis, outcome: &Outcome) -> Plot {
+    let until = outcome.covered.0.max(outcome.slice_ns).max(1);
+    let long_units = [(86_400 * NS_PER_S, "d"), (3_600 * NS_PER_S, "h"), (60 * NS_PER_S, "min")];
+    let long_unit = long_units.into_iter().find(|(unit_ns, _)| until >= 4 * unit_ns);
+    let x = move |labels| {
+        let (unit_ns, ticks) = match long_unit {
+            Some((unit_ns, unit)) => {
+                (unit_ns, Axis::linear(until / unit_ns, labels, |tick| format!("{tick} {unit}")))
+            }
+            None => (1, Axis::linear(until, labels, round_duration)),
+        };
+        let labels = ticks.labels.into_iter().map(|(tick, label)| (tick * place(unit_ns), label));
+        Axis {
+            from: 0.0,
+            until: place(until),
+            labels: labels.filter(|(ns, _)| *ns <= place(until)).collect(),
+        }
+    };
+    Plot::new(title, "simulated time", x, y)
 }
 
 /// Where how many faults were on, slice by slice: the more at once, the darker, up to six.
@@ -125,69 +135,66 @@ fn behind(outcome: &Outcome, y: &Axis) -> Vec<Band> {
             named.push(format!("and {} more", on.len() - named.len()));
         }
         let opacity = 0.08 + 0.08 * place(on.len().min(6) as u64);
-        let (across, up, title) = (across.into(), (y.from, y.until), named.join("\n"));
-        Band { class: "fault", name: FAULTS, title, across, up, opacity }
+        Band {
+            name: FAULTS.to_owned(),
+            tooltip: named.join("\n"),
+            colour: FAULT,
+            opacity,
+            across: across.into(),
+            up: (y.from, y.until),
+        }
     });
-    bands.filter(|band| !band.title.is_empty()).collect()
+    bands.filter(|band| !band.tooltip.is_empty()).collect()
 }
 
-/// Height of a row, and where in it the bar begins.
-const ROW: usize = 32;
-const BAR: usize = 20;
+const FAULT_ROW_HEIGHT: u32 = 34;
 
-/// Height of the labels of the time.
-const AXIS: usize = 26;
+/// The narrowest bar is the run's length divided by this. It also bounds the number of bars in a row.
+const MAX_BARS: u64 = 300;
 
-/// A fault, or several that are too close together to be told apart.
-struct Bar {
-    from: f64,
-    until: f64,
-    title: String,
-    more: u64,
+/// A fault, or several that are too close to distinguish.
+struct Bar<'a> {
+    first: &'a FaultSpan,
+    until_ns: u64,
+    others: u64,
 }
 
-/// The picture; nothing where no fault took effect.
-pub(crate) fn faults(outcome: &Outcome) -> Markup {
+/// A timeline with a row for each kind of fault, if any took effect.
+fn faults(outcome: &Outcome) -> Option<Plot> {
     let mut kinds: BTreeMap<&str, Vec<&FaultSpan>> = BTreeMap::new();
     outcome.fault_spans.iter().for_each(|span| kinds.entry(span.kind).or_default().push(span));
-    html! {
-        @if !kinds.is_empty() {
-            h3 { "Faults" }
-            figure {
-                @for (class, (width, labels)) in [("wide", WIDE), ("narrow", NARROW)] { div.(class) {
-                    @let (height, (left, right)) = (kinds.len() * ROW + AXIS, sides(width));
-                    svg role="img" aria-label="Faults over simulated time" viewBox=(format!("0 0 {width} {height}")) {
-                        @let axis = time(outcome.covered.0.max(1), labels);
-                        @for (at, label) in &axis.labels {
-                            text x=(format!("{:.1}", left + axis.share(*at) * (right - left))) y=(height - 4) text-anchor="middle" { (label) }
-                        }
-                        @for (row, (kind, spans)) in kinds.iter().enumerate() {
-                            text x=(left) y=(row * ROW + BAR - 5) { (kind.replace('-', " ")) }
-                            path d=(format!("M{left},{}H{right}", row * ROW + BAR + 4)) {}
-                            @for bar in bars(spans, outcome, width) {
-                                rect.bar x=(format!("{:.1}", bar.from)) y=(row * ROW + BAR) height="8"
-                                    width=(format!("{:.1}", bar.until - bar.from)) {
-                                    title { (bar.title) @if bar.more > 0 { ", and " (counted(bar.more, "fault")) " more" } }
-                                }
-                            }
-                        }
-                    }
-                } }
+    if kinds.is_empty() {
+        return None;
+    }
+    let mut plot = against_time("Faults", Axis::rows(kinds.len()), outcome);
+    plot.height = FAULT_ROW_HEIGHT * kinds.len() as u32;
+    for (row, (kind, spans)) in kinds.iter().enumerate() {
+        let top = place(row as u64);
+        plot.row_captions.push(kind.replace('-', " "));
+        for bar in bars(spans, outcome.covered.0 / MAX_BARS) {
+            let mut tooltip = span_words(bar.first);
+            if bar.others > 0 {
+                tooltip += &format!(", and {}", counted(bar.others, "other fault"));
             }
+            let across = (place(bar.first.from.0), place(bar.until_ns));
+            let up = (top + 0.92, top + 0.68);
+            plot.bands.push(Band { name: String::new(), tooltip, colour: FAULT, opacity: 1.0, across, up });
         }
     }
+    Some(plot)
 }
 
-/// At least so wide that they are seen, and never more than fit beside each other.
-fn bars(spans: &[&FaultSpan], outcome: &Outcome, width: f64) -> Vec<Bar> {
-    let ((left, right), end) = (sides(width), place(outcome.covered.0.max(1)));
-    let x = |ns: u64| left + (place(ns) / end).min(1.0) * (right - left);
-    let mut bars: Vec<Bar> = Vec::new();
+/// Widens spans to `min_ns` and merges those that then overlap.
+fn bars<'a>(spans: &[&'a FaultSpan], min_ns: u64) -> Vec<Bar<'a>> {
+    let mut bars: Vec<Bar<'_>> = Vec::new();
     for span in spans {
-        let (from, until) = (x(span.from.0), x(span.until.0).max(x(span.from.0) + 2.0));
-        match bars.last_mut().filter(|last| from < last.until + 1.0) {
-            Some(last) => (last.until, last.more) = (until.max(last.until), last.more + 1),
-            None => bars.push(Bar { from, until, title: span_words(span), more: 0 }),
+        let until_ns = span.until.0.max(span.from.0.saturating_add(min_ns));
+        match bars.last_mut().filter(|last| span.from.0 <= last.until_ns) {
+            Some(last) => {
+                last.until_ns = last.until_ns.max(until_ns);
+                last.others += 1;
+            }
+            None => bars.push(Bar { first: span, until_ns, others: 0 }),
         }
     }
     bars

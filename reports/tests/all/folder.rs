@@ -65,7 +65,8 @@ fn a_run_leaves_page_summary_plan_and_latencies() {
     let (plan, outcome) = (crate::samples::plan("crash-mid-batch", 7), crate::samples::failed(7));
     let page = write_run(folder.path(), &plan, &outcome, &[failure(Exit::Broken)]).unwrap();
     assert_eq!(page, folder.path().join("report.html"));
-    let files = ["checkpoints.txt", "histograms", "junit.xml", "plan.json", "report.html", "summary.json"];
+    let files =
+        ["charts", "checkpoints.txt", "histograms", "junit.xml", "plan.json", "report.html", "summary.json"];
     assert_eq!(names(folder.path()), files);
     let histograms = names(&folder.path().join("histograms"));
     assert_eq!(histograms.iter().filter(|name| name.ends_with(".hgrm")).count(), 8);
@@ -118,7 +119,8 @@ fn equal_outcomes_leave_equal_bytes() {
     for folder in [&one, &two] {
         write_run(folder.path(), &crate::samples::plan("a", 3), &crate::samples::held(3), &[]).unwrap();
     }
-    for name in names(one.path()).into_iter().filter(|name| name != "histograms") {
+    let charts = names(&one.path().join("charts")).into_iter().map(|name| format!("charts/{name}"));
+    for name in names(one.path()).into_iter().chain(charts).filter(|name| one.path().join(name).is_file()) {
         let both = [&one, &two].map(|folder| fs::read(folder.path().join(&name)).unwrap());
         assert!(both[0] == both[1], "{name} differs");
     }
@@ -163,6 +165,7 @@ fn the_page_begins_with_how_it_came_to_it_and_refers_to_nothing_outside() {
     assert!(page.contains("412 ms on the machine that ran it"), "real time is said to be real");
     let figures = page.matches("<svg role=\"img\"").count();
     assert_eq!(figures, 2 * 6, "two latency plots, three over time and the faults, each for two widths");
+    assert_eq!(names(&folder.path().join("charts")).len(), 6, "each chart also has a file");
     for total in outcome.figures.values() {
         assert!(page.contains(total.title), "{} is missing", total.title);
     }

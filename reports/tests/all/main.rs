@@ -4,5 +4,6 @@ mod compare;
 mod folder;
 mod samples;
 mod schema;
+mod sizing;
 mod terminal;
 mod totals;

@@ -9,6 +9,7 @@ use groundhog_sim::units::SimTime;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use unicode_width::UnicodeWidthStr;
 
 const LOOK: Look = Look { width: 80, colour: false, verbose: true };
 
@@ -120,7 +121,7 @@ proptest! {
         outcome.figures["custody-stalls"].shape = Shape::Spans(vec![stall]);
         let text = shown(&plan, &outcome, Exit::Broken, Look { width, ..LOOK });
         for line in text.lines().filter(|line| !line.starts_with("fingerprint ")) {
-            prop_assert!(line.chars().count() <= usize::from(width), "{}", line);
+            prop_assert!(line.width() <= usize::from(width), "{}", line);
             prop_assert!(!line.chars().any(char::is_control));
         }
     }

@@ -1,0 +1,53 @@
+//! CSV output that is safe to open in a spreadsheet.
+
+use csv_core::Writer;
+
+/// Formats a header and rows as CSV. A cell that a spreadsheet would evaluate as a formula gets a leading apostrophe.
+pub fn csv(head: &[&str], rows: &[Vec<String>]) -> String {
+    let mut text = record(head);
+    text.extend(rows.iter().map(|row| record(row)));
+    text
+}
+
+fn record(cells: &[impl AsRef<str>]) -> String {
+    let cells: Vec<String> = cells.iter().map(|cell| without_formula(cell.as_ref())).collect();
+    // At worst, each byte is a doubled quote. Each cell, and an empty record, adds two quotes and a separator.
+    let mut bytes = vec![0; cells.iter().map(|cell| 2 * cell.len() + 3).sum::<usize>() + 3];
+    let mut writer = Writer::new();
+    let mut length = 0;
+    for (index, cell) in cells.iter().enumerate() {
+        if index > 0 {
+            length += writer.delimiter(&mut bytes[length..]).1;
+        }
+        length += writer.field(cell.as_bytes(), &mut bytes[length..]).2;
+    }
+    length += writer.terminator(&mut bytes[length..]).1;
+    bytes.truncate(length);
+    String::from_utf8(bytes).expect("quoting adds only ASCII")
+}
+
+fn without_formula(cell: &str) -> String {
+    let starts_formula =
+        cell.starts_with(['\t', '\r']) || cell.trim_start().starts_with(['=', '+', '-', '@']);
+    let is_number = cell.parse::<f64>().is_ok_and(f64::is_finite);
+    if starts_formula && !is_number { format!("'{cell}") } else { cell.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn separators_and_quotes_are_quoted() {
+        let row = ["1,000", "\"\"", "two\nlines", ""].map(str::to_owned).to_vec();
+        assert_eq!(csv(&["a", "b", "c", "d"], &[row]), "a,b,c,d\n\"1,000\",\"\"\"\"\"\",\"two\nlines\",\n");
+    }
+
+    #[test]
+    fn formulas_become_text_and_numbers_stay_numbers() {
+        for formula in ["=1+1", "+A1", "-2+3", "@SUM(A1)", " =1", "\tx", "-inf"] {
+            assert_eq!(csv(&[formula], &[]), format!("'{formula}\n"));
+        }
+        assert_eq!(csv(&["-1.5", "a=b"], &[]), "-1.5,a=b\n");
+    }
+}

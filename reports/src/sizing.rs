@@ -1,0 +1,151 @@
+//! The results of a capacity search, as input for its HTML report.
+
+use crate::format::{decimal, round_duration};
+use std::collections::BTreeMap;
+
+/// A capacity question, its answer and all trials.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct SearchReport {
+    /// The question.
+    pub title: String,
+    /// The answer, in one sentence.
+    pub answer: String,
+    /// The scenario key that the search varies.
+    pub varied_key: String,
+    /// The command that repeats the search.
+    pub repeat: String,
+    /// A second key, if the search was repeated for several of its values.
+    pub by: Option<String>,
+    /// Paragraphs below the answer, such as the binding limit and warnings.
+    pub notes: Vec<String>,
+    /// The metrics to chart. The heat map shows the first.
+    pub metrics: Vec<Metric>,
+    /// One search, or one for each value of [`by`](Self::by).
+    pub searches: Vec<Search>,
+}
+
+impl SearchReport {
+    /// Creates a report without metrics or searches.
+    pub fn new(title: &str, answer: &str, varied_key: &str, repeat: &str) -> Self {
+        Self {
+            title: title.to_owned(),
+            answer: answer.to_owned(),
+            varied_key: varied_key.to_owned(),
+            repeat: repeat.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn trials(&self) -> impl Iterator<Item = &Trial> {
+        self.searches.iter().flat_map(|search| &search.trials)
+    }
+
+    /// The metrics that at least one trial measured.
+    pub(crate) fn measured_metrics(&self) -> impl Iterator<Item = &Metric> {
+        self.metrics.iter().filter(|metric| self.trials().any(|trial| trial.get(metric).is_some()))
+    }
+
+    pub(crate) fn name_of(&self, search: &Search) -> String {
+        self.by.as_ref().map_or_else(|| search.label.clone(), |by| format!("{by} = {}", search.label))
+    }
+}
+
+/// A quantity that trials measure.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Metric {
+    /// Its key in [`Trial::measured`].
+    pub name: String,
+    /// The unit of its values and bounds.
+    pub unit: Unit,
+    /// Requirements on it: the expression, such as `p99<100ms`, and the threshold.
+    pub bounds: Vec<(String, f64)>,
+}
+
+impl Metric {
+    /// Creates a metric without requirements.
+    pub fn new(name: &str, unit: Unit) -> Self {
+        Self { name: name.to_owned(), unit, bounds: Vec::new() }
+    }
+}
+
+/// The unit of a metric.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Unit {
+    /// Simulated time.
+    Nanoseconds,
+    /// A rate per simulated second.
+    PerSecond,
+    /// A share from 0 to 100.
+    Percent,
+    /// A plain number.
+    Count,
+}
+
+impl Unit {
+    pub(crate) fn format(self, value: f64) -> String {
+        match self {
+            _ if value.is_infinite() => "infinite".to_owned(),
+            Self::Nanoseconds => round_duration(value.round() as u64),
+            Self::PerSecond => format!("{}/s", decimal(value)),
+            Self::Percent => format!("{}%", decimal(value)),
+            Self::Count => decimal(value),
+        }
+    }
+}
+
+/// One search over the varied key.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Search {
+    /// The value of [`SearchReport::by`], or empty.
+    pub label: String,
+    /// The trials, in the order in which they ran.
+    pub trials: Vec<Trial>,
+    /// The passing value nearest to the boundary.
+    pub last_good: Option<f64>,
+    /// The failing value nearest to the boundary.
+    pub first_bad: Option<f64>,
+}
+
+impl Search {
+    /// Creates a search without trials.
+    pub fn new(label: &str) -> Self {
+        Self { label: label.to_owned(), ..Self::default() }
+    }
+
+    /// The trials that measured `metric` and their results, sorted by the varied key.
+    pub(crate) fn measurements(&self, metric: &Metric) -> Vec<(&Trial, f64)> {
+        let mut all: Vec<_> =
+            self.trials.iter().filter_map(|trial| Some((trial, trial.get(metric)?))).collect();
+        all.sort_by(|one, other| one.0.value.total_cmp(&other.0.value));
+        all
+    }
+}
+
+/// The result at one value of the varied key.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Trial {
+    /// The value of the varied key.
+    pub value: f64,
+    /// Whether all requirements were met.
+    pub passed: bool,
+    /// Whether this is a longer run to confirm the answer.
+    pub is_confirmation: bool,
+    /// Results by metric name. A percentile that falls among undelivered messages is infinite.
+    pub measured: BTreeMap<String, f64>,
+}
+
+impl Trial {
+    /// Creates a trial without measurements.
+    pub fn new(value: f64, passed: bool) -> Self {
+        Self { value, passed, is_confirmation: false, measured: BTreeMap::new() }
+    }
+
+    pub(crate) fn get(&self, metric: &Metric) -> Option<f64> {
+        self.measured.get(&metric.name).copied().filter(|value| !value.is_nan())
+    }
+}

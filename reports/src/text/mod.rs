@@ -1,0 +1,89 @@
+//! Text in lines of a width.
+
+mod table;
+
+pub use table::table;
+
+use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
+
+/// `text` in lines of at most `width` columns, each after the first indented by `indent`. A word that fits no line is cut.
+/// Control characters become spaces.
+pub fn wrapped(text: &str, width: usize, indent: usize) -> String {
+    wrapped_after(indent, text, width, indent)
+}
+
+/// The same where the first line has `used` columns already, which a gap parts from the text.
+pub(crate) fn wrapped_after(used: usize, text: &str, width: usize, indent: usize) -> String {
+    let (width, next_line) = (width.max(indent + 1), format!("\n{:indent$}", ""));
+    let (mut lines, mut column) = (String::new(), used);
+    let mut gap = if used > indent { "   " } else { "" };
+    let words = text.split(|letter: char| letter.is_whitespace() || letter.is_control());
+    for word in words.filter(|word| !word.is_empty()) {
+        if column > indent && column + gap.len() + word.width() > width {
+            lines.push_str(&next_line);
+            (column, gap) = (indent, "");
+        }
+        lines.push_str(gap);
+        column += gap.len();
+        for letter in word.chars() {
+            let letter_width = letter.width().unwrap_or(0);
+            if column > indent && column + letter_width > width {
+                lines.push_str(&next_line);
+                column = indent;
+            }
+            lines.push(letter);
+            column += letter_width;
+        }
+        gap = " ";
+    }
+    lines
+}
+
+/// Columns of most labels, their indent included.
+pub(crate) const LABEL: usize = 18;
+
+/// A label of `label_width` columns, its indent of two included, and text wrapped beside it; the last line is ended.
+pub fn labelled(label: &str, text: &str, label_width: usize, width: usize) -> String {
+    let label = format!("  {label:<label_width$}", label_width = label_width.saturating_sub(2));
+    format!("{}\n", format!("{label}{}", wrapped(text, width, label_width)).trim_end())
+}
+
+/// Replaces control characters, and the others that XML cannot represent even as entities, with spaces. Line feeds stay.
+pub(crate) fn xml_characters(text: &str) -> String {
+    let is_forbidden = |letter: char| letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}');
+    text.replace(|letter| letter != '\n' && is_forbidden(letter), " ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_fit_and_no_word_is_lost() {
+        let text = "one two three four five six seven eight nine ten";
+        let wrapped = wrapped(text, 20, 4);
+        assert!(wrapped.lines().all(|line| line.chars().count() <= 20), "{wrapped}");
+        assert_eq!(
+            wrapped.split_whitespace().collect::<Vec<_>>(),
+            text.split_whitespace().collect::<Vec<_>>()
+        );
+        assert!(wrapped.lines().skip(1).all(|line| line.starts_with("    ")));
+    }
+
+    #[test]
+    fn a_word_that_fits_no_line_is_cut_and_control_characters_become_spaces() {
+        assert_eq!(wrapped("a bcdefghijk l", 6, 1), "a\n bcdef\n ghijk\n l");
+        assert_eq!(wrapped("\u{e9}\u{e9}\u{e9}", 2, 0), "\u{e9}\u{e9}\n\u{e9}");
+        assert_eq!(wrapped("  ", 0, 9), "");
+        assert_eq!(wrapped("a\nb\x1b[0m", 80, 0), "a b [0m");
+    }
+
+    #[test]
+    fn a_label_stands_before_its_text() {
+        assert_eq!(
+            labelled("see", "a page of it", 8, 12),
+            "  see   a\n        page\n        of\n        it\n"
+        );
+        assert_eq!(labelled("see", "", 8, 12), "  see\n");
+    }
+}

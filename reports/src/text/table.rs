@@ -1,0 +1,141 @@
+//! Terminal tables, rendered by comfy-table.
+
+use crate::text::wrapped;
+use comfy_table::{CellAlignment, ColumnConstraint, Table, Width, presets};
+use unicode_width::UnicodeWidthStr;
+
+const INDENT: usize = 2;
+const MAX_GAP: usize = 3;
+
+/// Range of supported line widths.
+const MIN_WIDTH: usize = 12;
+const MAX_WIDTH: usize = 10_000;
+
+/// The first column is wrapped down to this width before the table is split.
+const MIN_LABEL_WIDTH: usize = 24;
+
+/// Formats a table in lines of at most `width` columns. The first column is left-aligned and the others are right-aligned.
+///
+/// No cell is dropped. If the table is too wide, its first column is wrapped. Columns that still do not fit continue in another block
+/// below, which repeats the first column.
+pub fn table(head: &[&str], rows: &[Vec<String>], width: usize) -> String {
+    let room = width.clamp(MIN_WIDTH, MAX_WIDTH) - INDENT;
+    let count = rows.iter().map(Vec::len).fold(head.len().max(1), usize::max);
+    let mut values: Vec<Column> = (0..count).map(|index| Column::new(head, rows, index)).collect();
+    let mut labels = values.remove(0);
+    let values_width: usize = values.iter().map(|column| column.width + 1).sum();
+    labels.wrap(room.saturating_sub(values_width).max(MIN_LABEL_WIDTH.min(room / 2)));
+
+    let mut blocks = Vec::new();
+    let mut columns = vec![&labels];
+    let mut used = labels.width;
+    for column in &mut values {
+        column.wrap(room - labels.width - 1);
+        if used + 1 + column.width > room {
+            blocks.push(render(&columns, room));
+            columns.truncate(1);
+            used = labels.width;
+        }
+        used += 1 + column.width;
+        columns.push(column);
+    }
+    blocks.push(render(&columns, room));
+    blocks.join("\n")
+}
+
+struct Column {
+    /// Two lines of title, then a cell for each row.
+    cells: Vec<String>,
+    width: usize,
+}
+
+impl Column {
+    fn new(head: &[&str], rows: &[Vec<String>], index: usize) -> Self {
+        let title = two_lines(head.get(index).copied().unwrap_or(""));
+        let body = rows.iter().map(|row| row.get(index).map_or("", String::as_str));
+        let cells: Vec<_> =
+            title.into_iter().chain(body).map(|cell| cell.replace(char::is_control, " ")).collect();
+        let width = cells.iter().map(|cell| cell.width()).fold(1, usize::max);
+        Self { cells, width }
+    }
+
+    /// Wraps with a hanging indent, so that a continuation does not look like a new row.
+    fn wrap(&mut self, width: usize) {
+        for cell in self.cells.iter_mut().filter(|cell| cell.width() > width) {
+            *cell = wrapped(cell, width, INDENT);
+        }
+        let lines = self.cells.iter().flat_map(|cell| cell.lines());
+        self.width = lines.map(UnicodeWidthStr::width).fold(1, usize::max).min(width);
+    }
+}
+
+fn render(columns: &[&Column], room: usize) -> String {
+    let spare = room - columns.iter().map(|column| column.width).sum::<usize>();
+    let gap = (spare / (columns.len() - 1).max(1)).clamp(1, MAX_GAP);
+    let mut table = Table::new();
+    table.load_preset(presets::NOTHING);
+    for row in 0..columns[0].cells.len() {
+        table.add_row(columns.iter().map(|column| &column.cells[row]));
+    }
+    for (index, style) in table.column_iter_mut().enumerate() {
+        let (padding, alignment) =
+            if index == 0 { (INDENT, CellAlignment::Left) } else { (gap, CellAlignment::Right) };
+        style.set_padding((padding as u16, 0));
+        style.set_cell_alignment(alignment);
+        style.set_constraint(ColumnConstraint::Absolute(Width::Fixed(
+            (padding + columns[index].width) as u16,
+        )));
+    }
+    table
+        .lines()
+        .filter(|line| !line.trim().is_empty())
+        .map(|line| format!("{}\n", line.trim_end()))
+        .collect()
+}
+
+/// Splits a title at the space that makes it narrowest.
+fn two_lines(title: &str) -> [&str; 2] {
+    let splits = title.match_indices(' ').map(|(at, _)| [&title[..at], &title[at + 1..]]);
+    splits.min_by_key(|[upper, lower]| upper.width().max(lower.width())).unwrap_or(["", title])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(cells: &[&str]) -> Vec<String> {
+        cells.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn every_cell_appears_at_every_width() {
+        let head = ["attacker", "slots", "held", "refused", "honest", "newcomers", "peak"];
+        let values = ["1,000,001", "2,000,002", "3,000,003", "4,000,004", "5,000,005", "6,000,006"];
+        let mut cells = row(&["a label that is too long for a narrow terminal"]);
+        cells.extend(row(&values));
+        for width in 24..130 {
+            let text = table(&head, std::slice::from_ref(&cells), width);
+            assert!(text.lines().all(|line| line.width() <= width), "{width}:\n{text}");
+            assert!(head.iter().chain(&values).all(|cell| text.contains(cell)), "{width}:\n{text}");
+        }
+    }
+
+    #[test]
+    fn a_continuation_repeats_the_first_column() {
+        let text = table(&["id", "sent", "refused"], &[row(&["a", "10", "2"])], 14);
+        assert_eq!(text, "  id   sent\n  a      10\n\n  id   refused\n  a          2\n");
+    }
+
+    #[test]
+    fn wide_characters_stay_aligned() {
+        let text = table(&["", "n"], &[row(&["日本", "1"]), row(&["abcd", "2"])], 80);
+        assert_eq!(text, "         n\n  日本   1\n  abcd   2\n");
+    }
+
+    #[test]
+    fn irregular_tables_are_accepted() {
+        assert_eq!(table(&[], &[], 0), "");
+        assert_eq!(table(&["a"], &[row(&["b"])], usize::MAX), "  a\n  b\n");
+        assert_eq!(table(&["a"], &[row(&["b", "c"]), row(&[])], 80), "  a\n  b   c\n");
+    }
+}

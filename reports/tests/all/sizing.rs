@@ -1,0 +1,92 @@
+//! The report of a capacity search.
+
+use groundhog_reports::sizing::{Metric, Search, SearchReport, Trial, Unit};
+use std::collections::BTreeMap;
+use std::fs;
+
+/// Trials of a queue that serves `capacity` messages per second.
+fn search(capacity: f64) -> Search {
+    let mut search = Search::new(&capacity.to_string());
+    for rate in [10.0, 1_000.0, 100.0, 320.0, 560.0, 420.0, 370.0] {
+        let p99 = 4.6e9 / f64::max(capacity - rate, 0.0);
+        let mut trial = Trial::new(rate, p99 < 1e8);
+        let measured = [("p99", p99), ("offered", rate), ("delivered", capacity.min(rate))];
+        trial.measured = measured.map(|(name, value)| (name.to_owned(), value)).into();
+        search.trials.push(trial);
+    }
+    search.last_good =
+        search.trials.iter().filter(|trial| trial.passed).map(|trial| trial.value).reduce(f64::max);
+    search
+}
+
+fn report(capacities: &[f64]) -> SearchReport {
+    let mut report =
+        SearchReport::new("Lane <rate>", "One lane carries 370/s.", "rate", "groundhog size lane");
+    let mut p99 = Metric::new("p99", Unit::Nanoseconds);
+    p99.bounds.push(("p99<100ms".to_owned(), 1e8));
+    report.metrics.push(p99);
+    report
+        .metrics
+        .extend(["offered", "delivered", "unmeasured"].map(|name| Metric::new(name, Unit::PerSecond)));
+    report.searches = capacities.iter().copied().map(search).collect();
+    report
+}
+
+/// The HTML report, and the charts by file name.
+fn written(report: &SearchReport) -> (String, BTreeMap<String, String>) {
+    let folder = tempfile::tempdir().unwrap();
+    let page = fs::read_to_string(report.write(folder.path()).unwrap()).unwrap();
+    let files = fs::read_dir(folder.path().join("charts")).unwrap().map(Result::unwrap);
+    let read = |file: fs::DirEntry| {
+        (file.file_name().into_string().unwrap(), fs::read_to_string(file.path()).unwrap())
+    };
+    (page, files.map(read).collect())
+}
+
+#[test]
+fn charts_mark_the_requirement_and_the_answer() {
+    let (page, charts) = written(&report(&[455.0]));
+    assert_eq!(Vec::from_iter(charts.keys()), ["offered-delivered-by-rate.svg", "p99-by-rate.svg"]);
+    for text in ["required: p99&lt;100ms", "last good: 370", "infinite (undelivered)", "xmlns="] {
+        assert!(charts["p99-by-rate.svg"].contains(text), "{text}");
+    }
+    assert!(page.contains("Lane &lt;rate&gt;"));
+    assert_eq!(page.matches(">PASSED<").count(), 4);
+    assert_eq!(page.matches(">FAILED<").count(), 3);
+}
+
+#[test]
+fn a_second_key_adds_a_heat_map_with_a_cell_per_trial() {
+    let mut report = report(&[200.0, 455.0, 900.0]);
+    report.by = Some("disk".to_owned());
+    let (_, charts) = written(&report);
+    let heat_map = &charts["heat-map-of-p99-by-rate-and-disk.svg"];
+    assert_eq!(heat_map.matches("<title>").count(), 3 * 7);
+    assert!(heat_map.contains("disk = 200") && heat_map.contains("<title>46 ms at 100</title>"));
+}
+
+#[test]
+fn every_colour_has_a_dark_variant() {
+    for chart in written(&report(&[455.0])).1.values() {
+        let (_, dark) = chart.split_once("prefers-color-scheme: dark").unwrap();
+        let colours: Vec<&str> = chart.split("=\"#").skip(1).map(|rest| &rest[..6]).collect();
+        assert!(colours.len() > 10);
+        assert!(colours.iter().all(|colour| dark.contains(&format!("[fill='#{colour}']"))), "{colours:?}");
+    }
+}
+
+#[test]
+fn a_single_extreme_trial_is_drawn() {
+    for value in [0.0, 1e-9, -3.0, 1e19, f64::INFINITY] {
+        let mut report = report(&[455.0]);
+        report.by = Some("\u{ffff}\u{1b}".to_owned());
+        let mut trial = Trial::new(value, true);
+        trial.measured.insert("offered".to_owned(), value);
+        report.searches[0].trials = vec![trial];
+        let (_, charts) = written(&report);
+        assert_eq!(charts.len(), 2);
+        assert!(
+            charts.values().all(|chart| !chart.contains("NaN") && !chart.contains(['\u{ffff}', '\u{1b}']))
+        );
+    }
+}
