@@ -1,6 +1,7 @@
 //! Counts the cases that each invariant checked and skipped, so that a pass shows how much evidence it rests on.
 
 use crate::figures::{Figure, Shape};
+use crate::outcome::Outcome;
 
 /// The id of the metric that holds checked cases by invariant.
 pub const CHECKED: &str = "cases-checked";
@@ -42,4 +43,13 @@ pub fn figures(counts: &[(&'static str, CaseCounts)]) -> [(&'static str, Figure)
         (CHECKED, figure("Cases checked", |counts| counts.checked)),
         (SKIPPED, figure("Cases skipped", |counts| counts.skipped)),
     ]
+}
+
+/// Adds the counts of one more invariant to an outcome.
+pub(crate) fn add(outcome: &mut Outcome, invariant: &'static str, counts: CaseCounts) {
+    for ((id, empty), count) in figures(&[]).into_iter().zip([counts.checked, counts.skipped]) {
+        if let Shape::Counts(all) = &mut outcome.figures.entry(id).or_insert(empty).shape {
+            all.insert(invariant, count);
+        }
+    }
 }

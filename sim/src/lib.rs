@@ -2,15 +2,10 @@
 //!
 //! Promise: `plan -> outcome` is a function. The same plan gives the same events, bit for bit, in any process.
 
-#[cfg(not(madsim))]
-compile_error!(
-    "the simulator needs `--cfg madsim`: set it in `rustflags` and `rustdocflags` of a .cargo/config.toml where you run cargo, \
-     as scenarios/own/vpn-window does"
-);
-
 pub mod accounts;
 pub mod cases;
 pub mod draw;
+pub mod executor;
 pub mod explore;
 pub mod figures;
 #[cfg(feature = "guard")]
@@ -24,6 +19,7 @@ pub mod program;
 pub mod protection;
 #[cfg(feature = "receipts")]
 pub mod receipts;
+mod recovery;
 #[cfg(feature = "registry")]
 pub mod registry;
 pub mod ring;

@@ -5,6 +5,7 @@ use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
 use crate::plan::draw::disk_model::DiskModelKeys;
 use crate::plan::{Draft, Entry, Fault, Key, LinkPlan, Plan, PlanError, Scenario, Section, Told};
+use crate::recovery::READY;
 use crate::units::{NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
 use crate::world::{Node, World};
@@ -243,7 +244,12 @@ fn each<T: PartialEq + Copy + 'static>(of: impl Fn(&'static Vocabulary) -> &'sta
 
 /// The invariants of every protection.
 pub fn invariants() -> Vec<About> {
-    each(|vocabulary| &vocabulary.invariants)
+    let mut all = each(|vocabulary| &vocabulary.invariants);
+    // The world checks it even for a protection that does not list it.
+    if !all.contains(&READY) {
+        all.push(READY);
+    }
+    all
 }
 
 /// What the invariants of every protection tolerate.

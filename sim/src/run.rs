@@ -3,6 +3,7 @@
 //! Promise: each run has a plain thread of its own, which no other run's state reaches; whatever happens in it, the caller
 //! gets an outcome or a typed error.
 
+use crate::executor::Runtime;
 use crate::ledger::LedgerOptions;
 use crate::outcome::Outcome;
 use crate::plan::{Plan, PlanError};
@@ -144,10 +145,11 @@ fn run_with(plan: &Plan, options: RunOptions, probe: Option<Probe>) -> Ran {
 }
 
 fn simulate(plan: Arc<Plan>, options: RunOptions, planted: Option<Planted>, probe: Option<Probe>) -> Ran {
-    let runtime = madsim::runtime::Runtime::with_seed_and_config(plan.schedule_seed, Default::default());
+    let runtime = Runtime::new(plan.schedule_seed);
     let (stop, reached_us) = (Arc::clone(&options.stop), Arc::clone(&options.reached_us));
-    let shared = World::begin(plan, runtime.handle().clone(), options, planted, probe)?;
-    runtime.block_on(async move {
+    let shared = World::begin(plan, runtime.handle(), options, planted, probe)?;
+    let world = shared.clone();
+    let ran = runtime.block_on(async move {
         let cut = crate::world::drive(&shared, &stop, &reached_us).await;
         if let Some(failure) = shared.with(|world| world.failure.take()) {
             return Err(RunError::Simulator(failure));
@@ -155,5 +157,7 @@ fn simulate(plan: Arc<Plan>, options: RunOptions, planted: Option<Planted>, prob
         let seen = shared.with(|world| (world.outcome(cut), world.probed()));
         crate::world::bury(&shared).await;
         Ok(seen)
-    })
+    })?;
+    world.release();
+    Ok(ran)
 }

@@ -4,19 +4,16 @@
 #[path = "all/support/mod.rs"]
 mod support;
 
+#[path = "all/support/resident.rs"]
+mod resident;
+
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::{Death, FaultKind, Plan};
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::streams::Act;
 use groundhog_sim::units::NodeId;
+use resident::resident_kib;
 use support::{burst, fault, quiet_plan};
-
-/// Resident memory of this process in KiB.
-fn resident_kib() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").expect("Linux tells it");
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).expect("it is among them");
-    line.split_whitespace().nth(1).and_then(|kib| kib.parse().ok()).expect("a number")
-}
 
 /// Four nodes that all send, wait, die and boot, cut off by the end of the run while tasks, timers and frames wait.
 fn plan(seed: u64) -> Plan {

@@ -57,10 +57,14 @@ impl Program for Guard {
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
+    // `guard/true-refusal` checks each of these.
+    const EXPECTED_REFUSALS: &'static [&'static str] =
+        &["stale", "future", "replay", "floor", "quarantined", "full"];
 
     /// What waits is saved together: a message waits for the record before its own, at its sender and at its receiver.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
-        work_ms(plan, messages, 4)
+        let Config { copies, again_ms, .. } = plan.config.said();
+        work_ms(plan, messages, 4).saturating_add(u64::from(copies - 1) * again_ms)
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {

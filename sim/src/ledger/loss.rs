@@ -15,7 +15,7 @@ pub struct LossCause {
 impl LossCause {
     /// A frame was lost on its link.
     pub const LINK_LOSS: Self = Self::new(0, 4, "link-loss");
-    /// A frame met a partition, or had no live link.
+    /// A frame met a partition.
     pub const PARTITION: Self = Self::new(1, 3, "partition");
     /// The sender died with the message in its hands.
     pub const SENDER_CRASH: Self = Self::new(2, 1, "sender-crash");
@@ -27,6 +27,10 @@ impl LossCause {
     pub const LANE_FULL: Self = Self::new(10, 2, "lane-full");
     /// Its sender was not running, or not ready yet, when it was to send it.
     pub const NOT_READY: Self = Self::new(18, 1, "not-ready");
+    /// The receiver or the next relay was down or still starting, so there was no connection to it.
+    pub const RECEIVER_NOT_READY: Self = Self::new(19, 3, "receiver-not-ready");
+    /// The connection was closed although both nodes were running.
+    pub const CONNECTION_CLOSED: Self = Self::new(20, 3, "connection-closed");
 
     /// A cause by its number, which no other has.
     ///

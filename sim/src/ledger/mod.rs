@@ -29,6 +29,11 @@ pub trait Monitor: Send {
     /// The run is over; with `whole`, by its plan: what had to happen until then and did not is broken too. Gives all
     /// figures that are counted from events.
     fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome;
+    /// The number of messages that are neither delivered nor lost yet. A run continues past its planned end while this
+    /// keeps falling. It must not depend on which invariants are selected. The default ends every run as planned.
+    fn backlog(&self) -> u64 {
+        0
+    }
 }
 
 /// How a run's protection reads its events.
@@ -70,6 +75,11 @@ impl Ledger {
     /// Whether somebody looks on who wants to know who is at work.
     pub fn asks_who(&self) -> bool {
         self.sink.is_some()
+    }
+
+    /// See [`Monitor::backlog`].
+    pub(crate) fn backlog(&self) -> u64 {
+        self.readers.monitor.backlog()
     }
 
     /// Takes one event, which happens at `at` while `doer` is at work.

@@ -6,6 +6,7 @@ use super::{
     DiskFault, FORMAT, Fault, FaultKind, LinkFault, LinkPlan, MAX_NODES, NodePlan, Plan, Survivors, When,
 };
 use crate::protection::{self, Protected};
+use crate::recovery::READY;
 use crate::units::NodeId;
 use std::collections::BTreeSet;
 use std::fmt::{Arguments, Display};
@@ -114,7 +115,7 @@ impl Plan {
             ensure(known.any(|known| known.id == kind), "swarm", what)?;
         }
         if let Some(shown) = &self.shows {
-            let is_known = vocabulary.invariants.iter().any(|about| about.id == shown);
+            let is_known = vocabulary.invariants.iter().chain([&READY]).any(|about| about.id == shown);
             ensure(is_known, "shows", format_args!("`{shown}` is no invariant of {protection}"))?;
         }
         for id in self.deviations.keys() {

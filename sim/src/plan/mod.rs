@@ -78,8 +78,7 @@ pub struct Plan {
     pub faults: Vec<Fault>,
     /// When every fault has ended and only healing goes on.
     pub quiesce_us: u64,
-    /// When the run ends: what is not delivered by then is lost without a cause. A plan that is drawn gives slow machines the
-    /// time that they may need.
+    /// When the workload stops. The run ends then, or later if it has a backlog to drain.
     pub end_us: u64,
     /// How often each tolerated deviation may occur; once more breaks its invariant.
     pub deviations: BTreeMap<String, u64>,

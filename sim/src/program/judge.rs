@@ -163,15 +163,9 @@ impl Judge for ActedOnce {
 #[derive(Debug, Default)]
 pub struct Explained(BTreeSet<MessageId>);
 
-impl Judge for Explained {
-    const ID: &'static str = "program/explained";
-    const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "Each message is acted on, refused for a reason, or lost for a known cause.";
-
-    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        if let Event::Intended { .. } = event {
-            found.checked();
-        }
+impl Explained {
+    /// Updates the set of messages that are neither decided nor lost.
+    pub(super) fn track(&mut self, event: &Event<'_>) {
         match *event {
             Event::Intended { message, .. } => drop(self.0.insert(message)),
             Event::NotSent { message, .. } | Event::FrameLost { message: Some(message), .. } => {
@@ -186,6 +180,24 @@ impl Judge for Explained {
                 }
             }
         }
+    }
+
+    /// The size of that set.
+    pub(super) fn unresolved(&self) -> u64 {
+        self.0.len() as u64
+    }
+}
+
+impl Judge for Explained {
+    const ID: &'static str = "program/explained";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "Each message is acted on, refused for a reason, or lost for a known cause.";
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::Intended { .. } = event {
+            found.checked();
+        }
+        self.track(event);
     }
 
     fn end(&mut self, found: &mut Found<'_>) {

@@ -4,6 +4,7 @@
 //! Workload, attackers who send recorded packets again, faults, figures, and the invariants that hold for whoever decides
 //! about packets come with it.
 
+mod delivers;
 mod event;
 mod judge;
 mod load;
@@ -11,6 +12,7 @@ mod peer;
 pub(crate) mod rest;
 mod tally;
 
+pub use delivers::WITHHELD;
 pub use event::Seen;
 pub use judge::{Accepted, ActedOnce, Explained, Found, Judge, judged};
 pub use load::{Act, Burst, Manner, PutBack, Recorded};
@@ -38,9 +40,11 @@ use crate::plan::check::ensure;
 use crate::plan::fault::unknown_fault;
 use crate::plan::{Draft, FaultKind, Key, PlanError, draw};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
+use crate::recovery::READY;
 use crate::world::network::Frame;
 use crate::world::{DATA_DIRECTORY, Node, World};
 use bytes::Bytes;
+use delivers::Delivers;
 use groundhog_engine::host::disk::DiskPath;
 use peer::Kept;
 use prelude::*;
@@ -54,7 +58,7 @@ pub trait Program: Send + Sync + 'static {
     const ID: &'static str;
 
     /// The keys of a scenario that are its own. What they draw is its configuration: [`Peer::config`] reads it, each value
-    /// under the name of its key. One called `clock_tolerance_ms` says how far clocks may differ: without it they are right.
+    /// under the name of its key. If one is called `clock_tolerance_ms`, clock faults are reduced to stay within it.
     const SECTIONS: &'static [Section] = &[];
 
     /// Its injected bugs, each with the invariant that it breaks: see [`Bug::list`]. [`Peer::bugs`] says which are switched on.
@@ -65,6 +69,10 @@ pub trait Program: Send + Sync + 'static {
 
     /// What many seeds must reach; its invariants say when they see it.
     const COVERAGE: &'static [Point] = &[];
+
+    /// Reasons for which a healthy node may refuse every new message of a sender, such as a full table or a quarantine.
+    /// `recovery/delivers` skips these refusals, so the program's own invariants should check them. See also [`WITHHELD`].
+    const EXPECTED_REFUSALS: &'static [&'static str] = &[];
 
     /// How long a node may work on so many messages, in milliseconds, where it sends and receives so many. A run that is drawn
     /// goes on so long after the last message. Unless a program says something else, it saves a record for each, one after the
@@ -89,9 +97,12 @@ pub trait Program: Send + Sync + 'static {
     }
 }
 
-fn invariants(program: &impl Program) -> impl Iterator<Item = Box<dyn Invariant>> {
-    let of_all: [Box<dyn Invariant>; 2] =
-        [Box::<PerBoot<NoPanic>>::default(), Box::<PerBoot<NoThread>>::default()];
+fn invariants<P: Program>(program: &P) -> impl Iterator<Item = Box<dyn Invariant>> {
+    let of_all: [Box<dyn Invariant>; 3] = [
+        Box::<PerBoot<NoPanic>>::default(),
+        Box::<PerBoot<NoThread>>::default(),
+        judged(Delivers::new(P::EXPECTED_REFUSALS)),
+    ];
     program.invariants().into_iter().chain(of_all)
 }
 
@@ -125,7 +136,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
         settings: keys::<P>().map(|(name, _)| name).collect(),
         bugs: P::BUGS.iter().map(|(bug, _)| *bug).collect(),
         detected_by: Some(detected_by::<P>),
-        invariants: invariants(&program).map(|invariant| *invariant.about()).collect(),
+        invariants: invariants(&program).map(|invariant| *invariant.about()).chain([READY]).collect(),
         deviations: P::DEVIATIONS.to_vec(),
         coverage: P::COVERAGE.to_vec(),
     };

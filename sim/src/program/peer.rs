@@ -423,7 +423,8 @@ fn send(world: &mut World, from: NodeId, message: &Message, bytes: Bytes) {
         *place = Some((Arc::clone(&sent), bytes.clone()));
     }
     if !send_frame(world, (from, to), (Some(message.id), message.copy), [number, 0], sent, bytes) {
-        world.record(&Event::NotSent { message: message.id, node: from, cause: LossCause::PARTITION });
+        let cause = world.network.disconnection_cause(from, to);
+        world.record(&Event::NotSent { message: message.id, node: from, cause });
     }
 }
 

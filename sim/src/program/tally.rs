@@ -16,6 +16,8 @@ pub(super) struct Tally {
     invariants: Vec<(Box<dyn Invariant>, usize)>,
     plan: Arc<Plan>,
     spans: FaultSpans,
+    /// Tracks the backlog, whether or not the invariant is selected.
+    backlog: Explained,
     intended: u64,
     arrived: u64,
     /// What became of each message that was intended: `None` once it was acted on.
@@ -32,6 +34,7 @@ impl Tally {
             invariants: invariants.into_iter().map(|invariant| (invariant, 0)).collect(),
             plan: Arc::clone(plan),
             spans: FaultSpans::default(),
+            backlog: Explained::default(),
             intended: 0,
             arrived: 0,
             lost: BTreeMap::new(),
@@ -87,7 +90,12 @@ impl Tally {
 }
 
 impl Monitor for Tally {
+    fn backlog(&self) -> u64 {
+        self.backlog.unresolved()
+    }
+
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
+        self.backlog.track(event);
         self.spans.event(at, event, &self.plan);
         match *event {
             Event::Intended { .. } => self.intended += 1,

@@ -4,6 +4,7 @@ mod invariants;
 mod node;
 
 use crate::plan::scenario::{PER_MILLE, TIME_MS};
+use crate::program::WITHHELD;
 use crate::program::prelude::*;
 use groundhog_engine::receipts::ReceiptsConfig;
 use serde::Deserialize;
@@ -78,6 +79,14 @@ impl Program for Receipts {
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
+    // These follow from a limit or from a failed introduction, not from a fault.
+    const EXPECTED_REFUSALS: &'static [&'static str] = &[
+        WITHHELD,
+        "introduction-rate-exhausted",
+        "introduction-abandoned",
+        "held-too-long",
+        "deferred-queue-full",
+    ];
 
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         let Config { handler_ms, handlers, .. } = plan.config.said();

@@ -1,8 +1,8 @@
 //! A node as a client: it signs messages, submits them, and tries again where that can help.
 
-use super::Config;
 use super::server::word;
 use super::submission::Submission;
+use super::{Config, LATE_COPY_INTERVAL_MS};
 use crate::program::{Message, Peer};
 use groundhog_engine::host::Work;
 use groundhog_engine::identity::signing::{KeyPair, Signature};
@@ -72,7 +72,8 @@ impl Client {
             }
         }
         for copy in 0..late_copies {
-            let due_ms = (expires_at_s * 1_000 + copy * 500).saturating_sub(host.wall_now().0);
+            let due_ms =
+                (expires_at_s * 1_000 + copy * LATE_COPY_INTERVAL_MS).saturating_sub(host.wall_now().0);
             host.sleep(Duration::from_millis(due_ms)).await;
             self.peer.send(&message, signed.encode(message.bytes));
         }

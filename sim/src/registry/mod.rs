@@ -52,6 +52,9 @@ crate::section! {
     }
 }
 
+/// Time between two late copies of a message.
+const LATE_COPY_INTERVAL_MS: u64 = 500;
+
 /// What the keys say, of the whole run.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 struct Config {
@@ -106,14 +109,20 @@ impl Program for Registry {
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
+    // `registry/true-refusal` checks each of these.
+    const EXPECTED_REFUSALS: &'static [&'static str] =
+        &["expired", "too-far", "invalid", "full", "old-certificate"];
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         invariants::all()
     }
 
     fn work_ms(&self, plan: &Plan, _: u64) -> u64 {
-        let Config { tries, again_ms, authentication_ms, handler_ms, .. } = plan.config.said();
-        tries.saturating_mul(again_ms).saturating_add(authentication_ms + handler_ms)
+        let Config { tries, again_ms, authentication_ms, handler_ms, late_copies, valid_for_s, .. } =
+            plan.config.said();
+        let late_copies_ms =
+            if late_copies == 0 { 0 } else { valid_for_s * 1_000 + late_copies * LATE_COPY_INTERVAL_MS };
+        tries.saturating_mul(again_ms).max(late_copies_ms).saturating_add(authentication_ms + handler_ms)
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {

@@ -5,6 +5,7 @@
 
 use super::collector::{self, Collector};
 use super::coverage;
+use super::fates::Ending;
 use super::invariants::at_most_once::AtMostOnce;
 use super::invariants::licences::Licences;
 use super::invariants::markers::Markers;
@@ -132,6 +133,10 @@ impl Member {
 }
 
 impl ledger::Monitor for Book {
+    fn backlog(&self) -> u64 {
+        self.known.fates.endings().filter(|(_, ending)| *ending == Ending::Unexplained).count() as u64
+    }
+
     #[inline]
     fn event(&mut self, at: SimTime, event: &Recorded<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
         let event = &Event::of(event);

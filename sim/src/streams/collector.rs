@@ -86,11 +86,15 @@ fn slice_ns(plan: &Plan) -> u64 {
     SimTime::from_us(plan.end_us).0.div_ceil(MOST_SLICES).max(1_000)
 }
 
-/// The slice that it is now. What happens at the plan's end or after it belongs to the last one.
+/// The last slice of a run that drains a backlog past its planned end. Later events are counted in it too.
+const LAST_DRAIN_SLICE: u64 = 16 * MOST_SLICES;
+
+/// The current slice. An event exactly at the planned end belongs to the slice before it.
 #[inline]
 fn slice(now: &Now<'_>) -> usize {
     let end_ns = SimTime::from_us(now.plan.end_us).0;
-    (now.at.0.min(end_ns.saturating_sub(1)) / slice_ns(&now.plan)) as usize
+    let at_ns = if now.at.0 == end_ns { end_ns.saturating_sub(1) } else { now.at.0 };
+    (at_ns / slice_ns(&now.plan)).min(LAST_DRAIN_SLICE) as usize
 }
 
 /// The present slice's number in a line that has one for each slice so far.

@@ -54,6 +54,7 @@ pub use store::{RecordOf, StoreAct};
 use crate::plan::fault::unknown_fault;
 use crate::plan::{Entry, Fault, FaultKind, PlanError, draw};
 use crate::protection::Vocabulary;
+use crate::recovery::READY;
 use crate::units::{FaultId, NodeId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -91,7 +92,11 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     settings: Vec::new(),
     bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
     detected_by: Some(invariants::catalogue::detected_by),
-    invariants: invariants::catalogue::INVARIANTS.iter().map(|invariant| invariant.about).collect(),
+    invariants: invariants::catalogue::INVARIANTS
+        .iter()
+        .map(|invariant| invariant.about)
+        .chain([READY])
+        .collect(),
     deviations: invariants::deviations::DEVIATIONS.iter().map(|(_, deviation)| *deviation).collect(),
     coverage: coverage::COVERAGE_POINTS.to_vec(),
 });

@@ -1,8 +1,8 @@
 //! When a plan's nodes are at rest, as far as the plan says how fast they are.
 //!
 //! Promise: an estimate from above of what links, disks and processors need for what is sent, so that a run of slow
-//! machines ends when they are done and not when fast ones would have been. Nothing else has a share in it: the pace of
-//! bursts, faults, quotas, the maintenance of a ring and mail are what a scenario's own time to settle is for.
+//! machines ends when they are done and not when fast ones would have been. It covers the last copy of the last
+//! message. If the estimate is too low, the world drains the backlog.
 
 use super::{Act, Action, Burst, Flood, Plan, RingPlan, Route};
 use crate::plan::LinkPlan;
@@ -32,7 +32,9 @@ pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
         queues: BTreeMap::new(),
         streams: BTreeMap::new(),
     };
+    let mut last_sent_us = plan.quiesce_us;
     for action in &plan.actions {
+        last_sent_us = last_sent_us.max(action.at_us.saturating_add(sending_us(&action.act)));
         match &action.act {
             Act::Send(burst) => {
                 let chunks = plan.config.links.chunks;
@@ -48,8 +50,22 @@ pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
     }
     let streams = work.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
     let on_disks_ns = plan.record_ns().saturating_mul(2 * streams.min(RECORDS_IN_A_ROW));
-    let done_us = work.queues.values().copied().max().unwrap_or(0).max(plan.quiesce_us);
+    let done_us = work.queues.values().copied().max().unwrap_or(0).max(last_sent_us);
     done_us.saturating_add(on_disks_ns.div_ceil(1_000)).saturating_add(way_us(plan))
+}
+
+/// The time from the first frame of an action to its last.
+fn sending_us(act: &Act) -> u64 {
+    let series_us = |count: u32, every_us: u64| every_us.saturating_mul(count.saturating_sub(1).into());
+    match *act {
+        Act::Send(Burst { count, every_us, copies, copy_every_us, .. }) => {
+            series_us(count, every_us).saturating_add(series_us(copies, copy_every_us))
+        }
+        Act::Flood(Flood { count, every_us, .. }) | Act::Signalling { count, every_us, .. } => {
+            series_us(count, every_us)
+        }
+        _ => 0,
+    }
 }
 
 /// How long one message may be under way while nothing else is, in microseconds.

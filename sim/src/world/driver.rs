@@ -1,20 +1,17 @@
 //! The driver: takes what is due, lets it happen, and lets the woken tasks run until none is ready.
 //!
-//! Promise: of two things due at one instant nothing runs between but what they woke; madsim's clock follows the world's,
-//! 1 simulated microsecond to 1 of its milliseconds.
+//! Promise: of two things due at one instant nothing runs between but what they woke.
 
-use super::clock::Clock;
+use super::clock::{Clock, EPOCH_MS};
 use super::timeline::Due;
 use super::{Shared, World};
+use crate::executor::{self, StdClocks};
 use crate::ledger::doer::Doer;
 use crate::outcome::Cut;
 use crate::units::SimTime;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
-
-/// Nanoseconds of madsim's clock to one of the world's.
-const DILATION: u64 = 1_000;
+use std::time::{Duration, SystemTime};
 
 /// Spawned tasks leave traces in the executor until it is asked how many live; it is asked this often.
 const PRUNE_EVERY_EVENTS: u64 = 10_000;
@@ -23,7 +20,8 @@ const PRUNE_EVERY_EVENTS: u64 = 10_000;
 pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -> Option<Cut> {
     let ready = shared.with(|world| Arc::clone(&world.ready));
     let mut handled: u64 = 0;
-    let mut dilated_to = SimTime(0);
+    let std_clocks = StdClocks::starting_at(SystemTime::UNIX_EPOCH + Duration::from_millis(EPOCH_MS));
+    let mut last_polled_at = SimTime(0);
     ready.time_moved();
     loop {
         // What wakes no task needs neither the executor nor the world let go of.
@@ -34,12 +32,11 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
             (world.now(), world.ended)
         });
         if ready.any() {
-            if now > dilated_to {
+            if now > last_polled_at {
                 ready.time_moved();
             }
-            let ahead_ns = (now.0 - dilated_to.0).saturating_mul(DILATION);
-            dilated_to = now;
-            madsim::time::advance(Duration::from_nanos(ahead_ns));
+            last_polled_at = now;
+            std_clocks.advance_to(Duration::from_nanos(now.0));
             ready.idle().await;
         }
         if let Some(cut) = ready.cut() {
@@ -47,7 +44,7 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
         }
         if handled >= PRUNE_EVERY_EVENTS {
             handled = 0;
-            madsim::runtime::Handle::current().metrics().num_tasks();
+            executor::prune();
             reached_us.store(now.as_us(), Ordering::Relaxed);
         }
         if stop.load(Ordering::Relaxed) {
@@ -62,10 +59,7 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
 /// Kills every node and lets the executor drop what they left, so that nothing of the run outlives it.
 pub async fn bury(shared: &Shared) {
     shared.with(World::kill_all);
-    // One round drops the futures; the second drops what their destructors woke.
-    for _ in 0..2 {
-        madsim::time::sleep(Duration::from_millis(1)).await;
-    }
+    executor::drop_killed_tasks().await;
 }
 
 impl World {
@@ -98,13 +92,15 @@ impl World {
             Due::Deliver { frame, .. } => self.deliver(frame),
             Due::Notice { key, .. } => self.notice_now(key),
             Due::Own { number, .. } => self.protection().due(self, number),
+            // The workload stops at the planned end. Only its backlog is processed after that.
+            Due::Act { .. } if self.drain.is_some() => {}
             Due::Act { index, ordinal } => self.protection().act(self, index, ordinal),
             Due::FaultBegin(index) => self.begin_fault(index as usize),
             Due::FaultEnd(index) => self.end_fault(index as usize),
             Due::Boot(node) => self.boot(node),
             Due::CorrectClock(node) => self.change_clock(node, Clock::correct),
             Due::Quiesce => self.quiesce(),
-            Due::End => self.ended = true,
+            Due::End => self.end_or_drain(),
         }
     }
 }

@@ -11,6 +11,7 @@ use super::processor::Processor;
 use super::tasks::LifeState;
 use super::timeline::Due;
 use super::{Shared, World};
+use crate::executor;
 use crate::ledger::doer::Task;
 use crate::ledger::event::{Event, LastStep};
 use crate::plan::{Death, Fault, FaultKind, NodePlan};
@@ -108,7 +109,7 @@ pub struct NodeState {
     pub(crate) life: Life,
     pub(crate) status: Status,
     pub(crate) state: Arc<LifeState>,
-    pub(crate) executor: madsim::task::NodeId,
+    pub(crate) executor: executor::NodeId,
     pub(crate) clock: Clock,
     pub(crate) processor: Processor,
     /// What is due at a paused machine; kept over a death, since what was to happen to the next life is among it.
@@ -129,7 +130,7 @@ pub struct NodeState {
 
 impl NodeState {
     /// A node that has not booted yet.
-    pub fn new(plan: &NodePlan, executor: madsim::task::NodeId) -> Self {
+    pub fn new(plan: &NodePlan, executor: executor::NodeId) -> Self {
         Self {
             life: Life(0),
             status: Status::Down,
@@ -177,8 +178,7 @@ impl World {
         }
         let (now, shared, ready) = (self.now(), self.shared(), Arc::clone(&self.ready));
         let state = &mut self.nodes[node.index()];
-        self.executor.restart(state.executor);
-        let executor = self.executor.get_node(state.executor).expect("the node was created with the world");
+        let executor = executor::restart(&self.executor, state.executor);
         let life = state.life;
         state.status = Status::Opening;
         state.state = LifeState::new(self.faults.next_poll(node, life, 0));

@@ -7,6 +7,7 @@ use super::processor::cost_ns;
 use super::slots::SlotKey;
 use super::tasks::{LifeState, Polled, ReadyTasks};
 use super::{Shared, World};
+use crate::executor;
 use crate::ledger::doer::Task;
 use crate::ledger::event::Event;
 use crate::units::{Life, NodeId};
@@ -28,29 +29,29 @@ pub struct SimMachine {
     pub(super) life: Life,
     pub(super) state: Arc<LifeState>,
     pub(super) ready: Arc<ReadyTasks>,
-    /// The madsim node as which its tasks run.
-    pub(super) executor: madsim::runtime::NodeHandle,
+    /// Spawns its tasks.
+    pub(super) executor: executor::NodeHandle,
 }
 
 impl SimMachine {
     /// Runs a task on this machine, whatever the engine's view of it.
     pub fn start(&self, task: Task, run: BoxFuture<'static, ()>) {
-        drop(self.executor.spawn(Polled::new(self, task, run)));
+        executor::spawn(&self.executor, Polled::new(self, task, run));
     }
 
     /// Does something with the world if this life goes on.
     pub(super) fn alive<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
-        self.shared.with(|world| world.is_alive(self.node, self.life).then(|| act(world)))
+        self.shared.try_with(|world| world.is_alive(self.node, self.life).then(|| act(world))).flatten()
     }
 }
 
 impl Machine for SimMachine {
     fn wall_now(&self) -> WallMs {
-        self.shared.with(|world| world.wall_now(self.node))
+        self.shared.try_with(|world| world.wall_now(self.node)).unwrap_or(WallMs(0))
     }
 
     fn monotonic_now(&self) -> MonotonicNs {
-        self.shared.with(|world| world.monotonic_now(self.node))
+        self.shared.try_with(|world| world.monotonic_now(self.node)).unwrap_or(MonotonicNs(u64::MAX))
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
@@ -142,7 +143,7 @@ impl<F: FnOnce(&mut World) -> Option<SlotKey> + Unpin, T> Future for Wait<F, T> 
 impl<F, T> Drop for Wait<F, T> {
     fn drop(&mut self) {
         if let Some(key) = self.key.take() {
-            self.shared.with(|world| (self.abandon)(world, key));
+            self.shared.try_with(|world| (self.abandon)(world, key));
         }
     }
 }

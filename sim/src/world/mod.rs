@@ -7,6 +7,7 @@ pub mod clock;
 pub mod disk;
 mod disk_calls;
 mod disk_timing;
+mod drain;
 mod driver;
 mod faults;
 mod links;
@@ -16,6 +17,7 @@ pub mod network;
 pub mod plants;
 pub mod probe;
 pub mod processor;
+mod readiness;
 pub(crate) mod slab;
 pub(crate) mod slots;
 mod tasks;
@@ -31,6 +33,7 @@ pub use machine::Wait;
 use self::disk::{Disk, DiskConfig};
 use self::disk_calls::DiskCallMeta;
 use self::disk_timing::DiskQueues;
+use self::drain::Drain;
 use self::faults::ActiveFaults;
 use self::lives::NodeState;
 use self::network::{Frame, Network, Unnoticed};
@@ -41,12 +44,14 @@ use self::tasks::ReadyTasks;
 use self::timeline::{Due, Timeline};
 use self::timers::Timer;
 use self::view::DiskView;
+use crate::executor;
 use crate::ledger::doer::Doer;
 use crate::ledger::event::{Event, Seen};
 use crate::ledger::{Ledger, LedgerOptions};
 use crate::outcome::{Cut, Outcome};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::{Protected, Setup};
+use crate::recovery::{READY, Recovery};
 use crate::run::RunOptions;
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskPath};
@@ -61,13 +66,32 @@ pub const DATA_DIRECTORY: &str = "data";
 
 /// The world, shared by the driver and the machines of every life. One thread only: the lock is never contended.
 #[derive(Clone)]
-pub struct Shared(Arc<Mutex<World>>);
+pub struct Shared(Arc<Mutex<Option<Box<World>>>>);
 
 impl Shared {
     /// Does something with the world. Never nested: whatever runs inside must not call back into a machine.
+    ///
+    /// # Panics
+    /// If the run is over and the world has been released.
     pub fn with<T>(&self, act: impl FnOnce(&mut World) -> T) -> T {
+        self.try_with(act).expect("a node's handle was used after its run had ended")
+    }
+
+    /// Like [`Shared::with`], for code that a destructor can reach after the world has been released.
+    fn try_with<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
         // A panic inside the world is a defect of the simulator, told as such by the driver; destructors still run.
-        act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).as_deref_mut().map(act)
+    }
+
+    /// Frees the world, even if node code has leaked a handle to it or holds one in a reference cycle.
+    pub(crate) fn release(&self) {
+        // These closures own node state, whose destructors may still call into the world.
+        let callbacks: Vec<Asked> =
+            self.with(|world| world.nodes.iter_mut().filter_map(|node| node.asked.take()).collect());
+        drop(callbacks);
+        // The lock must be free while the world is dropped, for the same reason.
+        let world = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        drop(world);
     }
 
     /// Whether the simulator itself has panicked: what the world holds is not to be believed.
@@ -81,9 +105,9 @@ pub struct World {
     pub(crate) plan: Arc<Plan>,
     /// What it keeps for the protection.
     kept: Box<dyn Any + Send>,
-    shared: Weak<Mutex<World>>,
+    shared: Weak<Mutex<Option<Box<World>>>>,
     ready: Arc<ReadyTasks>,
-    executor: madsim::runtime::Handle,
+    executor: executor::Handle,
     pub(crate) timeline: Timeline,
     pub(crate) nodes: Vec<NodeState>,
     pub(crate) disks: Vec<Disk>,
@@ -97,6 +121,10 @@ pub struct World {
     timers: Slots<Timer, ()>,
     unnoticed: Slots<Unnoticed, ()>,
     quiesced: bool,
+    recovery: Recovery,
+    checks_readiness: bool,
+    /// Present once the run has passed its planned end with work in progress.
+    drain: Option<Drain>,
     ended: bool,
     /// The task that is being polled, or else what was due last; kept only where somebody looks on who asks for it.
     pub(crate) doer: Doer,
@@ -114,18 +142,18 @@ impl World {
     /// [`PlanError`] when the plan cannot be.
     pub fn begin(
         plan: Arc<Plan>,
-        executor: madsim::runtime::Handle,
+        executor: executor::Handle,
         options: RunOptions,
         planted: Option<Planted>,
         probe: Option<Probe>,
     ) -> Result<Shared, PlanError> {
         let LedgerOptions { invariants, unhashed, sink } = options.ledger;
         let Setup { kept, store_root, gives_out, readers } = plan.protection.set_up(&plan, &invariants)?;
-        let nodes = plan.nodes.iter().map(|node| NodeState::new(node, executor.create_node().build().id()));
+        let nodes = plan.nodes.iter().map(|node| NodeState::new(node, executor::add_node(&executor)));
         let nodes = nodes.collect();
         let ledger = Ledger::new(readers, unhashed, sink);
         let world = Arc::new_cyclic(|shared| {
-            Mutex::new(World {
+            Mutex::new(Some(Box::new(World {
                 kept,
                 shared: shared.clone(),
                 ready: ReadyTasks::new(options.poll_budget, ledger.asks_who()),
@@ -142,6 +170,9 @@ impl World {
                 timers: Slots::default(),
                 unnoticed: Slots::default(),
                 quiesced: false,
+                recovery: Recovery::new(&plan),
+                checks_readiness: invariants.takes(READY.id, READY.kind),
+                drain: None,
                 ended: false,
                 doer: Doer::World("nothing was due yet"),
                 planted: planted.map(Arc::new),
@@ -149,7 +180,7 @@ impl World {
                 failure: None,
                 prober: probe.map(|probe| Box::new(Prober::new(probe, gives_out))),
                 plan,
-            })
+            })))
         });
         let shared = Shared(world);
         shared.with(World::schedule);
@@ -219,6 +250,7 @@ impl World {
         if self.ended {
             return;
         }
+        self.recovery.event(self.timeline.now(), event);
         if let Some(prober) = &mut self.prober {
             prober.event(self.timeline.now(), event);
         }
@@ -237,8 +269,14 @@ impl World {
         self.protection().over(self);
         self.ended = true;
         let view = DiskView::new(&self.disks, &self.nodes, &self.store_root);
-        let whole = cut.is_none();
+        let whole = cut.is_none() && !self.drain.as_ref().is_some_and(Drain::is_abandoned);
         let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, whole) };
+        if whole && self.checks_readiness {
+            self.check_readiness(&mut outcome);
+        }
+        if let Some(drain) = &self.drain {
+            drain.report(&mut outcome);
+        }
         if let Some(planted) = &self.planted {
             planted.at_the_end(&mut outcome);
         }

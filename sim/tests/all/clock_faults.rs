@@ -154,7 +154,7 @@ fn messages_of_a_machine_that_loses_power_while_paused_are_all_accounted_for() {
     crate::support::assert_faults_ended(&watched);
     assert_eq!(watched.outcome.intended, 250, "the burst goes on after the pause");
     assert_eq!(watched.outcome.dispatched + watched.outcome.losses.values().sum::<u64>(), 250);
-    assert!(watched.outcome.losses["sender-crash"] > 0);
+    assert!(watched.outcome.losses["not-ready"] > 0);
     let boots = watched.of("boot").filter(|told| told.node == Some(NodeId(0)));
     assert_eq!(boots.last().unwrap().at.as_us(), 700_000, "a paused machine does not boot");
 }

@@ -63,7 +63,7 @@ fn without_mail_in_the_plan_a_message_to_who_is_away_is_lost() {
     let mut plan = away(5, &[]);
     plan.config.change(|config: &mut Config| config.mail = None);
     let outcome = outcome(&plan);
-    assert_eq!((outcome.dispatched, outcome.losses.get("partition")), (0, Some(&5)));
+    assert_eq!((outcome.dispatched, outcome.losses.get("receiver-not-ready")), (0, Some(&5)));
     assert!(crate::support::counts(&outcome, "mail").is_empty());
 }
 

@@ -14,6 +14,7 @@ mod own_protection;
 mod processor_faults;
 mod quiesce;
 mod quota;
+mod recovery;
 mod retirement;
 mod ring;
 mod ring_adversary;

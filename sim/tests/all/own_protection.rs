@@ -16,7 +16,7 @@ use groundhog_sim::run::{RunError, RunOptions, run};
 use std::collections::BTreeMap;
 use vpn::Vpn;
 
-fn scenario(draws: &[(&'static str, i64)]) -> Scenario {
+pub fn scenario(draws: &[(&'static str, i64)]) -> Scenario {
     let more = [("time.settle_ms", 1_000), ("links.ordered_per_mille", 1_000), ("load.replays", 40)];
     let draws = more.iter().chain(draws).map(|(path, value)| (*path, Draw::Fixed(*value)));
     Scenario {
@@ -55,7 +55,7 @@ impl Runner for OneByOne {
     }
 }
 
-fn outcome(plan: &Plan) -> Outcome {
+pub fn outcome(plan: &Plan) -> Outcome {
     run(plan, RunOptions::default()).expect("the plan can be run")
 }
 

@@ -82,12 +82,7 @@ fn it_is_down_before_its_time_and_after_it() {
     let watched = held(&plan);
     assert_eq!(watched.count_at(3, "second-runtime"), 1);
     assert_eq!((watched.count_at(3, "boot"), watched.count_at(3, "died")), (1, 1));
-    assert_eq!(
-        watched.outcome.losses.get("sender-crash"),
-        Some(&(2 + 5 + 7)),
-        "{:?}",
-        watched.outcome.losses
-    );
+    assert_eq!(watched.outcome.losses.get("not-ready"), Some(&(2 + 5 + 7)), "{:?}", watched.outcome.losses);
 }
 
 #[test]

@@ -71,7 +71,7 @@ impl<'r> Search<'r> {
             seen,
         };
         search.needs_bugs = !plan.bugs.is_empty() && search.breaks_without_bugs(plan) == Ok(false);
-        let end = search.seen.covered.min(SimTime::from_us(plan.end_us));
+        let end = search.seen.covered;
         let at_the_end = search.seen.broken.as_ref().is_some_and(|broken| broken.at >= end);
         // A plan that must hold without its injected bugs needs no other proof that it gave messages time enough.
         search.patience_us = (at_the_end && !search.needs_bugs).then(|| patience_us(plan));

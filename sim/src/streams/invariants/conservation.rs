@@ -18,6 +18,9 @@ impl Monitor for Conservation {
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         let mut unexplained = Vec::new();
         for (message, ending) in now.fates.endings() {
+            if ending != Ending::NotIntended {
+                found.checked();
+            }
             match ending {
                 Ending::Unexplained => unexplained.push(message),
                 Ending::Lost(LossCause::CALLER_GONE) => found.tolerated(CANCELLED_CALLER),

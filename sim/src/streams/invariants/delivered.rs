@@ -128,7 +128,7 @@ impl Monitor for Delivered {
         true
     }
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
             Event::World(World::Quiesced) => {
                 // On a ring, until every view has been renewed.
@@ -145,14 +145,18 @@ impl Monitor for Delivered {
                     let outlives = signers.any(|signer| self.outlives_its_proofs(now.at, signer, &now.plan));
                     let (message, ends) = (*message, (*node, *to, (*lane).into()));
                     self.due.push(Due { message, ends, outlives_its_proofs: outlives });
+                } else {
+                    found.skipped();
                 }
             }
+            Event::World(World::Intended { .. }) if self.settled.is_some() => found.skipped(),
             _ => {}
         }
     }
 
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         for due in std::mem::take(&mut self.due) {
+            found.checked();
             let lost_by = match now.fates.ending(due.message) {
                 Ending::NotIntended | Ending::Dispatched => continue,
                 Ending::Held => STILL_HELD,

@@ -323,7 +323,8 @@ impl Protection for Streams {
     fn disconnected(&self, world: &mut World, node: NodeId, connection: Connection, under_way: [u32; 2]) {
         let Connection { peer, generation, .. } = connection;
         for ((from, to), on_the_link) in [(node, peer), (peer, node)].into_iter().zip(under_way) {
-            let in_lanes = world.close_lanes(Direction { from, to }, LossCause::PARTITION);
+            let cause = world.network.disconnection_cause(from, to);
+            let in_lanes = world.close_lanes(Direction { from, to }, cause);
             let retired = Some(on_the_link + in_lanes);
             world.of_life(from).changes.push(ConnectionChange { peer: to, generation, retired });
         }

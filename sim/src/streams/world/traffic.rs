@@ -152,7 +152,8 @@ impl World {
     /// Puts a message into its lane, in one frame or more.
     fn push(&mut self, direction: Direction, frames: SmallVec<[Queued; 1]>) {
         let Some(sending) = self.streams_mut().sending.get_mut(&direction) else {
-            return self.strand(direction.from, &frames[0], LossCause::PARTITION);
+            let cause = self.network.disconnection_cause(direction.from, direction.to);
+            return self.strand(direction.from, &frames[0], cause);
         };
         let Queued { message, tag: Tag { name, .. }, .. } = frames[0];
         let count = frames.len();

@@ -89,7 +89,7 @@ impl World {
         let now = self.now();
         self.record(&Event::Intended { message, node, to: burst.to, lane: burst.class.into() });
         if !self.is_ready(node) {
-            return self.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });
+            return self.record(&Event::NotSent { message, node, cause: LossCause::NOT_READY });
         }
         let gives_up = every(burst.cancel_reserve_every, message.ordinal);
         let give_up_at = gives_up.then(|| now.plus_ns(burst.cancel_after_us.saturating_mul(1_000)));

@@ -143,8 +143,8 @@ impl Network {
     pub fn disconnect(&mut self, node: NodeId, connection: &Connection) -> Option<Vec<(Frame, LossCause)>> {
         let index = self.standing(node, connection.peer, connection.generation)?;
         let mut closed = Closed::default();
-        // Nobody died: the frames have no connection any more.
-        self.close(index, node, &mut closed, |_| LossCause::PARTITION);
+        let cause = self.disconnection_cause(node, connection.peer);
+        self.close(index, node, &mut closed, |_| cause);
         closed.lost.sort_unstable_by_key(|(frame, _)| frame.number);
         Some(closed.lost)
     }
@@ -162,6 +162,20 @@ impl Network {
     pub fn on_demand(&mut self, plan: LinkPlan) {
         if !self.are_linked(plan.a, plan.b) {
             self.add(Link { on_demand: true, ..Link::new(plan) });
+        }
+    }
+
+    /// Why a message is lost if there is no connection from one node to another.
+    pub(crate) fn disconnection_cause(&self, from: NodeId, to: NodeId) -> LossCause {
+        let mut directions = self.between(from, to).flat_map(|(_, link)| &link.directions);
+        if !self.ready[from.index()] {
+            LossCause::NOT_READY
+        } else if !self.ready[to.index()] {
+            LossCause::RECEIVER_NOT_READY
+        } else if directions.any(|direction| direction.effective.partition) {
+            LossCause::PARTITION
+        } else {
+            LossCause::CONNECTION_CLOSED
         }
     }
 

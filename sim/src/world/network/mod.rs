@@ -154,7 +154,7 @@ impl Network {
         self.next_number += 1;
         let lost = |cause, given_up_at| (number, Sent::Lost { cause, given_up_at });
         let Some(index) = self.standing(outgoing.from, outgoing.to, outgoing.generation) else {
-            return lost(LossCause::PARTITION, now);
+            return lost(self.disconnection_cause(outgoing.from, outgoing.to), now);
         };
         let link = &mut self.links[index as usize];
         assert!(outgoing.channel < link.plan.channels, "the channel is of the pool");

@@ -90,14 +90,14 @@ fn standing_loss_and_duplication_of_a_plan_are_met() {
 #[test]
 fn nothing_passes_without_a_link_or_a_live_connection() {
     let mut run = Run::new(3, &[plain(0, 1)]);
-    let lost = |sent| matches!(sent, Sent::Lost { cause: LossCause::PARTITION, .. });
-    assert!(lost(run.send(SimTime(0), 0, 2, 0, 0)));
+    let lost = |sent, expected| matches!(sent, Sent::Lost { cause, .. } if cause == expected);
+    assert!(lost(run.send(SimTime(0), 0, 2, 0, 0), LossCause::CONNECTION_CLOSED));
     run.die(1);
-    assert!(lost(run.send(SimTime(0), 0, 1, 0, 1)));
+    assert!(lost(run.send(SimTime(0), 0, 1, 0, 1), LossCause::RECEIVER_NOT_READY));
     let made = run.network.ready(node(1));
     assert_eq!(made, [Connection { peer: node(0), number: 0, generation: LinkGeneration(2), channels: 4 }]);
     let stale = outgoing(0, 1, 0, 0, LinkGeneration(1), 2);
-    assert!(lost(run.hand_over(SimTime(0), stale)));
+    assert!(lost(run.hand_over(SimTime(0), stale), LossCause::CONNECTION_CLOSED));
     run.send(SimTime(0), 0, 1, 0, 3);
     run.finish();
     assert_eq!(run.sequences(), [3]);

@@ -1,0 +1,180 @@
+//! Checks `recovery/delivers`.
+
+use super::prelude::*;
+use crate::ledger::loss::LossCause;
+use crate::plan::{Fault, NodePlan};
+use crate::recovery::Recovery;
+use crate::words::counted;
+use crate::world::clock;
+use crate::world::network::REPLAYED;
+
+/// The refusal reason of a message that its sender [withholds](Peer::withhold).
+pub const WITHHELD: &str = "withheld";
+
+/// A node may notice a past fault only when it next uses its disk, so this many restarts still belong to its recovery.
+const TOLERATED_RESTARTS: u32 = 1;
+
+/// A write that failed just before the faults ended can fail this many batches: its own, and the one waiting behind it.
+const FAILING_BATCHES: u64 = 2;
+
+/// A clock that is ahead runs at half speed after the faults end, so it needs twice its error to become correct.
+const CLOCK_CORRECTION_FACTOR: u128 = 2;
+
+/// What happened to a message. If its copies differ, the later variant counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fate {
+    Unresolved,
+    Lost(&'static str),
+    Refused(&'static str),
+    /// It was lost or refused for a reason that says nothing about recovery.
+    Excused,
+    Delivered,
+}
+
+/// A message that was sent after the faults ended.
+struct NewMessage {
+    ends: [NodeId; 2],
+    sent_at: SimTime,
+    fate: Fate,
+}
+
+/// New traffic is delivered once all faults have ended.
+pub(super) struct Delivers {
+    expected_refusals: &'static [&'static str],
+    recovery: Recovery,
+    settling_ns: u64,
+    nodes: Vec<NodePlan>,
+    faults: Vec<Fault>,
+    messages: BTreeMap<MessageId, NewMessage>,
+}
+
+impl Delivers {
+    pub fn new(expected_refusals: &'static [&'static str]) -> Self {
+        Self {
+            expected_refusals,
+            recovery: Recovery::default(),
+            settling_ns: 0,
+            nodes: Vec::new(),
+            faults: Vec::new(),
+            messages: BTreeMap::new(),
+        }
+    }
+
+    fn should_have_recovered(&self, node: NodeId) -> bool {
+        let node = self.recovery.of(node);
+        node.ready_since.is_some() || node.restarts > TOLERATED_RESTARTS
+    }
+
+    fn refusal(&self, reason: &'static str) -> Fate {
+        if self.expected_refusals.contains(&reason) { Fate::Excused } else { Fate::Refused(reason) }
+    }
+
+    fn fate_in(&self, event: &Event<'_>) -> Option<(MessageId, Fate)> {
+        if let Event::NotSent { message, cause, .. }
+        | Event::FrameLost { message: Some(message), cause, .. } = *event
+        {
+            let fate = match cause {
+                LossCause::LINK_LOSS | LossCause::LANE_FULL => Fate::Excused,
+                LossCause::REFUSED => self.refusal(WITHHELD),
+                _ => Fate::Lost(cause.id()),
+            };
+            return Some((message, fate));
+        }
+        match event.seen::<Seen>()? {
+            Seen::Acted { message, .. } => Some((message, Fate::Delivered)),
+            Seen::Refused { copy: REPLAYED, .. } | Seen::Blamed { .. } | Seen::Noted { .. } => None,
+            Seen::Refused { message, in_order: true, why, .. } => Some((message, self.refusal(why))),
+            // An overtaken message may be refused, but refusing a duplicate does not excuse refusing the original.
+            Seen::Refused { message, .. } => match self.messages.get(&message)?.fate {
+                Fate::Refused(_) => None,
+                _ => Some((message, Fate::Excused)),
+            },
+        }
+    }
+
+    /// Whether a clock may still have been wrong when the message was sent.
+    fn may_be_skewed(&self, message: &NewMessage, quiesced_at: SimTime) -> bool {
+        let spread_ns = clock::spread(&self.nodes, &self.faults, quiesced_at);
+        u128::from(message.sent_at.0 - quiesced_at.0) < spread_ns * CLOCK_CORRECTION_FACTOR
+    }
+}
+
+impl Judge for Delivers {
+    const ID: &'static str = "recovery/delivers";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "Once all faults have ended, each sender gets new messages through to each of its \
+         receivers, unless the link loses them or the program refuses them for a reason that it declares.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.recovery = Recovery::new(plan);
+        self.settling_ns = plan.record_ns().saturating_mul(FAILING_BATCHES);
+        self.nodes.clone_from(&plan.nodes);
+        self.faults.clone_from(&plan.faults);
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        self.recovery.event(found.at, event);
+        let Some(quiesced_at) = self.recovery.quiesced_at else { return };
+        match *event {
+            Event::Intended { message, node, to, .. } => {
+                let is_due = found.at >= quiesced_at.plus_ns(self.settling_ns)
+                    && self.should_have_recovered(node)
+                    && self.should_have_recovered(to);
+                let fate = if is_due { Fate::Unresolved } else { Fate::Excused };
+                self.messages.insert(message, NewMessage { ends: [node, to], sent_at: found.at, fate });
+            }
+            Event::Died { node, .. } if self.recovery.of(node).restarts <= TOLERATED_RESTARTS => {
+                for message in self.messages.values_mut().filter(|message| message.ends.contains(&node)) {
+                    message.fate = message.fate.max(Fate::Excused);
+                }
+            }
+            _ => {
+                if let Some((id, fate)) = self.fate_in(event)
+                    && let Some(message) = self.messages.get_mut(&id)
+                {
+                    message.fate = message.fate.max(fate);
+                }
+            }
+        }
+    }
+
+    fn end(&mut self, found: &mut Found<'_>) {
+        let Some(quiesced_at) = self.recovery.quiesced_at else { return };
+        let mut by_pair: BTreeMap<[NodeId; 2], Vec<&NewMessage>> = BTreeMap::new();
+        for message in self.messages.values() {
+            by_pair.entry(message.ends).or_default().push(message);
+        }
+        for ([from, to], messages) in by_pair {
+            if messages.iter().any(|message| message.fate == Fate::Delivered) {
+                found.checked();
+                continue;
+            }
+            let failed = messages.iter().filter(|message| message.fate != Fate::Excused);
+            let Some(last) = failed.max_by_key(|message| message.sent_at) else {
+                found.skipped();
+                continue;
+            };
+            let is_damaged = [from, to].iter().any(|node| self.recovery.of(*node).has_lasting_damage);
+            // `recovery/ready` reports a node that is still not running.
+            let are_ready = [from, to].iter().all(|node| self.recovery.of(*node).ready_since.is_some());
+            let is_skewed = matches!(last.fate, Fate::Refused(_)) && self.may_be_skewed(last, quiesced_at);
+            if !found.checked_if(are_ready && !is_damaged && !is_skewed) {
+                continue;
+            }
+            let cause = match last.fate {
+                Fate::Lost(cause) => format!("lost ({cause})"),
+                Fate::Refused(reason) => {
+                    format!(
+                        "refused as {reason}; if that is by design, list it in Program::EXPECTED_REFUSALS"
+                    )
+                }
+                _ => "never decided".to_owned(),
+            };
+            let sent = counted(messages.len() as u64, "message");
+            let did = format!(
+                "acted on none of {sent} from {from} after all faults had ended: the last was {cause}"
+            );
+            found.did_wrong(to, did);
+        }
+    }
+}

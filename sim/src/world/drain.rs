@@ -1,0 +1,92 @@
+//! Draining: a run continues past its planned end for as long as its backlog keeps shrinking.
+//!
+//! This tells a slow system from a stuck one. Messages that are still unresolved after the backlog has stopped shrinking are
+//! left to the invariants, which report them as lost without a cause.
+
+use super::World;
+use super::timeline::Due;
+use crate::figures::{Figure, Shape};
+use crate::outcome::Outcome;
+use crate::units::SimTime;
+
+/// The shortest time without progress after which a backlog counts as stuck: ten minutes.
+const MIN_PATIENCE_NS: u64 = 600_000_000_000;
+
+/// The shortest interval between two counts of the backlog.
+const MIN_INTERVAL_NS: u64 = 1_000_000;
+
+/// Counting is expensive, so the interval grows: it is the time drained so far, divided by this.
+const INTERVAL_DIVISOR: u64 = 16;
+
+/// A run ends after ten simulated years even if it is still making progress.
+const TIME_LIMIT: SimTime = SimTime(10 * 365 * 86_400 * 1_000_000_000);
+
+/// The state of a run that has passed its planned end.
+pub(super) struct Drain {
+    began: SimTime,
+    /// Messages in progress at the planned end.
+    initial_backlog: u64,
+    /// The lowest count of unfinished work so far.
+    lowest: u64,
+    last_progress: SimTime,
+    patience_ns: u64,
+    is_abandoned: bool,
+}
+
+impl Drain {
+    /// Whether the run reached [`TIME_LIMIT`], so that unfinished work is not a violation.
+    pub(super) const fn is_abandoned(&self) -> bool {
+        self.is_abandoned
+    }
+
+    /// Adds the size of the backlog to the outcome.
+    pub(super) fn report(&self, outcome: &mut Outcome) {
+        let counts = [("backlog", self.initial_backlog)].into();
+        let figure = Figure::new("In progress at the planned end", "messages", Shape::Counts(counts));
+        let note = "The run continued past its planned end to process these messages.";
+        outcome.figures.insert("drained", Figure { note, ..figure });
+        if self.is_abandoned {
+            outcome.losses.remove("unexplained");
+            let resolved = outcome.dispatched + outcome.losses.values().sum::<u64>();
+            outcome.losses.insert("backlog", outcome.intended.saturating_sub(resolved));
+        }
+    }
+}
+
+impl World {
+    /// Ends the run, or schedules another check if work is still in progress.
+    pub(super) fn end_or_drain(&mut self) {
+        let backlog = self.ledger.backlog();
+        let unfinished = backlog + self.recovering_nodes();
+        if unfinished == 0 {
+            self.ended = true;
+            return;
+        }
+        let now = self.now();
+        let plan = &self.plan;
+        let drain = self.drain.get_or_insert_with(|| {
+            // On slow machines one step can take as long as the protection's estimate for all of the work.
+            let settle_us = plan.protection.at_rest_us(plan).max(plan.end_us) - plan.quiesce_us;
+            Drain {
+                began: now,
+                initial_backlog: backlog,
+                lowest: unfinished,
+                last_progress: now,
+                patience_ns: settle_us.saturating_mul(1_000).max(MIN_PATIENCE_NS),
+                is_abandoned: false,
+            }
+        });
+        if unfinished < drain.lowest {
+            drain.lowest = unfinished;
+            drain.last_progress = now;
+        }
+        let is_stuck = now.0 - drain.last_progress.0 >= drain.patience_ns;
+        drain.is_abandoned = !is_stuck && now >= TIME_LIMIT;
+        if is_stuck || drain.is_abandoned {
+            self.ended = true;
+            return;
+        }
+        let interval_ns = ((now.0 - drain.began.0) / INTERVAL_DIVISOR).max(MIN_INTERVAL_NS);
+        self.timeline.at(now.plus_ns(interval_ns), Due::End);
+    }
+}

@@ -1,0 +1,139 @@
+//! Liveness, loss causes, draining and the standard clocks, with a third-party program.
+
+use crate::own_protection::{outcome, scenario};
+use bytes::Bytes;
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::{Scenario, generate};
+use groundhog_sim::program::prelude::*;
+use groundhog_sim::program::protected;
+use std::time::{Duration, Instant, SystemTime};
+
+#[derive(Clone, Copy, PartialEq)]
+enum Behaviour {
+    Healthy,
+    FailsToReopen,
+    HangsOnReopen,
+    ReopensSlowly,
+    WithholdsAfterRestart,
+    RefusesAfterRestart(&'static str),
+    CrashesOnPacketsAfterRestart,
+    StopsReading,
+    HandlesSlowly,
+    ComparesClocks,
+}
+
+impl Program for Behaviour {
+    const ID: &'static str = "behaviour";
+    const EXPECTED_REFUSALS: &'static [&'static str] = &["declared"];
+
+    /// Liveness must be checked even if a program replaces the default invariants.
+    fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        vec![judged(Explained::default())]
+    }
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        let behaviour = *self;
+        Box::pin(async move {
+            let restarted = peer.life().0 > 0;
+            match behaviour {
+                Self::FailsToReopen if restarted => return peer.gives_up("store"),
+                Self::HangsOnReopen if restarted => return,
+                Self::ReopensSlowly if restarted => peer.host().sleep(Duration::from_secs(300)).await,
+                Self::StopsReading => return peer.ready(),
+                _ => {}
+            }
+            let booted = Instant::now();
+            peer.ready();
+            loop {
+                match (peer.next().await, behaviour) {
+                    (Work::Send(message), Self::WithholdsAfterRestart) if restarted => {
+                        peer.withhold(&message)
+                    }
+                    (Work::Send(message), _) => peer.send(&message, Bytes::new()),
+                    (Work::Packet(packet), Self::RefusesAfterRestart(why)) if restarted => {
+                        peer.refuse(packet, why)
+                    }
+                    (Work::Packet(_), Self::CrashesOnPacketsAfterRestart) if restarted => {
+                        peer.gives_up("store")
+                    }
+                    (Work::Packet(packet), Self::HandlesSlowly) => {
+                        peer.host().sleep(Duration::from_secs(20)).await;
+                        peer.act(packet);
+                    }
+                    (Work::Packet(packet), Self::ComparesClocks) => {
+                        let monotonic = Duration::from_nanos(peer.host().monotonic_now().0);
+                        assert!(booted.elapsed().abs_diff(monotonic) < Duration::from_micros(10));
+                        let wall = SystemTime::UNIX_EPOCH.elapsed().unwrap();
+                        assert!(wall.as_millis().abs_diff(peer.host().wall_now().0.into()) <= 1);
+                        peer.act(packet);
+                    }
+                    (Work::Packet(packet), _) => peer.act(packet),
+                }
+            }
+        })
+    }
+}
+
+fn run(behaviour: Behaviour, crashes: i64) -> Outcome {
+    let draws = [("crashes.at_time", crashes), ("load.after_quiesce_bursts", 12)];
+    outcome(&generate(&Scenario { protection: protected(behaviour), ..scenario(&draws) }, 1))
+}
+
+fn violated(outcome: &Outcome) -> Vec<&'static str> {
+    let mut ids: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
+    ids.dedup();
+    ids
+}
+
+#[test]
+fn a_node_that_never_becomes_ready_again_fails() {
+    for (behaviour, reason) in
+        [(Behaviour::FailsToReopen, "(store)"), (Behaviour::HangsOnReopen, "never finished")]
+    {
+        let outcome = run(behaviour, 10);
+        assert_eq!(violated(&outcome), ["recovery/ready"]);
+        assert!(outcome.violations[0].saw.contains(reason), "{:?}", outcome.violations);
+    }
+}
+
+#[test]
+fn a_node_that_is_ready_but_delivers_nothing_new_fails() {
+    use Behaviour::*;
+    for behaviour in [WithholdsAfterRestart, RefusesAfterRestart("undeclared"), CrashesOnPacketsAfterRestart]
+    {
+        assert_eq!(violated(&run(behaviour, 10)), ["recovery/delivers"]);
+    }
+}
+
+#[test]
+fn slow_recovery_and_declared_refusals_pass_and_count_as_skipped() {
+    for behaviour in [Behaviour::ReopensSlowly, Behaviour::RefusesAfterRestart("declared")] {
+        let outcome = run(behaviour, 10);
+        assert!(outcome.held(), "{:?}", outcome.violations);
+        assert!(outcome.counted("cases-skipped", "recovery/delivers") > 0);
+        assert_eq!(outcome.counted("cases-checked", "recovery/ready"), 4);
+    }
+}
+
+#[test]
+fn a_receiver_that_is_down_is_not_reported_as_a_partition() {
+    let outcome = run(Behaviour::Healthy, 10);
+    assert!(outcome.held(), "{:?}", outcome.violations);
+    assert!(outcome.losses.contains_key("receiver-not-ready") && !outcome.losses.contains_key("partition"));
+}
+
+#[test]
+fn a_shrinking_backlog_is_drained_and_a_stuck_one_fails() {
+    let slow = run(Behaviour::HandlesSlowly, 0);
+    assert!(slow.held(), "{:?}", slow.violations);
+    assert_eq!(slow.dispatched, slow.intended);
+    assert!(slow.counted("drained", "backlog") > 1_000);
+    assert_eq!(violated(&run(Behaviour::StopsReading, 0)), ["program/explained", "recovery/delivers"]);
+}
+
+#[test]
+#[cfg_attr(not(madsim), ignore = "only madsim intercepts the standard clocks")]
+fn the_standard_clocks_show_simulated_time() {
+    let outcome = run(Behaviour::ComparesClocks, 0);
+    assert!(outcome.held() && outcome.dispatched > 0, "{:?}", outcome.violations);
+}
