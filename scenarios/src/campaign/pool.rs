@@ -3,8 +3,10 @@
 //! Promise: what reaches the sink, and in which order, does not depend on how many workers there are; what is held back
 //! to keep that order is bounded.
 
+use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::{Condvar, Mutex};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::{Condvar, Mutex, PoisonError};
 
 /// How many jobs a worker may have done beyond the oldest one that is not done: as long as one run of a scenario of
 /// days takes, others do some hundred runs of scenarios of seconds.
@@ -16,10 +18,15 @@ struct Queue<I, J, T, S> {
     /// Results that are held back.
     waiting: BTreeMap<usize, (J, T)>,
     sink: S,
+    /// The first panic of a worker. Its result will never arrive, so the other workers must not wait for it.
+    panic: Option<Box<dyn Any + Send>>,
 }
 
 /// Does `work` for each of `jobs` on `workers` threads, and hands the results to `sink` in the order of the jobs. `work` is told
-/// its worker's number.
+/// its worker's number. `jobs` and `sink` run under the pool's lock, so expensive steps belong in `work`.
+///
+/// # Panics
+/// If `jobs`, `work` or `sink` panics, no further job starts, and the panic continues in the caller once running jobs have ended.
 pub fn run<J: Send, T: Send>(
     workers: usize,
     jobs: impl Iterator<Item = J> + Send,
@@ -27,35 +34,49 @@ pub fn run<J: Send, T: Send>(
     sink: impl FnMut(J, T) + Send,
 ) {
     assert!(workers > 0, "somebody has to work");
-    let (jobs, waiting) = (jobs.fuse().enumerate(), BTreeMap::new());
-    let queue = Mutex::new(Queue { jobs, delivered: 0, waiting, sink });
-    let (delivered, most_ahead) = (Condvar::new(), AHEAD * workers);
-    let lock = || queue.lock().expect("no worker panics while it holds the queue");
-    let is_ahead = |queue: &mut Queue<_, _, _, _>| queue.waiting.len() >= most_ahead;
-    let labour = |worker| loop {
-        let queue = delivered.wait_while(lock(), is_ahead);
-        let next = queue.expect("no worker panics while it holds the queue").jobs.next();
-        let Some((number, job)) = next else { return };
-        let result = work(worker, &job);
-        let Queue { delivered: until, waiting, sink, .. } = &mut *lock();
-        waiting.insert(number, (job, result));
-        while let Some((job, result)) = waiting.remove(until) {
-            sink(job, result);
-            *until += 1;
+    let jobs = jobs.fuse().enumerate();
+    let queue = Mutex::new(Queue { jobs, delivered: 0, waiting: BTreeMap::new(), sink, panic: None });
+    let changed = Condvar::new();
+    let must_wait =
+        |queue: &mut Queue<_, _, _, _>| queue.panic.is_none() && queue.waiting.len() >= AHEAD * workers;
+    // A poisoned lock means that `jobs` or `sink` panicked in another worker.
+    let next_job = || {
+        let mut queue = changed.wait_while(queue.lock().ok()?, must_wait).ok()?;
+        if queue.panic.is_some() { None } else { queue.jobs.next() }
+    };
+    let run_jobs = |worker| {
+        while let Some((number, job)) = next_job() {
+            let result = work(worker, &job);
+            let Ok(mut queue) = queue.lock() else { return };
+            let Queue { delivered, waiting, sink, .. } = &mut *queue;
+            waiting.insert(number, (job, result));
+            while let Some((job, result)) = waiting.remove(delivered) {
+                sink(job, result);
+                *delivered += 1;
+            }
+            changed.notify_all();
         }
-        delivered.notify_all();
+    };
+    let run_worker = &|worker| {
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| run_jobs(worker))) {
+            queue.lock().unwrap_or_else(PoisonError::into_inner).panic.get_or_insert(panic);
+            changed.notify_all();
+        }
     };
     std::thread::scope(|scope| {
         for worker in 0..workers {
-            let labour = &labour;
-            scope.spawn(move || labour(worker));
+            scope.spawn(move || run_worker(worker));
         }
     });
+    if let Some(panic) = queue.into_inner().unwrap_or_else(PoisonError::into_inner).panic {
+        resume_unwind(panic);
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::Barrier;
 
     #[test]
     fn results_come_in_order_for_any_number_of_workers() {
@@ -76,29 +97,36 @@ mod tests {
 
     #[test]
     fn a_long_job_keeps_no_other_worker_waiting() {
-        use std::sync::atomic::{AtomicU64, Ordering};
-        use std::time::{Duration, Instant};
-        let (done, meanwhile) = (AtomicU64::new(0), AtomicU64::new(0));
-        let began = Instant::now();
-        run(
-            2,
-            0..=300_u64,
-            |_, job| {
-                // The first takes as long as all others together, or, where they wait for it, as long as a person does.
-                while *job == 0
-                    && done.load(Ordering::Relaxed) < 300
-                    && began.elapsed() < Duration::from_secs(20)
-                {
-                    std::thread::yield_now();
+        let first_and_last = Barrier::new(2);
+        let work = |_, job: &u64| {
+            if matches!(job, 0 | 300) {
+                first_and_last.wait();
+            }
+        };
+        let mut delivered = 0;
+        run(2, 0..=300, work, |_, ()| delivered += 1);
+        assert_eq!(delivered, 301);
+    }
+
+    #[test]
+    fn a_panic_reaches_the_caller_even_if_the_backlog_is_full() {
+        for (culprit, at) in [("work", 0), ("sink", 0), ("jobs", 3 * AHEAD)] {
+            let step = |name: &'static str, job: usize| {
+                if (name, job) == (culprit, at) {
+                    resume_unwind(Box::new(name));
                 }
-                if *job == 0 {
-                    meanwhile.store(done.load(Ordering::Relaxed), Ordering::Relaxed);
+            };
+            let backlog_is_full = Barrier::new(2);
+            let work = |_, job: &usize| {
+                if [0, 2 * AHEAD].contains(job) {
+                    backlog_is_full.wait();
                 }
-                done.fetch_add(1, Ordering::Relaxed)
-            },
-            |_, _| (),
-        );
-        assert_eq!(meanwhile.into_inner(), 300, "others were done meanwhile");
+                step("work", *job);
+            };
+            let jobs = (0..).inspect(|job| step("jobs", *job));
+            let panic = catch_unwind(AssertUnwindSafe(|| run(2, jobs, work, |job, ()| step("sink", job))));
+            assert_eq!(panic.expect_err("the pool panics").downcast_ref(), Some(&culprit));
+        }
     }
 
     #[test]
