@@ -64,7 +64,8 @@ impl RunFolder {
             // Only now does nobody else write into it.
             let left = left_in(path).map_err(failed)?;
             if !left.is_empty() {
-                let earlier = earlier(path, began.trim()).map_err(failed)?;
+                let earlier =
+                    earlier(path, began.trim()).inspect_err(|_| mark_stale(path)).map_err(failed)?;
                 for name in left {
                     fs::rename(path.join(&name), earlier.join(&name)).map_err(failed)?;
                 }
@@ -78,6 +79,18 @@ impl RunFolder {
     /// Where it is.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Appends `.stale` to the names of the reports, if their verdict is outdated and they cannot be rewritten.
+    pub fn mark_stale(&self) {
+        mark_stale(&self.path);
+    }
+}
+
+/// Best effort: the caller already reports a write error. Renaming within a folder usually works on a full disk.
+fn mark_stale(folder: &Path) {
+    for name in ["summary.json", "junit.xml", "report.html"] {
+        let _ = fs::rename(folder.join(name), folder.join(format!("{name}.stale")));
     }
 }
 

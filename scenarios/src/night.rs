@@ -27,6 +27,15 @@ pub struct Night {
     pub commit: Option<String>,
 }
 
+/// The number of seeds reserved for each day, which is more than any nightly run uses.
+pub const SEEDS_A_DAY: u64 = 100_000_000;
+
+/// The first seed reserved for the UTC day that contains this Unix time.
+pub const fn first_seed_of_day(time_s: u64) -> u64 {
+    const SECONDS_A_DAY: u64 = 86_400;
+    (time_s / SECONDS_A_DAY).saturating_mul(SEEDS_A_DAY)
+}
+
 /// How many nights back something counts that a scenario found, or cost.
 const RECENT: usize = 7;
 
@@ -128,6 +137,10 @@ pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result
             let number = said("SLURM_ARRAY_TASK_ID")?.checked_sub(said("SLURM_ARRAY_TASK_MIN")?)? + 1;
             Some((number, said("SLURM_ARRAY_TASK_COUNT")))
         };
+        if kubernetes().is_none() && is_partial_array(said, of.and_then(|of| of.parse().ok())) {
+            let cause = "this Slurm array holds only some of the shards, so `auto` cannot number them";
+            return Err(format!("{cause}: pass K/N, such as $SLURM_ARRAY_TASK_ID/4"));
+        }
         let gitlab = || Some((said("CI_NODE_INDEX").filter(|number| *number > 0)?, said("CI_NODE_TOTAL")));
         let names = "JOB_COMPLETION_INDEX, SLURM_ARRAY_TASK_ID, CI_NODE_INDEX";
         let none = || format!("none of {names} is set: name the shard, such as 2/4");
@@ -143,6 +156,15 @@ pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result
         }
         _ => Err("expected K/N with K from 1 to N, such as 2/4".to_owned()),
     }
+}
+
+/// Whether Slurm reruns selected tasks, as with `sbatch --array=3`. Its variables then describe the selection, not the original array.
+fn is_partial_array(variable: impl Fn(&str) -> Option<u32>, shards: Option<u32>) -> bool {
+    let Some(min) = variable("SLURM_ARRAY_TASK_MIN") else { return false };
+    let Some(count) = variable("SLURM_ARRAY_TASK_COUNT") else { return false };
+    let has_gaps = variable("SLURM_ARRAY_TASK_MAX").is_some_and(|max| max.saturating_sub(min) >= count);
+    let has_too_few = shards.map_or(count == 1, |shards| count < shards);
+    has_gaps || (has_too_few && min > 1)
 }
 
 #[cfg(test)]
@@ -201,6 +223,8 @@ mod tests {
             [("SLURM_ARRAY_TASK_ID", "7"), ("SLURM_ARRAY_TASK_MIN", "5"), ("SLURM_ARRAY_TASK_COUNT", "4")];
         let (kubernetes, gitlab) =
             ([("JOB_COMPLETION_INDEX", "0")], [("CI_NODE_INDEX", "4"), ("CI_NODE_TOTAL", "4")]);
+        let rerun =
+            [("SLURM_ARRAY_TASK_ID", "3"), ("SLURM_ARRAY_TASK_MIN", "3"), ("SLURM_ARRAY_TASK_COUNT", "1")];
         for (text, environment, expected) in [
             ("2/4", &[][..], Some((2, 4))),
             ("auto", &slurm, Some((3, 4))),
@@ -208,6 +232,9 @@ mod tests {
             ("auto", &gitlab, Some((4, 4))),
             ("auto", &kubernetes, None),
             ("auto", &[], None),
+            ("auto", &rerun, None),
+            ("auto/4", &rerun, None),
+            ("3/4", &rerun, Some((3, 4))),
             ("0/4", &[], None),
             ("5/4", &[], None),
             ("2", &[], None),

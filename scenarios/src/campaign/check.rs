@@ -57,7 +57,7 @@ enum Said {
 /// # Errors
 /// When that process cannot be started or says something else.
 pub fn again(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Option<Failure>> {
-    let program = std::env::current_exe()?;
+    let program = super::executable::path()?;
     let (process, input) = started(&program, plan, manner, false)?;
     let output = heard(process, input, &manner.stop)?;
     let whose = whose(plan);

@@ -1,6 +1,7 @@
 //! Many seeds of one target or several: which there are, running them on all cores, and what came of them.
 
 pub mod check;
+pub mod executable;
 pub mod monitor;
 pub mod pool;
 pub mod series;
@@ -15,6 +16,8 @@ use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use monitor::{Monitor, Reason};
+use std::any::Any;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tally::Tally;
@@ -53,6 +56,14 @@ fn told_by(monitor: &Monitor) -> Cut {
     }
 }
 
+/// Reports a panic outside the simulation, such as in a protection's plan generator, as the failure of one seed.
+fn panic_failure(scenario: &str, seed: u64, panic: &(dyn Any + Send)) -> Failure {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
+    let saw = format!("seed {seed} of {scenario} panicked outside the simulation: {message}");
+    Failure::new(Exit::Incomplete, "groundhog itself", saw)
+}
+
 impl Campaign {
     /// Makes these runs, each a seed and a target, and says whether any of it was cut short: a limit that is hit once all runs are
     /// done cuts nothing. `progress` is told after each run. The tally is behind a lock so that the monitor can print what was
@@ -70,13 +81,13 @@ impl Campaign {
             cut_short.fetch_or(is_stopped, Ordering::Relaxed);
             is_stopped
         };
-        let plan = |(seed, target): (u64, usize)| (target, self.targets[target].plan(seed, &self.bugs));
         // Gives nothing where there was no time for a run, or not for all of it: that says nothing of the seed.
-        let work = |worker, (target, plan): &(usize, Plan)| {
+        let run_seed = |worker, seed: u64, target: usize| {
             if is_stopped() {
                 return None;
             }
-            let mut ended = monitor.run(worker, *target, plan.seed, || self.one(*target, plan));
+            let plan = self.targets[target].plan(seed, &self.bugs);
+            let mut ended = monitor.run(worker, target, plan.seed, || self.one(target, &plan));
             if let Ok((outcome, _)) = &mut ended
                 && outcome.cut == Some(Cut::Interrupted)
             {
@@ -86,12 +97,22 @@ impl Campaign {
                 }
                 outcome.cut = Some(told_by(monitor));
             }
-            Some(ended)
+            Some((plan, ended))
         };
-        pool::run(self.jobs, runs.take_while(|_| !is_stopped()).map(plan), work, |(target, plan), ended| {
-            if let Some(ended) = ended {
-                tally.lock().expect("the tally's holders do not panic").add(target, plan, ended);
+        let work = |worker, &(seed, target): &(u64, usize)| {
+            catch_unwind(AssertUnwindSafe(|| run_seed(worker, seed, target)))
+        };
+        pool::run(self.jobs, runs.take_while(|_| !is_stopped()), work, |(seed, target), result| {
+            let mut tally = tally.lock().expect("the tally's holders do not panic");
+            match result {
+                Ok(Some((plan, ended))) => tally.add(target, plan, ended),
+                Ok(None) => tally.lanes[target].postpone(seed),
+                Err(panic) => {
+                    let failure = panic_failure(self.targets[target].scenario(), seed, &*panic);
+                    tally.lanes[target].fail(seed, failure);
+                }
             }
+            drop(tally);
             progress();
         });
         cut_short.into_inner()

@@ -5,10 +5,12 @@
 
 use super::signals;
 use crate::command::time;
+use crate::print::text;
 use clap::Args;
 use clap::builder::TypedValueParser;
 use groundhog_reports::{Exit, count};
 use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
@@ -19,6 +21,9 @@ pub(super) const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// How long runs have to stop themselves once they are told to.
 const GRACE: Duration = Duration::from_secs(2);
+
+/// The default of `--max-memory`.
+const DEFAULT_MEMORY_MIB: u64 = 4_096;
 
 /// Says what is known, and how the command ends that could not wait.
 pub type GiveUp<'a> = &'a (dyn Fn() -> Exit + Sync);
@@ -64,7 +69,7 @@ fn is_stuck(work: Receiver<()>, grace: Duration, tells: &dyn Fn() -> bool, asked
 #[derive(Args, Clone, Copy, Debug)]
 pub struct Limits {
     /// Memory that the process may hold, in MiB.
-    #[arg(long = "max-memory", value_name = "MIB", default_value = "4096",
+    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB,
         value_parser = clap::value_parser!(u64).range(1..=1_048_576).map(|mib| mib << 20))]
     pub memory_bytes: u64,
     /// Real time that one run may take, once its plan is drawn.
@@ -75,6 +80,19 @@ pub struct Limits {
 impl Limits {
     /// None at all.
     pub const NONE: Self = Self { run_time: Duration::MAX, memory_bytes: u64::MAX };
+
+    /// If memory use cannot be measured, rejects a limit that the user chose, and warns that the default limit is off.
+    fn check_enforceable(self) -> std::io::Result<()> {
+        if self.memory_bytes == Self::NONE.memory_bytes || resident_bytes().is_some() {
+            return Ok(());
+        }
+        let cause = "this system does not report memory use (on Linux, mount /proc)";
+        if self.memory_bytes != DEFAULT_MEMORY_MIB << 20 {
+            return Err(std::io::Error::other(format!("--max-memory cannot be enforced: {cause}")));
+        }
+        text::err(format_args!("warning: running without a memory limit: {cause}\n"));
+        Ok(())
+    }
 }
 
 /// Why everything is to stop.
@@ -139,8 +157,9 @@ impl Monitor {
     /// Listens for requests to end from now on.
     ///
     /// # Errors
-    /// When the system gives no thread or no signal handler.
+    /// When the system gives no thread or no signal handler, or cannot enforce the memory limit.
     pub fn listen(limits: Limits) -> std::io::Result<Self> {
+        limits.check_enforceable()?;
         signals::listen().map(|()| Self::new(limits))
     }
 
@@ -148,9 +167,10 @@ impl Monitor {
     pub fn run<T>(&self, worker: usize, target: usize, seed: u64, run: impl FnOnce() -> T) -> T {
         let runs = || self.runs.lock().expect("watching does not panic");
         runs().insert(worker, (target, seed, Instant::now()));
-        let done = run();
+        // A run that panics must not stay registered and trigger the watchdog later.
+        let done = catch_unwind(AssertUnwindSafe(run));
         runs().remove(&worker);
-        done
+        done.unwrap_or_else(|panic| resume_unwind(panic))
     }
 
     /// Why everything was told to stop, if it was.
@@ -181,6 +201,8 @@ impl Monitor {
             let is_over = Instant::now() >= end || self.is_stopped();
             stop.fetch_or(is_over, Ordering::Relaxed) || is_over
         };
+        // Work whose time is already over must not get a head start on the first poll.
+        tells();
         watched(Duration::MAX, tells, give_up, work)
     }
 
@@ -198,7 +220,7 @@ impl Monitor {
         }
         let Limits { run_time: limit, memory_bytes: limit_bytes } = self.limits;
         let runs = self.runs.lock().expect("watching does not panic");
-        if let Some((target, seed, _)) = runs.values().find(|(_, _, since)| since.elapsed() > limit) {
+        if let Some((target, seed, _)) = runs.values().find(|(_, _, since)| since.elapsed() >= limit) {
             return Some(Reason::RunTime { target: *target, seed: *seed, limit });
         }
         let bytes = resident_bytes()?;
@@ -208,9 +230,7 @@ impl Monitor {
 
 /// What the process holds in memory, where the system says so.
 fn resident_bytes() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1_024)
+    memory_stats::memory_stats().map(|stats| stats.physical_mem as u64)
 }
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ pub fn is_interrupted() -> bool {
 pub fn listen() -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let hang_up = hears_hang_up(&status).then(SignalKind::hangup);
+    let hang_up = hears_hang_up(&status).unwrap_or_else(child_hears_hang_up).then(SignalKind::hangup);
     let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hang_up);
     let mut signals = runtime.block_on(async { kinds.map(signal).collect::<io::Result<Vec<_>>>() })?;
     let count = move || {
@@ -55,12 +55,18 @@ fn is_another(last: Option<Instant>, now: Instant) -> bool {
 }
 
 /// Whether the loss of its terminal ends this process, from what the system says of it. Under `nohup` it does not, and who
-/// listens would undo that; where the system does not say, the signal is left as it is.
-fn hears_hang_up(status: &str) -> bool {
+/// listens would undo that; `None` if the status does not list ignored signals.
+fn hears_hang_up(status: &str) -> Option<bool> {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
     // SIGHUP is signal 1, which is bit 0.
-    ignored.is_some_and(|mask| mask & 1 == 0)
+    ignored.map(|mask| mask & 1 == 0)
+}
+
+/// The same check without `/proc`: a child inherits ignored signals, so it survives its own SIGHUP only under `nohup`.
+fn child_hears_hang_up() -> bool {
+    let status = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
+    status.is_ok_and(|status| status.code().is_none())
 }
 
 #[cfg(test)]
@@ -82,11 +88,11 @@ mod tests {
     #[test]
     fn a_lost_terminal_is_heard_of_unless_somebody_said_to_ignore_it() {
         for (status, hears) in [
-            ("SigBlk:\t0000000000000000\nSigIgn:\t0000000000001000\nSigCgt:\t0\n", true),
-            ("SigIgn:\t0000000000000001\n", false),
-            ("SigIgn:\t0000000000001001\n", false),
-            ("SigIgn:\tno number\n", false),
-            ("", false),
+            ("SigBlk:\t0000000000000000\nSigIgn:\t0000000000001000\nSigCgt:\t0\n", Some(true)),
+            ("SigIgn:\t0000000000000001\n", Some(false)),
+            ("SigIgn:\t0000000000001001\n", Some(false)),
+            ("SigIgn:\tno number\n", None),
+            ("", None),
         ] {
             assert_eq!(hears_hang_up(status), hears, "{status:?}");
         }

@@ -4,10 +4,11 @@
 
 use super::Ended;
 use groundhog_reports::{Failure, Totals};
-use groundhog_sim::outcome::Outcome;
+use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
 
 /// What came of one target's runs.
 #[derive(Clone, Serialize, Deserialize)]
@@ -17,6 +18,9 @@ pub struct Lane {
     pub totals: Totals,
     /// The first seed that none of its runs had yet.
     pub next_seed: u64,
+    /// Seeds that were in progress when the campaign stopped. Later seeds may have finished before them.
+    #[serde(default)]
+    postponed: BTreeSet<u64>,
     /// Of what was done elsewhere nobody has them in order.
     #[serde(skip)]
     fingerprints: Sha256,
@@ -33,6 +37,8 @@ pub struct Tally {
     /// The run itself, where only one was asked for.
     pub only: Option<(Plan, Outcome)>,
     keep_only: bool,
+    /// Whether an interrupted run that found nothing is left for a resumed campaign instead of being counted.
+    pub is_resumable: bool,
 }
 
 impl Tally {
@@ -41,24 +47,25 @@ impl Tally {
         let lane = |scenario| Lane {
             totals: Totals::new(scenario),
             next_seed: 0,
+            postponed: BTreeSet::new(),
             fingerprints: Sha256::new_with_prefix(b"groundhog campaign\0"),
             differs: None,
             failed: None,
         };
-        Self { lanes: scenarios.map(lane).collect(), only: None, keep_only }
+        Self { lanes: scenarios.map(lane).collect(), only: None, keep_only, is_resumable: false }
     }
 
     /// Adds one run; those of one target come in order of seed.
     pub fn add(&mut self, target: usize, plan: Plan, ended: Ended) {
         let lane = &mut self.lanes[target];
-        lane.next_seed = lane.next_seed.max(plan.seed.saturating_add(1));
         let (outcome, difference) = match ended {
             Ok(ended) => ended,
-            Err(failure) => {
-                lane.failed.get_or_insert((plan.seed, *failure));
-                return;
-            }
+            Err(failure) => return lane.fail(plan.seed, *failure),
         };
+        if self.is_resumable && outcome.cut == Some(Cut::Interrupted) && outcome.violations.is_empty() {
+            return lane.postpone(plan.seed);
+        }
+        lane.mark_done(plan.seed);
         lane.totals.add(Totals::of_run(&plan, &outcome, difference.is_some()));
         lane.fingerprints.update(plan.seed.to_le_bytes());
         lane.fingerprints.update(outcome.fingerprint);
@@ -86,6 +93,27 @@ impl Tally {
 }
 
 impl Lane {
+    fn mark_done(&mut self, seed: u64) {
+        self.next_seed = self.next_seed.max(seed.saturating_add(1));
+        self.postponed.remove(&seed);
+    }
+
+    /// Records a seed that produced no outcome.
+    pub fn fail(&mut self, seed: u64, failure: Failure) {
+        self.mark_done(seed);
+        self.failed.get_or_insert((seed, failure));
+    }
+
+    /// Records a seed that was scheduled but did not finish.
+    pub fn postpone(&mut self, seed: u64) {
+        self.postponed.insert(seed);
+    }
+
+    /// Whether a resumed campaign still has to run `seed`.
+    pub fn is_pending(&self, seed: u64) -> bool {
+        seed >= self.next_seed || self.postponed.contains(&seed)
+    }
+
     /// Adds other seeds of the same target.
     pub fn add(&mut self, more: Self) {
         fn first(one: &mut Option<(u64, Failure)>, other: Option<(u64, Failure)>) {
@@ -93,6 +121,7 @@ impl Lane {
         }
         self.totals.add(more.totals);
         self.next_seed = self.next_seed.max(more.next_seed);
+        self.postponed.extend(more.postponed);
         first(&mut self.differs, more.differs);
         first(&mut self.failed, more.failed);
     }

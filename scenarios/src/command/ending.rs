@@ -90,6 +90,11 @@ impl Unwritten {
         if self.0.len() > MOST {
             text::err(format_args!("error: and {} more reports were not written\n", self.0.len() - MOST));
         }
+        self.amend(failures);
+    }
+
+    /// Adds a failure for the missing files if the command would otherwise pass.
+    pub fn amend(&self, failures: &mut Vec<Failure>) {
         if failures.is_empty() && !self.0.is_empty() {
             let files = format!("{} could not be written", counted(self.0.len() as u64, "report"));
             failures.push(Failure::new(Exit::Wrong, "files", files));

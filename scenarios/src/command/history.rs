@@ -2,7 +2,7 @@
 
 use super::{Result, answered};
 use crate::print::text;
-use crate::results::history::read;
+use crate::results::history_file::History;
 use clap::Args;
 use groundhog_reports::history::{Night, OfScenario, Trouble, figure_words};
 use groundhog_reports::{Exit, count, counted, labelled, simulated, table};
@@ -24,7 +24,10 @@ const LABEL: usize = 20;
 
 /// Answers.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let (nights, is_cut) = read(&arguments.file)?;
+    let history = History::read(&arguments.file)?;
+    let is_cut = history.ends_truncated;
+    let notes = truncation_notes(&history);
+    let nights = history.into_nights();
     let Some(last) = nights.last() else {
         let (file, whole) = (arguments.file.display(), if is_cut { "whole " } else { "" });
         return Err(
@@ -42,9 +45,18 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
         (Some(name), None) => of_failures(&nights, name)?,
     };
-    let cut = "The last entry of the file is incomplete, and was left out.";
-    let cut = is_cut.then(|| format!("\n{}\n", text::wrapped(cut, text::width(), 0)));
-    answered(&(answer + &cut.unwrap_or_default()))
+    answered(&(answer + &notes))
+}
+
+/// Names the entries that were skipped because a crash truncated them.
+fn truncation_notes(history: &History) -> String {
+    let note = |line: &usize| {
+        let is_last = history.ends_truncated && history.truncated_lines.last() == Some(line);
+        let entry = if is_last { "The last entry".to_owned() } else { format!("Line {line}") };
+        let note = format!("{entry} of the file is incomplete, and was left out.");
+        format!("\n{}\n", text::wrapped(&note, text::width(), 0))
+    };
+    history.truncated_lines.iter().map(note).collect()
 }
 
 /// Everything that failed.

@@ -4,13 +4,15 @@
 
 use super::{Result, is_within, nightly, taken};
 use crate::campaign::monitor::{Limits, Monitor};
-use crate::results::saved::{Saved, Share};
+use crate::print::text;
+use crate::results::history::HistoryTarget;
+use crate::results::saved::{self, Saved};
+use crate::results::share::Share;
 use crate::results::{Results, Shown, history};
 use crate::simulate::Manner;
 use crate::target;
 use clap::Args;
 use groundhog_reports::Exit;
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 #[derive(Args)]
@@ -32,21 +34,33 @@ pub struct Arguments {
 
 /// Joins them.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let mut shards = Vec::new();
     for folder in &arguments.folders {
         if is_within(folder, &arguments.out) {
             let (out, folder) = (arguments.out.display(), folder.display());
             return Err(format!("--out {out} would move {folder} away: name another folder").into());
         }
-        shards.push((Saved::read(folder)?, folder));
+    }
+    history::check_location(arguments.history.as_deref(), &arguments.out)?;
+    // Archive the previous report first, so that a merge that fails does not leave an old verdict in place.
+    let out = taken(&arguments.out, None)?;
+    history::check(arguments.history.as_deref(), &arguments.out)?;
+    let mut shards = Vec::new();
+    let mut errors = Vec::new();
+    for folder in &arguments.folders {
+        match Saved::read(folder) {
+            Ok(saved) => shards.push((saved, folder.as_path())),
+            Err(error) => {
+                text::err(format_args!("warning: no shard results: {error}\n"));
+                errors.push((folder, error));
+            }
+        }
     }
     // So that everything comes in the order in which one machine meets it.
     shards.sort_by_key(|(saved, _)| saved.share.shards.first().copied());
-    let share = joined(&shards)?;
+    let shares: Vec<_> = shards.iter().map(|(saved, folder)| (&saved.share, *folder)).collect();
+    let share = Share::join(&shares)?;
     let targets = share.night.targets()?;
     let bugs = share.night.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
-    arguments.history.as_deref().map_or(Ok(()), |file| history::check(file, &arguments.out))?;
-    let out = taken(&arguments.out, None)?;
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat = |target: usize, seed: u64| nightly::repeat(&targets[target], seed, &bugs);
     let of = share.of;
@@ -56,34 +70,22 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         out: Some(out),
         shown: arguments.shown,
         share: Some(share),
-        history: arguments.history.clone(),
+        history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: true }),
         ..Results::new(&targets, &bugs, &repeat, false)
     };
     monitor.during(&|| results.give_up(&monitor), || {
         for (saved, folder) in shards {
             results.add_saved(saved, folder);
         }
+        for (folder, error) in errors {
+            // A shard that never started leaves an empty folder or none, and is reported as missing.
+            let is_absent = matches!(folder.join(saved::FILE).try_exists(), Ok(false));
+            if !is_absent || (missing.is_empty() && !folder.is_dir()) {
+                results.add_unreadable(error.to_string());
+            }
+        }
         results.add_unfinished(missing.into_iter(), of, "is missing");
         results.write_failing(&Manner::stopped_by(&monitor.stop), &monitor);
     });
     Ok(results.finish(monitor.reason().as_ref()))
-}
-
-/// What they are of, together.
-fn joined(shards: &[(Saved, &PathBuf)]) -> Result<Share> {
-    let (first, folder) = &shards[0];
-    let mut joined = Share { shards: BTreeSet::new(), ..first.share.clone() };
-    for (Saved { share, .. }, other) in shards {
-        if (&share.night, share.of) != (&joined.night, joined.of) {
-            let (one, other) = (folder.display(), other.display());
-            let nights = format!("`{}` and `{}`", joined.whole, share.whole);
-            return Err(format!("{one} and {other} are of two nights: {nights}").into());
-        }
-        if let Some(twice) = share.shards.intersection(&joined.shards).next() {
-            let other = other.display();
-            return Err(format!("{other} has shard {twice}, which another folder has, too").into());
-        }
-        joined.shards.extend(&share.shards);
-    }
-    Ok(joined)
 }

@@ -8,15 +8,17 @@ use super::corpus::Folders;
 use super::random_settings::NightlyPhase;
 use super::self_test::{self, SEEDS};
 use super::{Jobs, Result, YEAR, command, enough_seeds, given, taken, time};
-use crate::campaign::Campaign;
 use crate::campaign::monitor::{Limits, Monitor};
+use crate::campaign::{Campaign, executable};
 use crate::catalogue::{CATALOGUE, scenario_of};
 use crate::corpus::{self, Corpus};
-use crate::night::{self, Night, Shard};
+use crate::night::{self, Night, SEEDS_A_DAY, Shard};
 use crate::print::progress::Progress;
 use crate::print::text;
-use crate::results::history;
-use crate::results::saved::{self, Saved, Share};
+use crate::results::history::{self, HistoryTarget};
+use crate::results::history_file::History;
+use crate::results::saved::{self, Saved};
+use crate::results::share::Share;
 use crate::results::{Results, Shown};
 use crate::self_test::{Case, Terms};
 use crate::simulate::Manner;
@@ -81,9 +83,6 @@ pub struct Arguments {
     limits: Limits,
 }
 
-/// Seeds of one day: no night has as many.
-const SEEDS_A_DAY: u64 = 100_000_000;
-
 fn shard(text: &str) -> Result<Shard, String> {
     night::shard(text, |name| std::env::var(name).ok())
 }
@@ -105,20 +104,24 @@ fn can_find(bugs: &[Bug], targets: &[Target]) -> Result<()> {
 
 /// Runs it.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let now_s = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
     if let Some(file) = &arguments.write_list {
-        let list = text::as_json(&listed(arguments)?);
+        let list = text::as_json(&listed(arguments, now_s)?);
         std::fs::write(file, list).map_err(unusable(file))?;
         return Ok(Exit::Passed);
     }
-    arguments.history.as_deref().map_or(Ok(()), |file| history::check(file, &arguments.out))?;
-    // First of all: whoever reads the folder must not take last night for this one, however this one ends.
-    let share = listed(arguments).map(|night| {
-        let (whole, Shard { number, of }) = (whole(arguments, &night), arguments.shard);
-        Share { night, whole, shards: [number].into(), of }
-    });
-    let interrupted = share.as_ref().ok().and_then(|share| Saved::interrupted(&arguments.out, share));
+    history::check_location(arguments.history.as_deref(), &arguments.out)?;
+    let share = requested_share(arguments, now_s);
+    // An invalid call leaves unfinished work in place for the corrected call.
+    let interrupted = Saved::unfinished(&arguments.out)
+        .filter(|saved| share.as_ref().ok().is_none_or(|share| resumes(arguments, share, &saved.share)));
+    // Archive the previous report before returning any error, so that its verdict is not taken for this run's.
     let out = taken(&arguments.out, interrupted.as_ref().map(|_| saved::FILE))?;
-    let share = share?;
+    let mut share = share?;
+    history::check(arguments.history.as_deref(), &arguments.out)?;
+    if let Some(saved) = &interrupted {
+        share = Share { build: share.build, ..saved.share.clone() };
+    }
     let night = share.night.clone();
     let targets = night.targets()?;
     let bugs = night.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
@@ -139,9 +142,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         out: Some(out),
         shown: arguments.shown,
         share: Some(share),
-        history: arguments.history.clone(),
+        history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: false }),
         ..Results::new(&targets, &bugs, &repeat, false)
     };
+    results.tally().is_resumable = true;
     if let Some(saved) = interrupted {
         text::err("note: this night was killed, and goes on\n");
         results.resume(saved, &arguments.out);
@@ -152,16 +156,52 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     Ok(results.finish(monitor.reason().as_ref()))
 }
 
+/// The work that this call does if it starts from the beginning.
+fn requested_share(arguments: &Arguments, now_s: u64) -> Result<Share> {
+    let night = listed(arguments, now_s)?;
+    let whole = whole(arguments, &night);
+    let Shard { number, of } = arguments.shard;
+    let warn = |error: &_| text::err(format_args!("warning: cannot identify this build: {error}\n"));
+    let build = executable::build_id().inspect_err(warn).ok();
+    Ok(Share { night, whole, shards: [number].into(), of, started_s: Some(now_s), build })
+}
+
+/// Whether this call continues the unfinished run in its output folder. Prints the reason if it does not.
+fn resumes(arguments: &Arguments, requested: &Share, saved: &Share) -> bool {
+    let mut night = requested.night.clone();
+    // The default first seed and the weights depend on the date and the history, and both may have changed since the interruption.
+    if arguments.list.is_none() && Saved::is_recent(&arguments.out) {
+        night.first_seed = arguments.from.unwrap_or(saved.night.first_seed);
+        for ((_, weight), (_, saved_weight)) in night.shares.iter_mut().zip(&saved.night.shares) {
+            *weight = *saved_weight;
+        }
+    }
+    let is_same_shard = requested.shards == saved.shards && requested.of == saved.of;
+    let difference = if !is_same_shard || night != saved.night || whole(arguments, &night) != saved.whole {
+        "different options, seeds or commit"
+    } else if requested.build_differs(saved) {
+        "a different build"
+    } else {
+        return true;
+    };
+    text::err(format_args!(
+        "note: not resuming the unfinished run in {}: it used {difference}\n",
+        arguments.out.display()
+    ));
+    false
+}
+
 /// Which seeds it takes: as a list says, or else as the day, the scenarios of this commit and the history have it.
-fn listed(arguments: &Arguments) -> Result<Night> {
+fn listed(arguments: &Arguments, now_s: u64) -> Result<Night> {
     if let Some(file) = &arguments.list {
         let list = read_text(file).map_err(unusable(file))?;
         return serde_json::from_str(&list).map_err(|error| format!("{}: {error}", file.display()).into());
     }
     let shares = night::shares(&arguments.scenarios)?;
-    let (nights, _) = arguments.history.as_deref().map(history::read).transpose()?.unwrap_or_default();
+    let nights =
+        arguments.history.as_deref().map(History::read).transpose()?.unwrap_or_default().into_nights();
     // The first seed of a day is the same on every machine, and is told, so that a night can be repeated.
-    let day = u64::try_from(jiff::Timestamp::now().as_second() / 86_400).unwrap_or(0) * SEEDS_A_DAY;
+    let day = night::first_seed_of_day(now_s);
     let today =
         nights.iter().map(|night| night.next_seed).filter(|next| (day..day + SEEDS_A_DAY).contains(next));
     let first_seed = arguments.from.unwrap_or_else(|| today.max().unwrap_or(day));
@@ -320,9 +360,17 @@ impl Worker<'_> {
             check_every: Some(CHECKED_EVERY),
         };
         // A night that goes on has some of them.
-        let next: Vec<u64> = results.tally().lanes.iter().map(|lane| lane.next_seed).collect();
-        let mut runs =
-            self.night.runs(self.arguments.shard).filter(|(seed, target)| *seed >= next[*target]).peekable();
+        let is_pending = |(seed, target): &(u64, usize)| results.tally().lanes[*target].is_pending(*seed);
+        let mut runs = self.night.runs(self.arguments.shard).filter(is_pending).peekable();
+        let shrink = || {
+            if !self.monitor.is_stopped() {
+                results.cut_down(Some(end), &budget, &|| results.give_up(self.monitor));
+            }
+        };
+        // A run that was interrupted while shrinking may have no seeds left.
+        if runs.peek().is_none() {
+            shrink();
+        }
         while runs.peek().is_some() && Instant::now() < end && !self.monitor.is_stopped() {
             let left = end.saturating_duration_since(Instant::now());
             // Most of a short night is left for what its first seeds break. Where the seeds are counted all of them come first, so that
@@ -338,9 +386,7 @@ impl Worker<'_> {
                     results.write_so_far();
                 })
             });
-            if !self.monitor.is_stopped() {
-                results.cut_down(Some(end), &budget, &|| results.give_up(self.monitor));
-            }
+            shrink();
         }
         progress.finish();
     }

@@ -6,8 +6,10 @@
 pub mod causes;
 pub mod failures;
 pub mod history;
+pub mod history_file;
 mod random;
 pub mod saved;
+pub mod share;
 mod told;
 
 use crate::campaign::monitor::{GiveUp, Monitor, Reason};
@@ -31,8 +33,10 @@ use groundhog_reports::{
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
-use saved::{Share, SmallestCases};
+use history::HistoryTarget;
+use saved::SmallestCases;
 use sha2::{Digest, Sha256};
+use share::Share;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -89,7 +93,7 @@ pub struct Results<'a> {
     /// Which shards of which night these are, where they are any.
     pub share: Option<Share>,
     /// The file that a night is added to when it is over.
-    pub history: Option<PathBuf>,
+    pub history: Option<HistoryTarget>,
     /// When it began.
     pub began: Instant,
     /// What came of the seeds.
@@ -339,11 +343,15 @@ impl<'a> Results<'a> {
         } else {
             unwritten.take(self.write(state));
         }
-        let mut told = self.told(state);
-        if let Some(file) = &self.history {
-            unwritten.take(self.remember(file, &told));
+        if let Some(history) = &self.history {
+            self.remember(history, state, &mut unwritten);
         }
+        let mut told = self.told(state);
+        let written_exit = exit(&told.2);
         unwritten.tell(&mut told.2);
+        if exit(&told.2) != written_exit {
+            self.correct_verdict(&told);
+        }
         let mut report = self.report(&told);
         let repeat = only.as_ref().map(|(plan, _)| (self.repeat)(0, plan.seed));
         report.run = only.as_ref().map(|(plan, outcome)| (plan, outcome));
@@ -369,6 +377,15 @@ impl<'a> Results<'a> {
             }
         }
         print_failures(&told.2, self.shown.json)
+    }
+
+    /// Rewrites reports that may say PASSED although a later write failed.
+    fn correct_verdict(&self, told: &Told) {
+        let Some(folder) = &self.out else { return };
+        // Written like an interim report, without histograms: they hold no verdict, and the disk may be full.
+        if write(folder.path(), &self.report(told), true).is_err() {
+            folder.mark_stale();
+        }
     }
 
     /// Ends a command in which a run does not stop: writes and prints what is known.

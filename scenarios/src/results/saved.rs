@@ -3,10 +3,11 @@
 //! Promise: everything that a report tells follows from what is saved, so that several shards and one whole night are told alike.
 
 use super::failures::Smallest;
+use super::share::{SAME_RUN_WINDOW, Share};
 use super::{Results, State, folder_name};
+use crate::campaign::monitor::Reason;
 use crate::campaign::tally::Lane;
 use crate::command::Result;
-use crate::night::Night;
 use crate::print::columns::{self, Until};
 use crate::random_settings::RandomTally;
 use crate::shrinking::TEXT_COLUMNS;
@@ -14,25 +15,12 @@ use crate::target::{read_text, unusable};
 use groundhog_reports::{Exit, Failure, Part, Story, write_files};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The file, beside the summary of a night.
 pub const FILE: &str = "night.msgpack";
-
-/// Which shards of a night are told of.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Share {
-    /// The night.
-    pub night: Night,
-    /// The command that does all of it again.
-    pub whole: String,
-    /// Their numbers, from 1 on.
-    pub shards: BTreeSet<u32>,
-    /// How many shards the night has.
-    pub of: u32,
-}
 
 /// The smallest cases, by what a cause is known by, each with the target and the seed that it was cut down from.
 pub type SmallestCases = BTreeMap<(&'static str, &'static str), (usize, u64, Smallest)>;
@@ -58,9 +46,15 @@ pub struct Saved {
 }
 
 impl Saved {
-    /// What lies in the folder of this night, if that was killed.
-    pub fn interrupted(folder: &Path, share: &Share) -> Option<Self> {
-        Self::read(folder).ok().filter(|saved| !saved.is_over && saved.share == *share)
+    /// Reads the state in `folder` if its run was killed or interrupted.
+    pub fn unfinished(folder: &Path) -> Option<Self> {
+        Self::read(folder).ok().filter(|saved| !saved.is_over)
+    }
+
+    /// Whether the state in `folder` was saved too recently to be that of the previous day's run.
+    pub fn is_recent(folder: &Path) -> bool {
+        let modified = std::fs::metadata(folder.join(FILE)).and_then(|metadata| metadata.modified());
+        modified.is_ok_and(|time| time.elapsed().unwrap_or_default() < SAME_RUN_WINDOW)
     }
 
     /// Reads what lies in the folder of a night.
@@ -83,15 +77,19 @@ impl Results<'_> {
     pub(super) fn save(&self, folder: &Path, state: State<'_>) -> Result<()> {
         let Some(share) = self.share.clone() else { return Ok(()) };
         let (tally, more) = (self.tally(), self.more());
-        let reason = if let State::Stopped(reason) = state { Some(reason) } else { None };
-        let stopped = reason.map(|reason| self.stopped(reason, &tally));
+        // A signal says nothing about the code under test, so the run can resume. An exceeded limit is a finding.
+        let is_over = !matches!(state, State::Running | State::Stopped(Reason::Interrupted));
+        let stopped = match state {
+            State::Stopped(reason) if is_over => Some(self.stopped(reason, &tally)),
+            _ => None,
+        };
         let saved = Saved {
             share,
             ran: self.ran(&more),
             lanes: tally.lanes.clone(),
             parts: more.parts.clone(),
             failures: more.failures.iter().cloned().chain(stopped).collect(),
-            is_over: !matches!(state, State::Running),
+            is_over,
             smallest: more.smallest.clone(),
             detected_after: more.detected_after.clone(),
             random: more.random.clone(),
@@ -105,7 +103,7 @@ impl Results<'_> {
     /// Goes on where an earlier process was killed in `folder`, whose files it left there. Unless its parts all passed they are done
     /// again: there may have been too little time.
     pub fn resume(&self, mut saved: Saved, folder: &Path) {
-        if saved.parts.iter().any(|part| part.passed < part.of) {
+        if saved.parts.iter().any(|part| part.passed < part.of || part.verdict != Exit::Passed) {
             saved.parts.clear();
             saved.failures.clear();
         }
@@ -146,6 +144,11 @@ impl Results<'_> {
                 self.more().smallest.insert(key, (target, seed, smallest));
             }
         }
+    }
+
+    /// Reports a shard folder that cannot be read.
+    pub fn add_unreadable(&self, error: String) {
+        self.more().add_failures(vec![Failure::new(Exit::Wrong, "files", error)]);
     }
 
     /// Shards of which not everything is here, and why. Each is repeated alone.

@@ -4,7 +4,7 @@
 
 use super::causes::Cause;
 use super::failures::{self, Smallest};
-use super::saved::Share;
+use super::share::Share;
 use super::{More, Results, State};
 use crate::campaign::monitor::Reason;
 use crate::campaign::tally::{Lane, Tally};

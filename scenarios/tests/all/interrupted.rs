@@ -1,9 +1,7 @@
 //! Whoever ends the command, a person, a timeout or a terminal that is gone: it says what it found, and how to go on.
-#![cfg(target_os = "linux")]
 
 use crate::common::{
-    HANG_UP, INTERRUPT, TERMINATE, block, command, err, is_ignored, labelled, out, pasted_in, send,
-    wait_until_it_listens,
+    HANG_UP, INTERRUPT, TERMINATE, block, command, err, labelled, out, pasted_in, send, wait_until_it_listens,
 };
 use std::io::Read;
 use std::path::Path;
@@ -19,7 +17,10 @@ fn started(command: &mut Command) -> Child {
 
 /// Ends the command with a signal as soon as it listens.
 fn ended(arguments: &[&str], folder: &Path, signal: u32) -> Output {
-    let mut process = started(command(arguments).current_dir(folder));
+    // Under `nohup` the command would inherit an ignored SIGHUP.
+    let mut command = Command::new("env");
+    command.args(["--default-signal=HUP", env!("CARGO_BIN_EXE_groundhog")]).args(arguments);
+    let mut process = started(command.env_remove("CARGO_PKG_NAME").current_dir(folder));
     wait_until_it_listens(&mut process, signal);
     send(&process, signal);
     process.wait_with_output().expect("it ends")
@@ -36,10 +37,11 @@ fn says_that_it_was_interrupted(output: &Output, text: &str, repeats: &str) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_series_says_after_how_many_runs_it_was_ended() {
     let folder = tempfile::tempdir().expect("a folder");
     let series = [&["run", "lane-interleaving", "--seeds", "1000000", "--jobs", "1"], SMALL].concat();
-    for signal in [TERMINATE, HANG_UP].into_iter().filter(|signal| !is_ignored(*signal)) {
+    for signal in [TERMINATE, HANG_UP] {
         let output = ended(&series, folder.path(), signal);
         let text = out(&output);
         says_that_it_was_interrupted(&output, &text, "run lane-interleaving --seeds 1000000 ");
@@ -53,6 +55,7 @@ fn a_series_says_after_how_many_runs_it_was_ended() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_night_says_what_it_had_no_time_for() {
     let folder = tempfile::tempdir().expect("a folder");
     let night = ["nightly", "--for", "1h", "--from", "5", "--jobs", "1"];
@@ -118,6 +121,7 @@ fn a_sweep_goes_on_where_it_was_ended() {
 
 /// `timeout` sends its signal to the process, and again to the group that the process is in.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn the_two_signals_of_a_timeout_are_one_request_and_nothing_is_told_twice() {
     let folder = tempfile::tempdir().expect("a folder");
     let series = [&["run", "lane-interleaving", "--seeds", "1000000", "--check"], SMALL].concat();
@@ -133,6 +137,7 @@ fn the_two_signals_of_a_timeout_are_one_request_and_nothing_is_told_twice() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn what_was_told_to_outlive_its_terminal_does() {
     let series = [&["run", "lane-interleaving", "--seeds", "1000000", "--jobs", "1"], SMALL].concat();
     let groundhog = env!("CARGO_BIN_EXE_groundhog");
@@ -149,6 +154,7 @@ fn what_was_told_to_outlive_its_terminal_does() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn what_has_nothing_to_tell_before_it_is_done_ends_at_once_and_says_so() {
     let folder = tempfile::tempdir().expect("a folder");
     let ramp = ["size", "custody", "--lost", "64", "--seed", "5"];
@@ -160,6 +166,7 @@ fn what_has_nothing_to_tell_before_it_is_done_ends_at_once_and_says_so() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_ramp_and_a_bench_that_are_interrupted_end_with_3_and_the_block() {
     let folder = tempfile::tempdir().expect("a folder");
     for arguments in
@@ -171,6 +178,7 @@ fn a_ramp_and_a_bench_that_are_interrupted_end_with_3_and_the_block() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn interrupted_examinations_are_neither_held_nor_failed() {
     for (arguments, word) in [
         (&["corpus"][..], "INCOMPLETE   "),

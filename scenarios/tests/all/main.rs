@@ -14,6 +14,8 @@ mod interrupted;
 mod judge;
 mod lost_output;
 mod nightly;
+mod nightly_history;
+mod nightly_recovery;
 mod pages;
 mod recipes;
 mod replay;

@@ -87,11 +87,11 @@ fn a_night_with_a_failing_regression_case_fails_and_one_without_time_is_incomple
     let built_in = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")).expect("a folder");
     assert_eq!(summary["parts"][0]["of"], built_in.count() + 1);
 
-    let short = groundhog_in(folder.path(), &[NIGHT, &["--for", "50ms"]].concat());
+    let short = groundhog_in(folder.path(), &[NIGHT, &["--for", "1ms"]].concat());
     says(folder.path(), &short, 3, "INCOMPLETE");
     let text = out(&short);
     assert!(!text.contains("FAILED") && text.contains("INCOMPLETE   self-test   no time for"), "{text}");
-    assert!(text.contains("partial-undo") && text.contains("--for 50ms --from 5"), "{text}");
+    assert!(text.contains("partial-undo") && text.contains("--for 1ms --from 5"), "{text}");
     let earlier = std::fs::read_dir(folder.path().join("out/nightly/earlier")).expect("it was moved");
     assert_eq!(earlier.count(), 1, "what the first night left is whole and apart");
     // Whoever reads the folder of a night that could not begin must not find the night before.

@@ -287,7 +287,7 @@ fn journal_name(plan: &Plan, settings: &Settings, invariants: Invariants) -> Str
     hash.update(plan.to_json());
     hash.update(format!("{settings:?} {invariants:?}"));
     // Another build may do other things; where the system does not say what the program is, its version has to do.
-    let program = std::env::current_exe().and_then(fs::metadata);
+    let program = crate::campaign::executable::path().and_then(fs::metadata);
     let built = program.and_then(|program| Ok((program.len(), program.modified()?)));
     if let Ok((length, modified)) = built {
         let age = modified.duration_since(UNIX_EPOCH).unwrap_or_default();

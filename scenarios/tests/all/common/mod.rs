@@ -85,22 +85,17 @@ pub const HANG_UP: u32 = 1;
 pub const INTERRUPT: u32 = 2;
 pub const TERMINATE: u32 = 15;
 
-/// Whether the line `mask` of a process's status holds a signal.
-fn has_signal(process: &str, mask: &str, signal: u32) -> bool {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
-    let found = status.lines().find_map(|line| line.strip_prefix(mask));
+/// Whether a process has a handler for a signal.
+fn has_handler(process: u32, signal: u32) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("this test needs /proc");
+    let found = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
     let found = found.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
     found.is_some_and(|mask| mask & (1 << (signal - 1)) != 0)
 }
 
-/// Whether whoever started these tests wants nobody to hear of a signal, as `nohup` does.
-pub fn is_ignored(signal: u32) -> bool {
-    has_signal("self", "SigIgn:", signal)
-}
-
 /// Waits until a process would rather hear of a signal than end by it.
 pub fn wait_until_it_listens(process: &mut Child, signal: u32) {
-    while !has_signal(&process.id().to_string(), "SigCgt:", signal) {
+    while !has_handler(process.id(), signal) {
         assert!(process.try_wait().expect("it can be asked").is_none(), "it ended before it was told to");
         std::thread::sleep(std::time::Duration::from_millis(5));
     }
@@ -110,4 +105,31 @@ pub fn wait_until_it_listens(process: &mut Child, signal: u32) {
 pub fn send(process: &Child, signal: u32) {
     let sent = Command::new("kill").args([format!("-{signal}"), process.id().to_string()]).status();
     assert!(sent.is_ok_and(|status| status.success()));
+}
+
+/// Asserts the exit code and a part of the output. Returns standard output followed by standard error.
+#[track_caller]
+pub fn assert_exit(output: &Output, code: i32, expected: &str) -> String {
+    let text = out(output) + &err(output);
+    assert_eq!(output.status.code(), Some(code), "{text}");
+    assert!(text.contains(expected), "no `{expected}` in: {text}");
+    text
+}
+
+fn verdict_in(json: &str) -> String {
+    serde_json::from_str::<Value>(json).expect("JSON")["verdict"].as_str().expect("a verdict").to_owned()
+}
+
+/// The verdict in a folder's `summary.json`, if that exists.
+pub fn saved_verdict(folder: &Path) -> Option<String> {
+    std::fs::read_to_string(folder.join("summary.json")).ok().as_deref().map(verdict_in)
+}
+
+/// The verdict of each line in a folder's `history.jsonl`.
+pub fn history_verdicts(folder: &Path) -> Vec<String> {
+    std::fs::read_to_string(folder.join("history.jsonl"))
+        .expect("a history")
+        .lines()
+        .map(verdict_in)
+        .collect()
 }

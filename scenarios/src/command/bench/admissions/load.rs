@@ -163,7 +163,9 @@ impl Load {
     fn begin(&self) -> Option<(Instant, Admitting)> {
         let mut next = self.next.lock().expect("beginning does not panic");
         let now = Instant::now();
-        let goes_on = now < self.until && !self.stop.load(std::sync::atomic::Ordering::Relaxed);
+        // Measure at least one admission, even if the tasks start late on a busy machine.
+        let has_time = *next == 0 || now < self.until;
+        let goes_on = has_time && !self.stop.load(std::sync::atomic::Ordering::Relaxed);
         let verified = self.prepared.get(*next).filter(|_| goes_on)?;
         *next += 1;
         Some((now, self.node.admit(verified)))

@@ -92,7 +92,7 @@ fn live(judge: &mut Judge, base: &Path, bugs: &[Bug], kill: Option<(u64, Duratio
     judge.born();
     let all = judge.seen.len();
     let (new, again) = if kill.is_some() { (u64::MAX, AGAIN.min(all)) } else { (NEW_AT_THE_END, all) };
-    let mut command = Command::new(std::env::current_exe()?);
+    let mut command = Command::new(crate::campaign::executable::path()?);
     command.args(["bench-worker", "--life", &judge.life.to_string(), "--new", &new.to_string(), "--dir"]);
     command.arg(base).args(bugs.iter().flat_map(|bug| ["--bug", bug.id()]));
     // A signal to the group ends whoever asks in good order, and the worker by its closed output.
