@@ -1,13 +1,13 @@
 #!/bin/sh
-# A night by cron. `cargo install --path scenarios` installs the command; then, in `crontab -e`:
+# A nightly run from cron. Install the command with `cargo install --path scenarios`, then add this line with `crontab -e`:
 #
 #   15 1 * * *  /path/to/repository/scenarios/ci/cron.sh /where/results/go
 #
-# cron mails what this prints: nothing after a night that passed, and what failed after any other.
+# cron mails any output, so this script prints the report only if the run did not pass.
 set -u
 cd "${1:?name the folder where results go}" || exit 2
 PATH="$HOME/.cargo/bin:$PATH"
-told=$(groundhog nightly --for "${TIME:-6h}" --history history.jsonl 2>&1)
+report=$(groundhog nightly --for "${TIME:-6h}" --history history.jsonl 2>&1)
 code=$?
-[ "$code" = 0 ] || printf '%s\n' "$told"
+[ "$code" = 0 ] || printf '%s\n' "$report"
 exit "$code"

@@ -1,10 +1,14 @@
-# A night on four machines of GitHub Actions: put it into .github/workflows/ of the repository. Each machine annotates what it found;
-# the last job joins it, and its exit code is that of the whole night.
+# A nightly run on four GitHub Actions runners. Copy this file to .github/workflows/. Each shard annotates its failures, and the
+# last job merges the shards and gives the verdict.
 name: nightly
 on:
   schedule:
     - cron: "15 1 * * *"
   workflow_dispatch:
+permissions:
+  contents: read
+# Overlapping runs would restore the same history, and one of their entries would be lost.
+concurrency: groundhog-nightly
 jobs:
   shard:
     runs-on: ubuntu-latest
@@ -15,14 +19,15 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: cargo install --path scenarios --locked
-      # The number of this run gives all machines the same seeds, and each night others.
-      - run: groundhog nightly --for 4h --from ${{ github.run_number }}00000000 --shard ${{ matrix.shard }}/4 --out shards/${{ matrix.shard }}
+      # The run number gives all shards the same seeds, even after midnight or in a rerun, and gives each run new ones.
+      - run: exec groundhog nightly --for 4h --from ${{ github.run_number }}00000000 --shard ${{ matrix.shard }}/4 --out shards/${{ matrix.shard }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
           name: shard-${{ matrix.shard }}
           path: shards
           include-hidden-files: true
+          overwrite: true
   night:
     needs: shard
     if: always()
@@ -35,14 +40,28 @@ jobs:
           pattern: shard-*
           path: shards
           merge-multiple: true
-      - uses: actions/cache@v4
+      # Restore and save are separate steps because actions/cache saves only if the job succeeds.
+      - uses: actions/cache/restore@v4
         with:
           path: history.jsonl
-          key: history-${{ github.run_id }}
+          key: history-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: history-
       - run: groundhog merge shards/* --history history.jsonl
+      - uses: actions/cache/save@v4
+        if: always()
+        with:
+          path: history.jsonl
+          key: history-${{ github.run_id }}-${{ github.run_attempt }}
+      # GitHub evicts caches, so keep a copy.
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: history
+          path: history.jsonl
+          overwrite: true
       - uses: actions/upload-artifact@v4
         if: always()
         with:
           name: night
           path: out/merged
+          overwrite: true

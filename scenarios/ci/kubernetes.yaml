@@ -1,32 +1,44 @@
-# A night on four pods of Kubernetes. It needs an image with the command, such as one that is built by
+# The Job that kubernetes.sh submits, after filling in the values between @ signs. It needs Kubernetes 1.29 or later, a
+# ReadWriteMany volume claim named `night`, and an image with the command, for example:
 #
 #   FROM rust:1.95
 #   COPY . /groundhog
 #   RUN cargo install --path /groundhog/scenarios --locked
-#
-# and a volume that all pods write to. Give every night another first seed, and once the job is over join what is on the volume:
-#
-#   kubectl create -f kubernetes.yaml && kubectl wait --for=condition=complete --timeout=8h job/groundhog
-#   groundhog merge /night/shards/* --out /night/merged --history /night/history.jsonl
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: groundhog
+  name: groundhog-@RUN@
 spec:
   completions: 4
   parallelism: 4
   completionMode: Indexed
+  # Ends the Job even if its pods never start. It leaves room for a shard of 6 hours to resume once.
+  activeDeadlineSeconds: 46800
+  ttlSecondsAfterFinished: 604800
+  # A failing shard does not stop the others. An evicted or killed pod is replaced and resumes; a verdict is final.
+  backoffLimitPerIndex: 2
+  podFailurePolicy:
+    rules:
+      - action: Ignore
+        onPodConditions:
+          - type: DisruptionTarget
+            status: "True"
+      - action: FailIndex
+        onExitCodes:
+          operator: In
+          values: [1, 2, 3, 4, 5, 6]
   template:
     spec:
       restartPolicy: Never
       containers:
         - name: shard
-          image: registry.example/groundhog
-          # A shard that finds something is a job that is done: the merge tells of it.
-          command: ["sh", "-c", "groundhog nightly --for 6h --from $FIRST_SEED --shard auto/4 --out /night/shards/$JOB_COMPLETION_INDEX || true"]
-          env:
-            - name: FIRST_SEED
-              value: "2026122100000000"
+          image: "@IMAGE@"
+          workingDir: /night
+          # `exec` lets SIGTERM reach groundhog, which then saves its progress.
+          command:
+            - sh
+            - -c
+            - exec groundhog nightly --for "@TIME@" --list runs/@RUN@/list.json --shard auto/4 --out "runs/@RUN@/shards/$JOB_COMPLETION_INDEX"
           volumeMounts:
             - name: night
               mountPath: /night

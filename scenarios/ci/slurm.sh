@@ -1,20 +1,60 @@
 #!/bin/sh
-# A night on a cluster with Slurm, in a folder that all of its machines see. `cargo install --path scenarios` installs the command; then
+# A nightly run on a Slurm cluster. Install the command, change to a folder that all nodes share, and run one of:
 #
-#   scenarios/ci/slurm.sh
+#   slurm.sh                 start a run in a new folder below runs/
+#   slurm.sh runs/NAME 2,4   rerun or resume these tasks of that run
 #
-# It submits itself as an array, waits for that, joins what the machines found, and ends with the exit code of the whole night.
+# The script submits itself as an array, waits, merges the shards into out/merged, and exits with the code of the merge.
+# Settings: TIME (6h), SHARDS (4), and SBATCH_TIMELIMIT (TIME plus 15 minutes).
 #SBATCH --job-name=groundhog
 #SBATCH --cpus-per-task=4
-#SBATCH --output=shard-%a.log
+#SBATCH --requeue
+#SBATCH --open-mode=append
+#SBATCH --signal=B:TERM@60
 set -u
 PATH="$HOME/.cargo/bin:$PATH"
+
+# Slurm's variables describe only the submitted tasks, so a rerun takes its settings from the run's folder.
+load_run() {
+  read -r shards duration <"$run/settings" && PATH="$(cd "$run/bin" && pwd):$PATH"
+}
+
+# The list gives every task the same seeds, whenever it starts. The copy gives it the same build, even after an upgrade.
+create_run() {
+  mkdir -p runs && mkdir "$run" "$run/bin" &&
+    cp "$(command -v groundhog)" "$run/bin/groundhog" &&
+    echo "${SHARDS:-4} ${TIME:-6h}" >"$run/settings" &&
+    load_run &&
+    groundhog nightly --history history.jsonl --write-list "$run/list.json"
+}
+
+# Without a limit of its own, a task gets the partition's default, which may be shorter than the run.
+limit_minutes() {
+  echo "$duration" | awk '{
+    for (rest = $0; match(rest, /[0-9.]+ *[a-z]+/); rest = substr(rest, RSTART + RLENGTH)) {
+      part = substr(rest, RSTART, RLENGTH)
+      minutes += part * (part ~ /h/ ? 60 : part ~ /m$|min/ ? 1 : part ~ /[0-9 ]s/ ? 1 / 60 : 0)
+    }
+    print int(minutes) + 15
+  }'
+}
+
+submit() {
+  sbatch --wait --array="$1" --time="${SBATCH_TIMELIMIT:-$(limit_minutes)}" --output="$run/shard-%a.log" "$0" "$run"
+}
+
+run=${1:-runs/$(date -u +%Y%m%d-%H%M%S)-$$}
+run=${run%/}
 if [ -n "${SLURM_ARRAY_TASK_ID:-}" ]; then
-  exec groundhog nightly --for "${TIME:-6h}" --list list.json --shard auto --out "shards/$SLURM_ARRAY_TASK_ID"
+  load_run || exit 2
+  task=$SLURM_ARRAY_TASK_ID
+  exec groundhog nightly --for "$duration" --list "$run/list.json" --shard "$task/$shards" --out "$run/shards/$task"
+elif [ $# = 0 ]; then
+  create_run && submit "1-$shards"
+else
+  load_run || exit 2
+  submit "${2:?name the tasks to rerun, such as 2,4}"
 fi
-# Every machine has to know the same list, also when it begins after midnight.
-groundhog nightly --history history.jsonl --write-list list.json || exit
-rm -rf shards
-# What a shard found, or that it is missing, is told by the merge.
-sbatch --wait --array="1-${SHARDS:-4}" "$0"
-exec groundhog merge shards/* --history history.jsonl
+echo "To rerun tasks: $0 $run TASKS"
+# Merge even if a step above failed: that archives the previous report and names the missing shards.
+exec groundhog merge "$run"/shards/* --history history.jsonl

@@ -1,0 +1,34 @@
+#!/bin/sh
+# A nightly run on four Kubernetes pods. Run it on a machine or pod that has kubectl and groundhog and mounts the Job's volume:
+#
+#   IMAGE=registry.example/groundhog@sha256:... kubernetes.sh /night
+#
+# The script submits kubernetes.yaml, waits, merges the shards into merged/, and exits with the code of the merge.
+# Name the image by digest, so that a replacement pod runs the same build. TIME sets the duration (6h).
+set -u
+image=${IMAGE:?name the container image}
+manifest=$(cd "$(dirname "$0")" && pwd)/kubernetes.yaml
+cd "${1:?name the mount point of the volume}" || exit 2
+# Each run has its own folder, so an earlier result can never stand in for a shard that did not start.
+run=$(date -u +%Y%m%d-%H%M%S)-$$
+
+# `kubectl wait --for=condition=complete` would not notice a failed Job.
+wait_for_job() {
+  errors=0
+  while [ "$errors" -lt 10 ]; do
+    if conditions=$(kubectl get "job/groundhog-$run" -o 'jsonpath={.status.conditions[?(@.status=="True")].type}'); then
+      case $conditions in *Complete* | *Failed*) return ;; esac
+      errors=0
+    else
+      errors=$((errors + 1))
+    fi
+    sleep 30
+  done
+}
+
+mkdir -p runs && mkdir "runs/$run" &&
+  groundhog nightly --history history.jsonl --write-list "runs/$run/list.json" &&
+  sed "s|@RUN@|$run|g; s|@TIME@|${TIME:-6h}|; s|@IMAGE@|$image|" "$manifest" | kubectl create -f - &&
+  wait_for_job
+# Merge even if a step above failed: that archives the previous report and names the missing shards.
+exec groundhog merge "runs/$run"/shards/* --out merged --history history.jsonl

@@ -1,0 +1,108 @@
+//! Runs the recipes in `ci/` with the real command, against the mock schedulers in `mocks/`.
+
+mod github;
+
+use crate::common::{assert_exit, history_verdicts, out, saved_verdict};
+use std::ffi::OsStr;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+const PASSING: (&str, &str) = ("MOCK_WORKLOAD", "handler-rejects --seeds 4");
+const FAILING: (&str, &str) = ("MOCK_WORKLOAD", "handler-rejects --seeds 4 --bug no-registry");
+const ENDLESS: (&str, &str) = ("MOCK_WORKLOAD", "handler-rejects");
+
+fn recipe_path(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("ci").join(name)
+}
+
+/// A command that finds the mocks first on its path.
+fn mocked(program: impl AsRef<OsStr>, folder: &Path) -> Command {
+    let path =
+        format!("{}/tests/all/recipes/mocks:{}", env!("CARGO_MANIFEST_DIR"), std::env::var("PATH").unwrap());
+    let mut command = Command::new(program);
+    command.current_dir(folder).env_clear().env("PATH", path).env("HOME", folder);
+    command.envs([("REAL_GROUNDHOG", env!("CARGO_BIN_EXE_groundhog")), PASSING]);
+    command
+}
+
+fn recipe(folder: &Path, call: &[&str], variables: &[(&str, &str)]) -> Output {
+    mocked(recipe_path(call[0]), folder).args(&call[1..]).envs(variables.iter().copied()).output().unwrap()
+}
+
+/// The run folder that the Slurm recipe printed.
+fn run_folder(output: &Output) -> String {
+    out(output).split_whitespace().find(|word| word.starts_with("runs/")).unwrap().to_owned()
+}
+
+#[test]
+fn cron_prints_only_if_the_run_did_not_pass() {
+    let folder = tempfile::tempdir().unwrap();
+    let passed = recipe(folder.path(), &["cron.sh", "."], &[]);
+    assert_eq!(assert_exit(&passed, 0, ""), "");
+    assert_exit(&recipe(folder.path(), &["cron.sh", "."], &[FAILING]), 1, "FAILED");
+    assert_eq!(history_verdicts(folder.path()), ["PASSED", "FAILED"]);
+}
+
+#[test]
+fn slurm_reruns_one_task_with_the_original_settings_and_build() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let first = recipe(folder, &["slurm.sh"], &[("SHARDS", "3"), ("MOCK_LOST", "2")]);
+    assert_exit(&first, 3, "shard 2 of 3 is missing");
+
+    let upgraded = folder.join(".cargo/bin/groundhog");
+    fs::create_dir_all(upgraded.parent().unwrap()).unwrap();
+    std::os::unix::fs::symlink("/bin/sh", upgraded).unwrap();
+    assert_exit(&recipe(folder, &["slurm.sh", &run_folder(&first), "2"], &[]), 0, "4 of 4 seeds");
+    assert_eq!(history_verdicts(folder), ["INCOMPLETE", "PASSED"]);
+}
+
+#[test]
+fn slurm_requests_enough_time_and_resumes_a_task_that_hit_the_limit() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let variables = [ENDLESS, ("TIME", "1h30m"), ("SHARDS", "2"), ("MOCK_TIME_LIMIT", "1")];
+    let first = recipe(folder, &["slurm.sh"], &variables);
+    assert_exit(&first, 3, "shard 2 of 2 was killed");
+    assert!(fs::read_to_string(folder.join("sbatch.arguments")).unwrap().contains(" --time=105 "));
+
+    let run = run_folder(&first);
+    assert_exit(&recipe(folder, &["slurm.sh", &run, "2"], &[("MOCK_TIME_LIMIT", "1")]), 3, "INCOMPLETE");
+    let log = fs::read_to_string(folder.join(run).join("shard-2.log")).unwrap();
+    assert!(log.contains("was killed, and goes on"), "{log}");
+}
+
+#[test]
+fn a_cluster_that_starts_no_shard_does_not_report_the_previous_verdict() {
+    let image = ("IMAGE", "groundhog");
+    for (call, report, outage) in [
+        (&["kubernetes.sh", "."][..], "merged", ("MOCK_LOST", "0123")),
+        (&["kubernetes.sh", "."], "merged", ("MOCK_REJECT", "1")),
+        (&["slurm.sh"], "out/merged", ("MOCK_LOST", "1234")),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let report = folder.path().join(report);
+        assert_exit(&recipe(folder.path(), call, &[image]), 0, "4 of 4 seeds");
+        assert_eq!(saved_verdict(&report).as_deref(), Some("PASSED"));
+        assert_exit(&recipe(folder.path(), call, &[image, outage]), 2, "none of the folders");
+        assert_eq!(saved_verdict(&report), None);
+        assert_eq!(history_verdicts(folder.path()), ["PASSED"]);
+    }
+}
+
+#[test]
+fn kubernetes_reports_a_lost_pod_and_a_failing_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let run =
+        |variable| recipe(folder.path(), &["kubernetes.sh", "."], &[("IMAGE", "a/b@sha256:0"), variable]);
+    assert_exit(&run(("MOCK_LOST", "2")), 3, "shard 3 of 4 is missing");
+    assert_exit(&run(FAILING), 1, "registry/handled-once");
+    assert_eq!(history_verdicts(folder.path()), ["INCOMPLETE", "FAILED"]);
+    let job = read_yaml(&folder.path().join("job.yaml"));
+    assert_eq!(job["spec"]["template"]["spec"]["containers"][0]["image"].as_str(), Some("a/b@sha256:0"));
+}
+
+fn read_yaml(path: &Path) -> yaml_rust2::Yaml {
+    yaml_rust2::YamlLoader::load_from_str(&fs::read_to_string(path).unwrap()).unwrap().remove(0)
+}
