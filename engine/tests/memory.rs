@@ -1,8 +1,6 @@
 //! A whole table of receiver streams takes at most 2 KiB of memory for each of them, everything that the engine keeps of it
 //! included: stream, window, accounting, and what commit and store know of its record.
 
-#![cfg(target_os = "linux")]
-
 use futures_util::future::BoxFuture;
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle};
@@ -108,6 +106,7 @@ fn resident_bytes() -> u64 {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn a_full_table_takes_two_kib_a_stream() {
     let host = Host::new(Arc::new(Forgetful::default()));
     let receiver = Arc::new(signer(0));

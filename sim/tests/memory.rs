@@ -45,6 +45,7 @@ fn run_all(seeds: std::ops::Range<u64>) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_thousand_runs_take_no_more_memory_than_a_hundred() {
     run_all(0..100);
     let after_100 = resident_kib();

@@ -179,7 +179,7 @@ fn a_poll_budget_ends_a_run_with_3_and_the_block() {
 #[test]
 fn a_watchdog_and_a_memory_limit_end_the_command_with_3_and_the_block() {
     for (limit, word) in
-        [(["--watchdog", "1ms"], "INCOMPLETE   real time"), (["--max-memory", "1"], "INCOMPLETE   memory")]
+        [(["--watchdog", "1ns"], "INCOMPLETE   real time"), (["--max-memory", "1"], "INCOMPLETE   memory")]
     {
         let more = [&["--seeds", "100000", "--jobs", "1"], &limit[..]].concat();
         let output = run("lane-interleaving", &more);
@@ -190,11 +190,15 @@ fn a_watchdog_and_a_memory_limit_end_the_command_with_3_and_the_block() {
 
 #[test]
 fn a_time_budget_runs_seeds_until_it_is_over() {
-    let output = run("crash-mid-batch", &["--for", "300ms"]);
-    assert!(matches!(output.status.code(), Some(0 | 1)), "{}", err(&output));
-    fingerprint(&output);
-    // One run of it takes a minute, and is stopped.
-    let output = groundhog(&["run", "week-of-churn", "--for", "300ms"]);
+    // Double the budget until this machine finishes more than one seed in it.
+    let run_for = |ms: u64| run("crash-mid-batch", &["--for", &format!("{ms}ms"), "--json"]);
+    let mut attempts = (0..14).map(|attempt| run_for(100 << attempt));
+    let output = attempts
+        .find(|output| json(output)["scenarios"][0]["seeds"].as_u64() > Some(1))
+        .expect("seeds are run");
+    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    // One seed of this scenario needs about a thousand times the budget, and is stopped.
+    let output = groundhog(&["run", "week-of-churn", "--for", "50ms"]);
     assert_eq!(output.status.code(), Some(3), "{}", out(&output));
     assert!(out(&output).contains("no seed was run in the time that there was"), "{}", out(&output));
 }

@@ -31,10 +31,11 @@ fn a_folder_that_is_gone_takes_no_verdict_away() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn an_output_that_is_full_hides_no_broken_invariant_and_is_no_success() {
     let folder = tempfile::tempdir().expect("a folder");
     for (series, code) in [(BROKEN, 1), (&["--seed", "0"], 3)] {
-        let Ok(full) = File::options().write(true).open("/dev/full") else { return };
+        let full = File::options().write(true).open("/dev/full").expect("this test needs /dev/full");
         let mut command = command(&[&["run", "crash-mid-batch"], SMALL, series].concat());
         command.current_dir(folder.path());
         let output = command.stdout(Stdio::from(full)).output().expect("the command runs");
@@ -50,8 +51,9 @@ fn an_output_that_is_full_hides_no_broken_invariant_and_is_no_success() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn errors_that_nobody_can_read_still_have_their_exit_code() {
-    let Ok(full) = File::options().write(true).open("/dev/full") else { return };
+    let full = File::options().write(true).open("/dev/full").expect("this test needs /dev/full");
     let ended = command(&["run", "nothing-of-this-name"]).stderr(Stdio::from(full)).status();
     assert_eq!(ended.expect("the command runs").code(), Some(2));
 }

@@ -21,13 +21,13 @@ addEventListener('load', () => {
     const inner = text.getBoundingClientRect(), outer = text.ownerSVGElement.getBoundingClientRect();
     if (inner.width && (inner.right > outer.right + 1 || inner.left < outer.left - 1)) found.push('cut off: ' + start(text));
   }
-  parent.postMessage(innerWidth + ' px: ' + (found.join('; ') || 'fine') + '\\n', '*');
+  // Synchronous, so the result is there when the parent's load event triggers the dump.
+  parent.document.getElementById('found').append(innerWidth + ' px: ' + (found.join('; ') || 'fine') + '\\n');
 });
 </script>";
 
 /// A page that shows another in both widths, and what is found there.
 const SHOW: &str = "<!doctype html><pre id=found></pre>
-<script>addEventListener('message', event => document.getElementById('found').append(event.data));</script>
 <iframe src=page.html style='border:0;height:900px;width:400px'></iframe>
 <iframe src=page.html style='border:0;height:900px;width:1400px'></iframe>";
 
@@ -48,9 +48,9 @@ fn look(browser: &str, page: &Path) -> String {
         "--disable-sync",
     ]);
     // It does not start as root otherwise.
-    command.args((fs::metadata("/proc/self").expect("Linux").uid() == 0).then_some("--no-sandbox"));
+    command.args((fs::metadata(&shown).expect("a file").uid() == 0).then_some("--no-sandbox"));
     command.arg(format!("--user-data-dir={}", folder.path().join("profile").display()));
-    command.args(["--virtual-time-budget=10000", "--dump-dom"]).arg(format!("file://{}", shown.display()));
+    command.args(["--allow-file-access-from-files", "--dump-dom"]).arg(format!("file://{}", shown.display()));
     let output = command.output().unwrap_or_else(|error| panic!("{browser}: {error}"));
     let shown = out(&output);
     let found = shown.split_once("<pre id=\"found\">").and_then(|(_, rest)| rest.split_once("</pre>"));
@@ -58,11 +58,9 @@ fn look(browser: &str, page: &Path) -> String {
 }
 
 #[test]
+#[ignore = "needs chromium, or the browser named in GROUNDHOG_BROWSER"]
 fn nothing_on_a_page_is_cut_off_and_no_script_fails() {
-    let Ok(browser) = std::env::var("GROUNDHOG_BROWSER") else {
-        eprintln!("GROUNDHOG_BROWSER names no browser, such as chromium: nobody looked at the pages");
-        return;
-    };
+    let browser = std::env::var("GROUNDHOG_BROWSER").unwrap_or_else(|_| "chromium".to_owned());
     let folder = tempfile::tempdir().expect("a folder");
     let call = |arguments: &[&str]| {
         let output = groundhog_in(folder.path(), arguments);
@@ -72,10 +70,7 @@ fn nothing_on_a_page_is_cut_off_and_no_script_fails() {
     let night = ["nightly", "handler-rejects", "registry-flood", "--from", "5", "--seeds", "2"];
     call(&[&night[..], &["--bug", "no-registry", "--history", "history", "--out", "night"]].concat());
     for page in ["one/report.html", "night/report.html", "night/nightly.html"] {
-        // A browser on a busy machine may end before both frames have told.
-        let mut looks = (0..5).map(|_| look(&browser, &folder.path().join(page)));
-        let found =
-            looks.find(|found| found.lines().count() == 2).expect("both frames tell, in one of five looks");
+        let found = look(&browser, &folder.path().join(page));
         let mut widths: Vec<&str> = found.lines().collect();
         widths.sort_unstable();
         assert_eq!(widths, ["1400 px: fine", "400 px: fine"], "{page}");

@@ -1,6 +1,5 @@
 //! `groundhog replay` as a process: what it shows of a run, how it fits, and how it ends.
 
-#[cfg(target_os = "linux")]
 use crate::common::{INTERRUPT, err, out, pasted, repeat, send, wait_until_it_listens};
 use serde_json::Value;
 use std::path::PathBuf;
@@ -310,8 +309,8 @@ fn columns_show_the_nodes_that_take_part_and_end_with_the_invariant() {
     assert_eq!(asked.split_whitespace().take(2).collect::<Vec<_>>(), ["n0", "n2"], "{asked}");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn ctrl_c_ends_long_work_with_3_and_the_block() {
     let long = Written::new("crash-mid-batch", &["--set", "nodes=2000", "--set", "crypto=keyed-hash"]);
     let path = long.path().display().to_string();

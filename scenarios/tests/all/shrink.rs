@@ -123,6 +123,7 @@ fn a_plan_is_shrunk_beside_itself_and_what_comes_out_depends_on_no_core() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
     let folder = tempfile::tempdir().expect("a folder");
     failing_plan(folder.path(), &[]);
@@ -133,25 +134,22 @@ fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
     assert!(out(&cut).contains("The time was over"), "{}", out(&cut));
 
     failing_plan(folder.path(), &["--set", "nodes=400"]);
-    let mut shrink = command(&[
-        "shrink",
-        "plan.json",
-        "--for",
-        "1h",
-        "--out",
-        "interrupted.json",
-        "--invariant",
-        invariant[1],
-    ])
-    .current_dir(folder.path())
-    .stdout(Stdio::piped())
-    .spawn()
-    .expect("the command runs");
-    // However far it has come, it ends in the same way.
-    wait_until_it_listens(&mut shrink, INTERRUPT);
-    std::thread::sleep(std::time::Duration::from_millis(1_500));
-    send(&shrink, INTERRUPT);
-    let output = shrink.wait_with_output().expect("it ends");
+    let arguments =
+        [&["shrink", "plan.json", "--for", "1h", "--out", "interrupted.json"], &invariant[..]].concat();
+    let interrupt_after = |delay_ms: u64| {
+        let mut shrink = command(&arguments)
+            .current_dir(folder.path())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("the command runs");
+        wait_until_it_listens(&mut shrink, INTERRUPT);
+        std::thread::sleep(std::time::Duration::from_millis(delay_ms));
+        send(&shrink, INTERRUPT);
+        shrink.wait_with_output().expect("it ends")
+    };
+    // A signal that arrives before the failure is reproduced gives exit code 3 and no plan. Then wait longer.
+    let mut attempts = (0..12).map(|attempt| interrupt_after(500 << attempt));
+    let output = attempts.find(|output| output.status.code() != Some(3)).expect("shrinking starts");
     assert_eq!(output.status.code(), Some(1), "{}", out(&output));
     let again = groundhog_in(folder.path(), &["run", "interrupted.json", "--no-shrink"]);
     assert!(out(&again).contains("FAILED   streams/old-or-new "), "{}", out(&again));

@@ -51,8 +51,11 @@ fn custody_stalls_with_64_lost_mails_until_they_are_spent() {
 
 #[test]
 fn the_same_question_has_the_same_answer() {
-    let ask = || out(&groundhog(&[SLOT_FLOOR, &["--seed", "5", "--json"]].concat()));
-    assert_eq!(ask(), ask());
+    let ask = || groundhog(&[SLOT_FLOOR, &["--seed", "5", "--json"]].concat());
+    let first = ask();
+    assert_eq!(first.status.code(), Some(0), "{}", err(&first));
+    assert_eq!(json(&first)["points"].as_array().map(Vec::len), Some(4));
+    assert_eq!(out(&first), out(&ask()));
 }
 
 #[test]

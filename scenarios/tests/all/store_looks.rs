@@ -1,5 +1,6 @@
 //! Looking into a store changes nothing and waits for nobody: as a process.
 
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -46,11 +47,20 @@ fn a_directory_that_may_not_be_read_is_not_said_to_hold_no_store() {
     let closed = directory.path().join("closed");
     std::fs::create_dir(&closed).expect("a directory");
     std::fs::set_permissions(&closed, std::fs::Permissions::from_mode(0o000)).expect("it is ours");
-    // Whoever may read everything has nothing to be told.
+    let program = Path::new(env!("CARGO_BIN_EXE_groundhog"));
+    let mut command = Command::new(program);
     if std::fs::read_dir(&closed).is_ok() {
-        return;
+        // Root can read anything, so run as an ordinary user, from a copy that this user can reach.
+        const NOBODY: u32 = 65_534;
+        let copy = directory.path().join("groundhog");
+        assert!(Command::new("cp").arg(program).arg(&copy).status().expect("cp runs").success());
+        for path in [directory.path(), &copy] {
+            std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).expect("it is ours");
+        }
+        command = Command::new(copy);
+        command.uid(NOBODY).gid(NOBODY);
     }
-    let output = store("list", &closed);
+    let output = command.args(["store", "list"]).arg(&closed).output().expect("the command runs");
     let error = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{error}");
     assert!(error.contains("cannot be looked into") && !error.contains("holds no store"), "{error}");

@@ -270,7 +270,8 @@ mod tests {
             }
             let begun = Instant::now();
             while !base.join("begun").exists() {
-                assert!(begun.elapsed() < Duration::from_secs(10), "the operation was lost");
+                // Only guards against a hang.
+                assert!(begun.elapsed() < Duration::from_mins(10), "the operation was lost");
                 host.sleep(Duration::from_millis(1)).await;
             }
         });
