@@ -55,6 +55,8 @@ pub struct ScenarioPair<'a> {
     among: Option<Range<u64>>,
     /// Every figure, whether it differs or not.
     figures: Vec<Pair<'a>>,
+    /// Metrics that only the second side reports, although both sides recorded the same events.
+    new_metrics: Vec<&'a str>,
 }
 
 /// Everything that both sides have.
@@ -64,6 +66,11 @@ pub struct Comparison<'a> {
     pub scenarios: Vec<ScenarioPair<'a>>,
     /// Scenarios that only one side has, but for baselines that nobody asked for.
     alone: Vec<&'a str>,
+}
+
+/// Whether a summary omits this metric when it is zero. Its appearance is then a change, not a new metric.
+fn is_omitted_when_zero(metric: &str) -> bool {
+    matches!(metric.split_once(' '), Some(("bugs" | "invariants_broken" | "losses", _)))
 }
 
 impl Pair<'_> {
@@ -97,6 +104,11 @@ impl<'a> ScenarioPair<'a> {
             count(before) == count(after) && before.fingerprints.keys().eq(after.fingerprints.keys());
         let has_more = count(after) > Some(after.fingerprints.len() as u64);
         let both_have_checkpoints = !before.checkpoints.is_empty() && !after.checkpoints.is_empty();
+        let same_events = same_seeds && before.fingerprints == after.fingerprints;
+        let (new_metrics, figures): (Vec<_>, Vec<_>) = figures.map(pair).partition(|pair| {
+            let is_added = !before.figures.contains_key(pair.figure) && !pair.after.is_null();
+            same_events && is_added && !is_omitted_when_zero(pair.figure)
+        });
         Self {
             scenario: &after.scenario,
             other_seeds: (!same_seeds).then_some(&before.command),
@@ -110,7 +122,8 @@ impl<'a> ScenarioPair<'a> {
             among: (same_seeds && both_have_checkpoints)
                 .then(|| first_unlike_interval(&before.checkpoints, &after.checkpoints))
                 .flatten(),
-            figures: figures.map(pair).collect(),
+            figures,
+            new_metrics: new_metrics.iter().map(|pair| pair.figure).collect(),
         }
     }
 
@@ -121,12 +134,17 @@ impl<'a> ScenarioPair<'a> {
 
     /// Whether nothing differs.
     pub fn is_same(&self) -> bool {
+        self.is_unchanged() && self.new_metrics.is_empty()
+    }
+
+    /// Whether nothing differs, apart from new metrics.
+    fn is_unchanged(&self) -> bool {
         self.first_seed.is_none() && self.differences().next().is_none()
     }
 
     /// Whether both ran the same seeds, at least one, and nothing differs.
     fn gave_the_same(&self) -> bool {
-        self.in_common && self.other_seeds.is_none() && self.is_same()
+        self.in_common && self.other_seeds.is_none() && self.is_unchanged()
     }
 
     /// Both values of one percentile of each kind of message that has it on both sides. Of other seeds they say nothing about versions.

@@ -25,7 +25,7 @@ impl Comparison<'_> {
             Some(_) => format!("Not slower: no latency rose (looked at: {}).", self.looked_at()),
         };
         let all = self.scenarios.len() as u64;
-        let differ = self.scenarios.iter().filter(|scenario| !scenario.is_same()).count() as u64;
+        let differ = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged()).count() as u64;
         let differ = match (differ, all) {
             (0, _) => Some(format!("Nothing differs in {}.", counted(all, "scenario"))),
             (1, 1) => None,
@@ -38,7 +38,10 @@ impl Comparison<'_> {
         });
         let broken = Vec::from_iter(broken.collect::<BTreeSet<_>>()).join(", ");
         let broken = (!broken.is_empty()).then(|| format!("Broken now: {broken}."));
-        [broken, Some(slower), differ, alone].into_iter().flatten().collect::<Vec<_>>().join(" ")
+        let new: BTreeSet<_> = self.scenarios.iter().flat_map(|scenario| &scenario.new_metrics).collect();
+        let new =
+            (!new.is_empty()).then(|| format!("Not compared: {}.", counted(new.len() as u64, "new metric")));
+        [broken, Some(slower), differ, alone, new].into_iter().flatten().collect::<Vec<_>>().join(" ")
     }
 
     /// The percentiles that the answer is about: of few messages there is no 99th.
@@ -50,7 +53,7 @@ impl Comparison<'_> {
 
     /// The answer, and below it every difference, in lines of at most `width` columns.
     pub fn text(&self, width: usize) -> String {
-        let differ = self.scenarios.iter().filter(|scenario| !scenario.is_same());
+        let differ = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged());
         let answer = wrapped(&self.answer(), width, 0);
         differ.fold(format!("{answer}\n"), |text, scenario| text + "\n" + &scenario.text(width))
     }
@@ -114,6 +117,7 @@ impl ScenarioPair<'_> {
             "first_event_from": self.among.as_ref().map(|among| among.start),
             "first_event_below": self.among.as_ref().map(|among| among.end),
             "differences": self.differences().collect::<Vec<_>>(),
+            "new_metrics": self.new_metrics,
         })
     }
 }

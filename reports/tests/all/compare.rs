@@ -110,6 +110,23 @@ fn two_sides_with_too_few_messages_are_judged_only_where_nothing_differs() {
 }
 
 #[test]
+fn a_new_metric_is_not_a_difference_but_a_new_violation_is() {
+    let mut outcome = held(7);
+    outcome.figures.shift_remove("latency");
+    let before = run(&outcome);
+    let mut after = before.clone();
+    after[0].figures.insert("backlog".to_owned(), 3.into());
+    assert_eq!(judged(&before, &after).0, Exit::Passed);
+    let expected = "Not slower. Nothing differs in 1 scenario. Not compared: 1 new metric.";
+    assert_eq!(first_line(&before, &after), expected);
+    assert!(!compare(&before, &after).0.scenarios[0].is_same(), "a baseline update must record it");
+    assert!(!first_line(&after, &before).contains("Nothing differs"), "a removed metric is a difference");
+
+    after[0].figures.insert("invariants_broken world/new violations".to_owned(), 1.into());
+    assert!(first_line(&before, &after).starts_with("Broken now: world/new."));
+}
+
+#[test]
 fn where_two_versions_part_is_told_as_far_as_it_is_known() {
     let told = |before: &[Measured], after: &[Measured]| compare(before, after).0.text(200);
     let many: Vec<Outcome> = vec![held(0); 101];
