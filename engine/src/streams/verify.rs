@@ -93,6 +93,15 @@ impl Verified {
         &self.digest
     }
 
+    /// Replaces the digest with one from a recording, for a transaction that was rebuilt from that recording.
+    ///
+    /// A real node must not call this: fork detection depends on the digest covering the whole transaction.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_recorded_digest(self, digest: Digest) -> Self {
+        Self { digest, ..self }
+    }
+
     /// The instant that it verified at, by this node's clock.
     pub const fn at(&self) -> WallMs {
         self.at

@@ -377,3 +377,47 @@ fn a_guard_refuses_copies_over_a_restart_and_blames_nobody_for_its_own_disk() {
     assert_eq!(answers(&output), expected.collect::<Vec<_>>());
     assert_eq!((output.status.code(), err(&output)), (Some(0), String::new()));
 }
+
+const CONNECT_ALICE: &str = r#"{"at_ms": 1000, "do": "connect", "peer": "alice"}"#;
+
+/// A line that admits sequence 0 from alice.
+fn admit_first_sequence(class: &str, fields: &str) -> String {
+    let stream = format!(r#""origin": "alice", "destination": "me", "class": "{class}""#);
+    format!(r#"{{"at_ms": 1000, "do": "admit", {stream}, "sequence": 0, {fields}}}"#)
+}
+
+fn stream_verdicts(lines: &[&str]) -> Vec<serde_json::Value> {
+    let output = out(&judge(&["streams"], &lines.join("\n")));
+    let answers = output.lines().map(|line| line.parse::<serde_json::Value>().expect("an answer is JSON"));
+    answers.map(|answer| answer["verdict"].clone()).collect()
+}
+
+#[test]
+fn the_recorded_digest_alone_separates_replays_from_forks() {
+    let first = admit_first_sequence("application", r#""digest": "a", "stamp_ms": 1000"#);
+    for (fields, expected) in [
+        (r#""digest": "a", "stamp_ms": 900"#, "replay"),
+        (r#""digest": "a", "stamp_ms": 1000, "ttl_ms": 5000, "bytes": 70"#, "replay"),
+        (r#""digest": "b", "stamp_ms": 1000"#, "fork"),
+        (r#""digest": "a", "stamp_ms": 0, "ttl_ms": 1"#, "refused"),
+    ] {
+        let second = admit_first_sequence("application", fields);
+        assert_eq!(
+            stream_verdicts(&[CONNECT_ALICE, &first, &second]),
+            ["done", "first", expected],
+            "{fields}"
+        );
+    }
+}
+
+#[test]
+fn link_local_traffic_outside_the_application_class_uses_the_durable_window() {
+    let power_loss = r#"{"at_ms": 1000, "do": "power-loss"}"#;
+    for (class, expected) in
+        [("control", "replay"), ("storage", "replay"), ("e2e", "replay"), ("application", "first")]
+    {
+        let admit = admit_first_sequence(class, r#""digest": "a", "stamp_ms": 1000, "link_local": true"#);
+        let verdicts = stream_verdicts(&[CONNECT_ALICE, &admit, power_loss, CONNECT_ALICE, &admit]);
+        assert_eq!(verdicts, ["done", "first", "done", "done", expected], "{class}");
+    }
+}

@@ -71,7 +71,7 @@ pub struct Arriving {
     destination: String,
     class: Class,
     sequence: u64,
-    /// Tells two transactions of one sequence apart, in whichever form the recording has.
+    /// The transaction's identity, in any notation. No other field decides between a replay and a fork.
     digest: String,
     /// Length of its data.
     #[serde(default)]
@@ -194,13 +194,13 @@ impl Streams {
     /// What becomes of a transaction, or at once why it does not come so far.
     fn admit(&mut self, arriving: &Arriving) -> Result<Answering, &'static str> {
         let now = self.machine.host().wall_now();
-        if arriving.link_local && arriving.class != Class::Application {
-            return Err("not-application");
-        }
-        let namespace = arriving.link_local.then(namespace);
+        // Only application traffic has namespaces. Other classes always use the durable window.
+        let is_link_local = arriving.link_local && arriving.class == Class::Application;
+        let namespace = is_link_local.then(namespace);
         let prefix = namespace.as_ref().map(Namespace::prefix);
         let payload = self.people.sends(arriving, prefix)?;
         let verified = self.verifier.verify(payload, now).map_err(|error| error.id())?;
+        let verified = verified.with_recorded_digest(hashed(&arriving.digest));
         let (introducer, link) = match arriving.via.as_deref() {
             Some("inbox") => (Introducer::Inbox, None),
             Some("self") => (Introducer::Own, None),
