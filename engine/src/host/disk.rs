@@ -196,8 +196,8 @@ pub enum DiskErrorKind {
     /// Another process holds the directory.
     #[error("another process holds the directory")]
     Locked,
-    /// The handle is not open in this life.
-    #[error("the file is not open")]
+    /// The handle is closed, or the system lacks the resources to open or use one. The file itself may be intact.
+    #[error("no usable file handle (too many open files, out of memory, a lost mount, or a closed file)")]
     BadHandle,
 }
 

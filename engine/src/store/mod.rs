@@ -119,7 +119,7 @@ crate::named! {
         /// Its bytes are not one whole record: torn, corrupt, or of another build.
         #[error("undecodable: {0}")]
         Undecodable(frame::FrameError) = "undecodable",
-        /// It could not be read: any error but the absence of the entry.
+        /// It could not be read: any error except a missing entry or a lack of resources, which fails the open.
         #[error("unreadable: {0}")]
         Unreadable(DiskErrorKind) = "unreadable",
         /// It is whole, and is the record of another name.

@@ -9,7 +9,7 @@ use super::name::{marker_path, record_name, record_path, temporary_path};
 use super::{BadReason, BadRecord, FileStore, OpenError, Scan, StoreConfig, StoredRecord, frame};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
-use crate::host::disk::{DiskErrorKind, DiskPath, EntryKind, FileHandle};
+use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, EntryKind, FileHandle};
 use crate::host::observe::{BatchNumber, RecordName, Roles, Step};
 use bytes::Bytes;
 use indexmap::IndexMap;
@@ -124,9 +124,14 @@ impl FileStore {
         let mut found = BTreeMap::new();
         let mut restored = Restored::default();
         let jobs = names.iter().map(|(name, kind)| self.read(*name, *kind));
-        each(jobs, |(name, file)| found.insert(name, file).is_none()).await;
+        each(jobs, |(name, file)| {
+            let goes_on = file.is_ok();
+            found.insert(name, file);
+            goes_on
+        })
+        .await;
         for (name, file) in found {
-            self.sort(name, file, listing, &mut restored);
+            self.sort(name, file?, listing, &mut restored);
         }
         self.next_batch = BatchNumber(1);
         if let Some(last) = restored.scan.records.iter().max_by_key(|record| record.generation) {
@@ -166,27 +171,34 @@ impl FileStore {
     }
 
     /// One record's file. `kind` is `None` where the listing does not show it.
-    async fn read(&self, name: RecordName, kind: Option<EntryKind>) -> (RecordName, Found) {
-        let bytes = match kind {
-            Some(EntryKind::Directory) => Err(DiskErrorKind::WrongKind),
-            _ => self.read_bytes(name).await,
-        };
-        let found = match bytes {
-            Ok(bytes) => judge(name, &bytes, self.bugs),
-            // A link that leads nowhere is an entry that cannot be read; a file that is not there is no entry.
-            Err(DiskErrorKind::NotFound) if kind != Some(EntryKind::Other) => Found::Absent,
-            Err(kind) => {
-                Found::Bad(BadRecord { name, reason: BadReason::Unreadable(kind), storage_key: None })
-            }
+    async fn read(
+        &self,
+        name: RecordName,
+        kind: Option<EntryKind>,
+    ) -> (RecordName, Result<Found, DiskError>) {
+        let unreadable =
+            |why| Found::Bad(BadRecord { name, reason: BadReason::Unreadable(why), storage_key: None });
+        if kind == Some(EntryKind::Directory) {
+            return (name, Ok(unreadable(DiskErrorKind::WrongKind)));
+        }
+        let found = match self.read_bytes(name).await {
+            Ok(bytes) => Ok(judge(name, &bytes, self.bugs)),
+            Err(error) => match error.kind {
+                // A link that leads nowhere is an entry that cannot be read; a file that is not there is no entry.
+                DiskErrorKind::NotFound if kind != Some(EntryKind::Other) => Ok(Found::Absent),
+                // A lack of resources is no evidence of damage, and a bad record may get cleared or overwritten.
+                DiskErrorKind::BadHandle => Err(error),
+                why => Ok(unreadable(why)),
+            },
         };
         (name, found)
     }
 
-    async fn read_bytes(&self, name: RecordName) -> Result<Bytes, DiskErrorKind> {
-        let file = self.host.open(&record_path(&self.root, name)).await.map_err(|error| error.kind)?;
+    async fn read_bytes(&self, name: RecordName) -> Result<Bytes, DiskError> {
+        let file = self.host.open(&record_path(&self.root, name)).await?;
         let bytes = self.host.read(file).await;
         self.host.close(file);
-        bytes.map_err(|error| error.kind)
+        bytes
     }
 
     /// Writes anew what an earlier life may have left seen but never to be flushed: records above the last batch

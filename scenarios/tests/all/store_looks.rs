@@ -1,5 +1,8 @@
 //! Looking into a store changes nothing and waits for nobody: as a process.
 
+use crate::common::{err, out};
+use std::fs::Permissions;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Output};
@@ -41,27 +44,35 @@ fn a_pipe_in_the_place_of_a_record_is_a_bad_record_and_is_not_waited_for() {
 }
 
 #[test]
-fn a_directory_that_may_not_be_read_is_not_said_to_hold_no_store() {
-    use std::os::unix::fs::PermissionsExt;
+fn missing_permissions_are_reported_without_advice_to_clear() {
+    const NOBODY: u32 = 65_534;
+    let set_mode =
+        |path: &Path, mode| std::fs::set_permissions(path, Permissions::from_mode(mode)).expect("chmod");
     let directory = tempfile::tempdir().expect("a directory");
     let closed = directory.path().join("closed");
     std::fs::create_dir(&closed).expect("a directory");
-    std::fs::set_permissions(&closed, std::fs::Permissions::from_mode(0o000)).expect("it is ours");
-    let program = Path::new(env!("CARGO_BIN_EXE_groundhog"));
-    let mut command = Command::new(program);
-    if std::fs::read_dir(&closed).is_ok() {
-        // Root can read anything, so run as an ordinary user, from a copy that this user can reach.
-        const NOBODY: u32 = 65_534;
+    std::fs::write(closed.join(RECORD), "").expect("a file");
+    set_mode(directory.path(), 0o755);
+    set_mode(&closed.join(RECORD), 0o000);
+
+    let mut check = Command::new(env!("CARGO_BIN_EXE_groundhog"));
+    if closed.metadata().expect("it exists").uid() == 0 {
+        // Root ignores permissions, so run as another user, who may have no access to the build directory.
         let copy = directory.path().join("groundhog");
-        assert!(Command::new("cp").arg(program).arg(&copy).status().expect("cp runs").success());
-        for path in [directory.path(), &copy] {
-            std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).expect("it is ours");
-        }
-        command = Command::new(copy);
-        command.uid(NOBODY).gid(NOBODY);
+        assert!(Command::new("cp").arg(check.get_program()).arg(&copy).status().expect("cp runs").success());
+        set_mode(&copy, 0o755);
+        check = Command::new(copy);
+        check.uid(NOBODY);
     }
-    let output = command.args(["store", "list"]).arg(&closed).output().expect("the command runs");
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{error}");
-    assert!(error.contains("cannot be looked into") && !error.contains("holds no store"), "{error}");
+    check.args(["store", "check"]).arg(&closed);
+
+    set_mode(&closed, 0o000);
+    let output = check.output().expect("the command runs");
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    assert!(err(&output).contains("cannot be looked into"), "{output:?}");
+
+    set_mode(&closed, 0o755);
+    let output = check.output().expect("the command runs");
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(out(&output).contains("permissions") && !out(&output).contains("clear`"), "{output:?}");
 }

@@ -3,18 +3,19 @@
 use super::super::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
 };
+use super::lock::{self, LOCK_FILE};
 use crate::locked;
 use bytes::Bytes;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// The file that carries a directory's lock; no listing shows it.
-const LOCK_FILE: &str = ".lock";
+/// `ENFILE` and `EMFILE`. They have no [`ErrorKind`], and the same numbers on Linux, macOS and the BSDs.
+const TOO_MANY_OPEN_FILES: [i32; 2] = [23, 24];
 
 /// The real disk below one directory, and its open files.
 #[derive(Debug)]
@@ -37,14 +38,16 @@ struct OpenFile {
     path: DiskPath,
 }
 
-/// Creates `base`, and flushes it and its ancestors, deepest first, up to the first that this process may not open.
+/// Creates `base`, and flushes it and its ancestors, deepest first, up to the mount point or the first that this process
+/// may not open.
 ///
 /// A base that is there is the operator's and is never created anew, not even where an earlier call created it and could
 /// not flush it: a name that such a failure left unwritten would then be believed.
 pub(super) fn prepare_base(base: &Path) -> Result<(), (PathBuf, io::Error)> {
     fs::create_dir_all(base).map_err(|error| (base.to_owned(), error))?;
     let base = base.canonicalize().map_err(|error| (base.to_owned(), error))?;
-    for directory in base.ancestors() {
+    let device = |path: &Path| fs::metadata(path).map(|metadata| metadata.dev());
+    for directory in up_to_mount_point(&base, device).map_err(|error| (base.clone(), error))? {
         match File::open(directory).and_then(|directory| directory.sync_all()) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::PermissionDenied => return Ok(()),
@@ -52,6 +55,19 @@ pub(super) fn prepare_base(base: &Path) -> Result<(), (PathBuf, io::Error)> {
         }
     }
     Ok(())
+}
+
+/// `base` and its ancestors on the same file system. Those above hold none of its names, and may not support fsync.
+fn up_to_mount_point(base: &Path, device: impl Fn(&Path) -> io::Result<u64>) -> io::Result<Vec<&Path>> {
+    let base_device = device(base)?;
+    let mut directories = Vec::new();
+    for directory in base.ancestors() {
+        if device(directory)? != base_device {
+            break;
+        }
+        directories.push(directory);
+    }
+    Ok(directories)
 }
 
 impl Files {
@@ -99,49 +115,50 @@ impl Files {
         if path.as_str().is_empty() || !is_directory || !list(&real)?.is_empty() {
             return Err(DiskErrorKind::WrongKind);
         }
-        let lock_file = real.join(LOCK_FILE);
-        if self.is_locked_by_another(path, &lock_file)? {
-            return Err(DiskErrorKind::Locked);
+        let own_handle = self.lock_handle(path);
+        let borrowed_lock = match own_handle {
+            None if real.join(LOCK_FILE).try_exists()? => Some(lock::exclusive(&real)?),
+            _ => None,
+        };
+        if own_handle.is_some() || borrowed_lock.is_some() {
+            fs::remove_file(real.join(LOCK_FILE))?;
         }
-        match fs::remove_file(&lock_file) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error.into()),
-            Ok(()) | Err(_) => {}
+        // NFS keeps an unlinked file in its directory, under another name, until it is closed.
+        drop(borrowed_lock);
+        if let Some(handle) = own_handle {
+            self.close(handle);
         }
-        Ok(fs::remove_dir(&real)?)
+        let Err(error) = fs::remove_dir(&real) else { return Ok(()) };
+        if let Some(handle) = own_handle {
+            self.lock_again(handle, path)?;
+        }
+        let is_mount_point = error.kind() == ErrorKind::ResourceBusy;
+        Err(if is_mount_point { DiskErrorKind::WrongKind } else { error.into() })
     }
 
-    fn is_locked_by_another(&self, path: &DiskPath, lock_file: &Path) -> io::Result<bool> {
-        let is_ours = |open: &OpenFile| open.path == *path && is_still_at(&open.file, lock_file);
-        if locked(&self.open).files.values().any(is_ours) {
-            return Ok(false);
+    /// The handle through which this machine holds the directory's lock, if it does.
+    fn lock_handle(&self, path: &DiskPath) -> Option<FileHandle> {
+        let directory = self.real(path);
+        let is_lock = |open: &OpenFile| open.path == *path && lock::is_current(&open.file, &directory);
+        locked(&self.open).files.iter().find(|(_, open)| is_lock(open)).map(|(handle, _)| FileHandle(*handle))
+    }
+
+    /// Restores the lock of an empty directory that could not be removed, because its owner goes on using it.
+    fn lock_again(&self, handle: FileHandle, path: &DiskPath) -> Result<(), DiskErrorKind> {
+        let directory = self.real(path);
+        let file = Arc::new(lock::exclusive(&directory)?);
+        if !list(&directory)?.is_empty() {
+            // Another process used the directory in the meantime, so the owner's listing is out of date.
+            return Err(DiskErrorKind::Locked);
         }
-        match File::open(lock_file) {
-            Ok(file) => Ok(matches!(file.try_lock(), Err(TryLockError::WouldBlock))),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
-            Err(error) => Err(error),
-        }
+        locked(&self.open).files.insert(handle.0, OpenFile { file, path: path.clone() });
+        Ok(())
     }
 
     fn lock(&self, path: DiskPath) -> Result<DiskAnswer, DiskErrorKind> {
-        let lock_file = self.real(&path).join(LOCK_FILE);
-        let file = if self.only_looks {
-            match File::open(&lock_file) {
-                // Whoever holds the directory has made that file: where there is none, nobody does.
-                Err(error) if error.kind() == ErrorKind::NotFound => {
-                    return Ok(self.opened(File::open(self.real(&path))?, path));
-                }
-                opened => opened?,
-            }
-        } else {
-            File::options().create(true).truncate(false).write(true).open(&lock_file)?
-        };
-        match file.try_lock() {
-            // Its owner may have removed the directory since the file was opened: the lock would keep nobody out.
-            Ok(()) if !is_still_at(&file, &lock_file) => Err(DiskErrorKind::Locked),
-            Ok(()) => Ok(self.opened(file, path)),
-            Err(TryLockError::WouldBlock) => Err(DiskErrorKind::Locked),
-            Err(TryLockError::Error(error)) => Err(error.into()),
-        }
+        let directory = self.real(&path);
+        let file = if self.only_looks { lock::shared(&directory)? } else { lock::exclusive(&directory)? };
+        Ok(self.opened(file, path))
     }
 
     fn real(&self, path: &DiskPath) -> PathBuf {
@@ -166,12 +183,6 @@ impl Files {
 fn open_file(path: &Path) -> io::Result<File> {
     let kind = fs::metadata(path)?.file_type();
     if kind.is_file() || kind.is_dir() { File::open(path) } else { Err(ErrorKind::IsADirectory.into()) }
-}
-
-fn is_still_at(file: &File, path: &Path) -> bool {
-    let identity = |metadata: io::Result<fs::Metadata>| metadata.ok().map(|it| (it.dev(), it.ino()));
-    let opened = identity(file.metadata());
-    opened.is_some() && opened == identity(fs::metadata(path))
 }
 
 fn read(mut file: &File) -> io::Result<Bytes> {
@@ -212,6 +223,14 @@ impl From<io::Error> for DiskErrorKind {
             ErrorKind::IsADirectory | ErrorKind::NotADirectory | ErrorKind::DirectoryNotEmpty => {
                 Self::WrongKind
             }
+            ErrorKind::OutOfMemory
+            | ErrorKind::WouldBlock
+            | ErrorKind::TimedOut
+            | ErrorKind::NotConnected
+            | ErrorKind::StaleNetworkFileHandle => Self::BadHandle,
+            _ if error.raw_os_error().is_some_and(|code| TOO_MANY_OPEN_FILES.contains(&code)) => {
+                Self::BadHandle
+            }
             _ => Self::Io,
         }
     }
@@ -222,15 +241,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lock_file_that_was_removed_or_made_anew_since_it_was_opened_is_told_apart() {
-        let directory = tempfile::tempdir().expect("a temporary directory");
-        let path = directory.path().join(LOCK_FILE);
-        let old = File::create(&path).expect("created");
-        assert!(is_still_at(&old, &path));
-        fs::remove_file(&path).expect("removed");
-        assert!(!is_still_at(&old, &path));
-        let new = File::create(&path).expect("created anew");
-        assert!(!is_still_at(&old, &path));
-        assert!(is_still_at(&new, &path));
+    fn flushing_stops_at_the_mount_point() {
+        let device = |path: &Path| Ok(u64::from(path.starts_with("/var/data")));
+        let directories = up_to_mount_point(Path::new("/var/data/node"), device).expect("no error");
+        assert_eq!(directories, ["/var/data/node", "/var/data"].map(Path::new));
+    }
+
+    #[test]
+    fn running_out_of_file_descriptors_or_memory_is_not_a_device_error() {
+        let errors = TOO_MANY_OPEN_FILES.map(io::Error::from_raw_os_error);
+        assert!(errors.iter().all(|error| error.to_string().contains("file")), "{errors:?}");
+        for error in errors.into_iter().chain([ErrorKind::OutOfMemory.into()]) {
+            assert_eq!(DiskErrorKind::from(error), DiskErrorKind::BadHandle);
+        }
     }
 }

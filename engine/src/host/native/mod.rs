@@ -5,6 +5,7 @@
 //! pool's). Unix only: elsewhere a directory cannot be flushed, and without that no name is durable.
 
 mod disk;
+mod lock;
 
 use super::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle};
 use super::observe::CommitEvent;
@@ -43,7 +44,7 @@ pub struct NativeMachine {
 
 impl NativeMachine {
     /// A machine on the current tokio runtime (with its timer enabled), whose disk's root is `base`. Creates `base`,
-    /// and flushes it and every ancestor that this process may open, so that the root itself survives a crash.
+    /// and flushes it and its ancestors on the same file system, so that the root itself survives a crash.
     ///
     /// # Errors
     /// [`NativeError`].

@@ -282,3 +282,17 @@ mod buggy {
         assert!(!log(&machine, &["a", "b"]).iter().any(|line| line.contains(".p")));
     }
 }
+
+#[tokio::test]
+async fn a_lack_of_resources_fails_the_open_and_leaves_the_records_intact() {
+    let (machine, store) = filled(Bugs::NONE).await;
+    store.close();
+    for operation in ["open", "read"] {
+        machine.fail(operation, &record_name("a").to_string(), DiskErrorKind::BadHandle);
+        let failed =
+            FileStore::open(&machine.host(), root(), StoreConfig::default()).await.expect_err("it fails");
+        assert!(failed.to_string().contains("too many open files"), "{operation}: {failed}");
+    }
+    let (_, scan) = open(&machine, Bugs::NONE).await;
+    assert_eq!(contents(&scan), expected(&[("a", b"one"), ("b", b"two")]));
+}

@@ -61,7 +61,12 @@ pub fn check(look: &Look) -> Result<Exit> {
     let bad = || records.iter().filter(|record| record.finding.is_err());
     let unmarked = records.iter().filter(|record| !record.is_marked).count();
     let (lost, of) = (count(bad().count() as u64), count(records.len() as u64));
-    let effect = "each fails its own stream closed, until `groundhog store clear`";
+    let effect = if bad().any(is_unreadable) {
+        "each fails its own stream closed. An unreadable record may be intact: check its permissions and the device \
+         first, because clearing a stream allows replays"
+    } else {
+        "each fails its own stream closed, until `groundhog store clear`"
+    };
     let saw = format!("{lost} of {of} records do not restore: {effect}");
     let failure = bad().next().map(|_| Failure::new(Exit::Broken, "store check", saw).repeat(this_call()));
     if look.json {
@@ -84,6 +89,10 @@ pub fn check(look: &Look) -> Result<Exit> {
         }
     }
     Ok(print_failures(failure.as_slice(), false))
+}
+
+fn is_unreadable(record: &Inspected) -> bool {
+    record.finding.as_ref().is_err_and(|why| why.id() == "unreadable")
 }
 
 /// Some records, and all of them in one line.
