@@ -18,6 +18,7 @@ mod nightly_history;
 mod nightly_recovery;
 mod pages;
 mod recipes;
+mod released;
 mod replay;
 mod shrink;
 mod size;

@@ -22,10 +22,10 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
-const NETWORK: NetworkId = NetworkId(7);
-const CRYPTO: Crypto = Crypto::Ed25519;
+pub const NETWORK: NetworkId = NetworkId(7);
+pub const CRYPTO: Crypto = Crypto::Ed25519;
 
-fn signer(seed: u8) -> Arc<Signer> {
+pub fn signer(seed: u8) -> Arc<Signer> {
     let (account, key) = (KeyPair::from_seed(&[seed; 32]), KeyPair::from_seed(&[seed + 100; 32]));
     let always = (WallMs(0), WallMs(u64::MAX));
     let delegation = Delegation::sign(&account, *key.public(), always, NETWORK, CRYPTO);

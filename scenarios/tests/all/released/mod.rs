@@ -1,0 +1,75 @@
+//! Files written by earlier releases open without loss. The files are in `tests/released/`.
+
+mod inputs;
+mod results;
+mod stores;
+
+use crate::common::{err, groundhog_in, out};
+use serde_json::Value;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use tempfile::TempDir;
+
+const SECOND_RELEASE: &str = "90409bd";
+
+/// A writable copy of one release's files.
+struct Fixtures(TempDir);
+
+impl Fixtures {
+    fn of(release: &str) -> Self {
+        let copy = tempfile::tempdir().expect("a temporary directory");
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(release).join(".");
+        assert!(
+            Command::new("cp").arg("-R").arg(source).arg(copy.path()).status().expect("cp runs").success()
+        );
+        Self(copy)
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn text(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+    }
+
+    fn json(&self, name: &str) -> Value {
+        self.text(name).parse().expect("the file is JSON")
+    }
+
+    /// The files of a folder, relative to the fixtures' root.
+    fn files(&self, folder: &str) -> Vec<String> {
+        let entries = fs::read_dir(self.path(folder)).expect("the folder exists");
+        let names = entries.map(|entry| entry.expect("a directory entry").file_name());
+        let mut files: Vec<_> = names.map(|name| format!("{folder}/{}", name.display())).collect();
+        assert!(!files.is_empty(), "{folder} is empty");
+        files.sort();
+        files
+    }
+
+    /// Runs the command among the fixtures and checks its exit code.
+    #[track_caller]
+    fn run(&self, arguments: &str, exit_code: i32) -> Output {
+        let output = groundhog_in(self.0.path(), &arguments.split(' ').collect::<Vec<_>>());
+        assert_eq!(output.status.code(), Some(exit_code), "{arguments}\n{}{}", out(&output), err(&output));
+        output
+    }
+}
+
+/// Asserts that `current` has every value of `released` at the same path. It may have additional fields.
+fn assert_keeps(current: &Value, released: &Value, path: &str) {
+    match (current, released) {
+        (Value::Object(_), Value::Object(fields)) => {
+            for (name, field) in fields {
+                assert_keeps(&current[name], field, &format!("{path}/{name}"));
+            }
+        }
+        (Value::Array(current), Value::Array(released)) if current.len() == released.len() => {
+            for (index, (current, released)) in current.iter().zip(released).enumerate() {
+                assert_keeps(current, released, &format!("{path}/{index}"));
+            }
+        }
+        _ => assert_eq!(current, released, "{path}"),
+    }
+}

@@ -1,0 +1,113 @@
+//! Stores that the released engines wrote to a real disk.
+//!
+//! The streams store has one sender lease, and sequences 39 and 41 of three incoming streams. The guard store has the
+//! node's own lease and the highest sequences of two peers.
+
+use super::{Fixtures, SECOND_RELEASE, assert_keeps};
+use crate::common::json;
+use crate::store::{CRYPTO, NETWORK, signer};
+use futures_util::FutureExt;
+use groundhog_engine::bugs::Bugs;
+use groundhog_engine::guard::{Guard, GuardConfig, Message};
+use groundhog_engine::host::Host;
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::memory::MemoryMachine;
+use groundhog_engine::identity::Did;
+use groundhog_engine::streams::key::Class;
+use groundhog_engine::streams::message::MessageKind;
+use groundhog_engine::streams::payload::Payload;
+use groundhog_engine::streams::record::Introducer;
+use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
+use groundhog_engine::streams::verify::{Verified, Verifier};
+use groundhog_engine::streams::{Arrival, Streams, StreamsConfig};
+use groundhog_engine::units::{Sequence, WallMs};
+use std::num::NonZeroU64;
+
+const WRITTEN_AT: WallMs = WallMs(1_798_164_987_000);
+
+/// Runs `test` on an in-memory copy of a store, with the clock set so that no record has expired.
+fn with_store<F>(fixtures: &Fixtures, folder: &str, test: impl FnOnce(Host, DiskPath) -> F)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let machine = MemoryMachine::new();
+    machine.set_wall(WRITTEN_AT);
+    let host = machine.host();
+    for directory in ["node", folder] {
+        host.create_directory(&DiskPath::new(directory)).now_or_never().expect("no wait").expect("created");
+    }
+    for file in fixtures.files(folder) {
+        let content = std::fs::read(fixtures.path(&file)).expect("the file is readable");
+        machine.put(&DiskPath::new(&file), Some(content.into()));
+    }
+    let (finished, mut has_finished) = tokio::sync::oneshot::channel();
+    let test = test(host.clone(), DiskPath::new(folder));
+    host.spawn("test", test.map(|()| finished.send(()).expect("the receiver exists"))).expect("spawned");
+    machine.settle();
+    assert!(has_finished.try_recv().is_ok(), "the test did not finish");
+}
+
+fn transaction(class: Class, sequence: u64) -> Verified {
+    let peer = signer(2);
+    let draft = Draft {
+        data: &[MessageKind::plain(class) as u8, 1],
+        destination: signer(1).account(),
+        id: TransactionId([3; 16]),
+        issued: WRITTEN_AT,
+        lifetime_ms: 600_000,
+        reply_via: None,
+        sequence: Sequence(sequence),
+    };
+    let signed = Transaction::sign(&draft, &peer, NETWORK, CRYPTO).expect("a valid draft");
+    let payload = Payload::sign(signed, &peer, NETWORK, CRYPTO);
+    Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload, WRITTEN_AT).expect("valid signatures")
+}
+
+fn assert_streams_are_restored(release: &str) {
+    let fixtures = Fixtures::of(release);
+    let listed = json(&fixtures.run("store list node/transaction-replay --json", 0));
+    assert_keeps(&listed, &fixtures.json("store-list.json"), release);
+
+    with_store(&fixtures, "node/transaction-replay", |host, root| async move {
+        let node = signer(1);
+        let streams =
+            Streams::open(&host, root, StreamsConfig::new(NETWORK, node.account())).await.expect("it opens");
+        for (class, sequence, introducer, expected) in [
+            (Class::Control, 39, Introducer::Own, "replay"),
+            (Class::Control, 40, Introducer::Own, "late"),
+            (Class::Storage, 41, Introducer::Own, "replay"),
+            (Class::Storage, 42, Introducer::Own, "advance"),
+            (Class::Application, 41, Introducer::Inbox, "redelivered"),
+        ] {
+            let arrival = Arrival { introducer, link: None, witness: &node };
+            let verdict = streams.admit(&transaction(class, sequence), arrival).await;
+            assert_eq!(
+                verdict.map_or_else(|error| error.id(), |kind| kind.id()),
+                expected,
+                "{class} {sequence}"
+            );
+        }
+        let reserved = streams.reserve(&node, signer(2).account(), Class::Application, NonZeroU64::MIN).await;
+        assert_eq!(reserved.expect("reserved").first, Sequence(64));
+    });
+}
+
+#[test]
+fn streams_keep_their_windows_custody_and_leases() {
+    assert_streams_are_restored(SECOND_RELEASE);
+}
+
+#[test]
+fn a_guard_keeps_its_floors_and_lease() {
+    with_store(&Fixtures::of(SECOND_RELEASE), "node/guard", |host, root| async move {
+        let guard =
+            Guard::open(&host, root, GuardConfig::new(NETWORK, signer(1).account())).await.expect("it opens");
+        for (from, highest) in [(Did([0xaa; 20]), 41), (Did([0xbb; 20]), 300)] {
+            let message =
+                |sequence| Message { from, sequence: Sequence(sequence), stamped: WRITTEN_AT, shown: None };
+            assert_eq!(guard.judge(message(highest)).await.expect_err("a replay").reason.id(), "floor");
+            guard.judge(message(highest + 1)).await.expect("a new message");
+        }
+        assert_eq!(guard.issue(NonZeroU64::MIN).await.expect("issued").first, Sequence(1_001));
+    });
+}
