@@ -13,6 +13,7 @@ mod format;
 mod histograms;
 pub mod history;
 mod junit;
+mod overview;
 mod page;
 mod plot;
 mod report;
@@ -37,7 +38,7 @@ pub use page::{CurvePoints, Sizing, of_nights as nights_page, of_sizing as sizin
 pub use report::{Part, PointRate, Report, Run, ScenarioFacts, Standing};
 pub use story::{Mark, Place, Step, Story};
 pub use summary::{FORMAT, summary};
-pub use terminal::{Look, terminal};
+pub use terminal::{Look, terminal, terminal_about};
 pub use text::{labelled, table, wrapped};
 pub use totals::{Broken, Cause, CutTotal, DeviationUse, FigureTotal, Totals, cut_id};
 pub use trace::Trace;

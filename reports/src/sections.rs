@@ -2,10 +2,12 @@
 
 use crate::cases;
 use crate::format::{count, counted, duration, share};
+use crate::overview;
 use crate::report::{PointRate, ScenarioFacts, Standing};
 use crate::totals::{DeviationUse, FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
+use groundhog_sim::metrics::{FOOTPRINT, STEADY_LATENCY};
 use groundhog_sim::outcome::FaultSpan;
 use groundhog_sim::plan::swarm::Level;
 use groundhog_sim::units::SimTime;
@@ -51,6 +53,15 @@ impl Section {
 pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     let mut sections = vec![counts("messages", &totals.losses).named("not delivered", "Lost, by cause")];
     sections.extend(totals.figures.iter().filter_map(|(id, total)| of_figure(id, total)));
+    for section in &mut sections {
+        if let Some(excluded) = overview::excluded(totals, section.id) {
+            section.note = format!("{excluded} {}", section.note).trim_end().to_owned();
+        }
+        // The latency of the whole run would include the warm-up.
+        if section.id == "latency" && totals.figures.contains_key(STEADY_LATENCY) {
+            section.is_main = false;
+        }
+    }
     let limits = totals.figures.values().filter_map(|total| limit(total, totals.seeds)).collect();
     sections.push(Section::of(vec!["", "most", "limit", "used"], limits).named("limits", "Limits"));
     sections.extend(cases::section(totals));
@@ -123,12 +134,15 @@ fn limit(FigureTotal { figure, seed }: &FigureTotal, seeds: u64) -> Option<Vec<S
 
 fn of_figure(id: &'static str, FigureTotal { figure, .. }: &FigureTotal) -> Option<Section> {
     let section = match &figure.shape {
-        _ if cases::shows(id) => return None,
+        _ if cases::shows(id) || overview::shows(id, figure) => return None,
         Shape::Limit { .. } | Shape::Rates(_) | Shape::Longest(_) => return None,
         Shape::Counts(all) => counts(figure.unit, all),
         Shape::Sizes(sizes) => Section::of(vec![figure.unit, "times", "share"], doublings(sizes)),
         Shape::Latency(latencies) => latency_table(latencies, |latency| &latency.from_intended),
         Shape::Spans(all) => spans(figure.unit, all.iter().map(|span| (&span.label, span.from, span.until))),
+        Shape::Table { columns, rows } if id == FOOTPRINT => {
+            Section::of(columns.to_vec(), rows.values().map(|row| row.iter().map(cell).collect()).collect())
+        }
         Shape::Table { columns, rows } => {
             let row = |(key, row): (&u64, &Vec<Cell>)| {
                 std::iter::once(count(*key)).chain(row.iter().map(cell)).collect()
@@ -136,13 +150,13 @@ fn of_figure(id: &'static str, FigureTotal { figure, .. }: &FigureTotal) -> Opti
             Section::of([&[figure.unit], *columns].concat(), rows.iter().map(row).collect())
         }
     };
-    let is_main = matches!(figure.shape, Shape::Latency(_) | Shape::Table { .. });
+    let is_main = matches!(figure.shape, Shape::Latency(_) | Shape::Table { .. }) && id != FOOTPRINT;
     Some(Section { is_main, ..section.named(id, figure.title).noted(figure.note) })
 }
 
 fn cell(cell: &Cell) -> String {
     match cell {
-        Cell::Count(number) => count(*number),
+        Cell::Count(number) | Cell::Limit(LimitUse { most: number, limit: 0 }) => count(*number),
         Cell::Limit(LimitUse { most, limit }) => format!("{} of {}", count(*most), count(*limit)),
         Cell::Longest { ns: 0 } => "-".to_owned(),
         Cell::Longest { ns } => duration(*ns),

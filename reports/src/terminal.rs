@@ -6,11 +6,14 @@
 use crate::cases;
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, hex, real, swarm_words};
+use crate::overview;
 use crate::report::Report;
 use crate::sections::{Section, counts, coverage_of, sections, swarm};
 use crate::text::{LABEL, labelled, table, wrapped};
 use crate::totals::{Totals, cut_id};
+use groundhog_sim::metrics::STEADY_LATENCY;
 use groundhog_sim::plan::Crypto;
+use std::collections::BTreeMap;
 
 /// The narrowest width that lines are fitted to; a narrower terminal gets lines of this width.
 pub const LEAST_WIDTH: u16 = 40;
@@ -48,21 +51,34 @@ impl Lines {
     }
 
     /// What everybody wants to know, and where it is asked for the rest.
-    fn figures(&mut self, totals: &Totals, more: &str) {
+    fn figures(&mut self, totals: &Totals, about: &BTreeMap<&str, &str>, more: &str) {
+        if let Some(about) = about.get(totals.scenario.as_str()).filter(|about| !about.is_empty()) {
+            self.item("about", about);
+        }
         if !totals.bugs.is_empty() {
             let bugs: Vec<&str> = totals.bugs.iter().map(String::as_str).collect();
             self.item("injected bugs", &bugs.join(", "));
         }
+        for (label, text) in overview::findings(totals) {
+            self.item(&label, &text);
+        }
         self.item("simulated", &format!("{}{more}", size(totals)));
         self.section(&counts("", &totals.faults).named("faults", ""));
         self.item("messages", &message_words(totals));
+        for (label, text) in overview::load(totals) {
+            self.item(label, &text);
+        }
         if let Some(cases) = cases::summary(totals) {
             self.item("cases", &cases);
         }
         if self.look.verbose && totals.signatures == Crypto::KeyedHash {
             self.item("signatures", "replaced by a keyed hash");
         }
-        let (mut small, large): (Vec<_>, Vec<_>) = sections(totals).into_iter().partition(Section::is_small);
+        let (mut small, mut large): (Vec<_>, Vec<_>) =
+            sections(totals).into_iter().partition(Section::is_small);
+        // The tables that are specific to a scenario come before the latency that every scenario has.
+        large
+            .sort_by_key(|section| (section.id != STEADY_LATENCY, !section.is_main, section.id == "latency"));
         small.extend(large);
         let is_all = self.look.verbose;
         for one in small.iter().filter(|one| is_all || (one.is_main && !one.rows.is_empty())) {
@@ -108,6 +124,11 @@ impl Lines {
 
 /// The summary, the last line ended.
 pub fn terminal(report: &Report<'_>, look: Look) -> String {
+    terminal_about(report, look, &BTreeMap::new())
+}
+
+/// Like [`terminal`], but each scenario's metrics begin with its description, which `about` maps its name to.
+pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &str>) -> String {
     let width = usize::from(look.width.max(LEAST_WIDTH));
     let mut lines = Lines { text: String::new(), width, look };
     let verdict = report.exit.coloured(look.colour);
@@ -121,7 +142,7 @@ pub fn terminal(report: &Report<'_>, look: Look) -> String {
             lines.item("swarm", &swarm_words(&plan.swarm));
         }
         let totals = &report.scenarios[0].totals;
-        lines.figures(totals, &took);
+        lines.figures(totals, about, &took);
         if look.verbose {
             lines.text.push('\n');
             lines.section(&counts("", &totals.coverage).named("coverage", ""));
@@ -137,7 +158,7 @@ pub fn terminal(report: &Report<'_>, look: Look) -> String {
         let seeds = format!("{} of {}{passed}", count(totals.passed), counted(totals.seeds, "seed"));
         lines.row(&totals.scenario, scenario.exit(), &seeds);
         if totals.seeds > 0 && (look.verbose || report.scenarios.len() == 1) {
-            lines.figures(totals, "");
+            lines.figures(totals, about, "");
             if look.verbose {
                 lines.section(&coverage_of(scenario));
             }

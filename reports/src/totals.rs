@@ -5,6 +5,7 @@
 use crate::failure::Exit;
 use crate::format::hex;
 use groundhog_sim::figures::{ByName, Figure, Shape, Span, add_row};
+use groundhog_sim::metrics::SETTING;
 use groundhog_sim::outcome::{Cut, Outcome, Violation};
 use groundhog_sim::plan::swarm::{Level, PerKind};
 use groundhog_sim::plan::{Crypto, Plan};
@@ -295,6 +296,8 @@ impl Totals {
         for (id, figure) in more.figures {
             self.figures.entry(id).and_modify(|total| total.add(&figure)).or_insert(figure);
         }
+        // Only some seeds may report a setting, so their order would depend on which seed finished first.
+        self.figures.sort_by_cached_key(|id, total| (total.figure.unit == SETTING).then_some(*id));
     }
 }
 
@@ -319,6 +322,10 @@ impl FigureTotal {
             }
             (Shape::Table { rows, .. }, Shape::Table { rows: more, .. }) => {
                 more.iter().for_each(|(key, row)| add_row(rows, *key, row.clone()));
+                if self.figure.unit == SETTING {
+                    // The range is enough, and does not grow with the number of seeds.
+                    *rows = [rows.pop_first(), rows.pop_last()].into_iter().flatten().collect();
+                }
             }
             (Shape::Limit { used, .. }, Shape::Limit { used: more, .. }) => {
                 if more.nearness(used).then(self.seed.cmp(seed)).is_gt() {

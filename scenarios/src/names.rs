@@ -10,6 +10,7 @@ use groundhog_engine::bugs::Bug;
 use groundhog_reports::count;
 use groundhog_sim::invariants::{About, Deviation, InvariantKind, Point};
 use groundhog_sim::latency::{LADDER, Percentile};
+use groundhog_sim::plan::Notation;
 use groundhog_sim::protection::{self, detected_by};
 use groundhog_sim::run::Plant;
 use serde::Deserialize;
@@ -227,7 +228,11 @@ fn keys() -> Vec<Named> {
                 None => there.more.push(("elsewhere", format!("{} ({protection})", key.about))),
             },
             None => {
-                let values = format!("{} to {}, usually {}", key.range.start(), key.range.end(), key.default);
+                let range = match key.notation() {
+                    Notation::Words(words) => words.join(" or "),
+                    _ => format!("{} to {}", key.format(*key.range.start()), key.format(*key.range.end())),
+                };
+                let values = format!("{range}, usually {}", key.format(key.default));
                 let more = vec![("protection", protection.to_owned()), ("values", values)];
                 keys.push(Named { sense, name: key.path, about: key.about.to_owned(), more });
             }

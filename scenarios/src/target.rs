@@ -52,7 +52,7 @@ impl Target {
     }
 
     /// The scenario that its plans are drawn from; none where a plan is written down.
-    fn drawn(&self) -> Option<&Scenario> {
+    pub fn drawn(&self) -> Option<&Scenario> {
         if let Source::Scenario(scenario) = &self.source { Some(scenario) } else { None }
     }
 

@@ -13,6 +13,7 @@ pub mod guard;
 pub mod invariants;
 pub mod latency;
 pub mod ledger;
+pub mod metrics;
 pub mod outcome;
 pub mod plan;
 pub mod program;
@@ -26,6 +27,7 @@ pub mod ring;
 pub mod run;
 #[cfg(feature = "streams")]
 pub mod streams;
+pub mod traffic;
 pub mod units;
 pub mod words;
 pub mod world;

@@ -3,6 +3,7 @@
 use crate::invariants::{About, Deviation, InvariantSelection, Point};
 use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
+use crate::metrics::Instrument;
 use crate::plan::draw::disk_model::DiskModelKeys;
 use crate::plan::{Draft, Entry, Fault, Key, LinkPlan, Plan, PlanError, Scenario, Section, Told};
 use crate::recovery::READY;
@@ -80,6 +81,16 @@ pub trait Protection: Send + Sync + 'static {
     /// # Errors
     /// [`PlanError`] where the plan says something that cannot be.
     fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError>;
+
+    /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
+    fn conflict(&self, _scenario: &Scenario) -> Option<(&'static str, String)> {
+        None
+    }
+
+    /// Measures a run of a checked plan. Without an instrument there are no throughput metrics and no steady traffic.
+    fn instrument(&self, _plan: &Plan) -> Option<Box<dyn Instrument>> {
+        None
+    }
 
     /// One life of one node, from boot to death. It says when the node is ready.
     fn live(&self, node: Node) -> BoxFuture<'static, ()>;

@@ -8,7 +8,7 @@ use super::envelope::Envelope;
 use super::error::{IssueError, OpenError, Refusal, Refused};
 use super::events::GuardEvent;
 use super::limits::Limits;
-use super::peers::{Arriving, Peers};
+use super::peers::{Arriving, Peers, SEQUENCE_LEASE};
 use super::record::{SEMANTICS, peer_key, spelled_key};
 use super::regime::Shown;
 use super::window::Place;
@@ -97,6 +97,7 @@ pub struct Guard {
     commit: GroupCommit<Peers>,
     /// The last own sequence that is known to be covered by a durable lease.
     covered: Arc<AtomicU64>,
+    lease_length: NonZeroU64,
     conduct: Arc<Mutex<Conduct>>,
     /// Held by one message at a time, as only an engine with an injected bug does.
     turn: Arc<tokio::sync::Mutex<()>>,
@@ -133,7 +134,21 @@ impl Guard {
             let _ = commit.transact(|peers, staging| peers.raise_floors(staging))?.await;
         }
         let host = host.clone();
-        Ok(Self { host, config, commit, covered, conduct: Arc::default(), turn: Arc::default() })
+        Ok(Self {
+            host,
+            config,
+            commit,
+            covered,
+            lease_length: SEQUENCE_LEASE,
+            conduct: Arc::default(),
+            turn: Arc::default(),
+        })
+    }
+
+    /// Sets how many sequence numbers one write reserves. The default is [`SEQUENCE_LEASE`].
+    #[must_use]
+    pub fn with_lease_length(self, lease_length: NonZeroU64) -> Self {
+        Self { lease_length, ..self }
     }
 
     /// Receives an envelope: its signature is checked, then its age, and only then its sender's window is asked (seed 001,
@@ -194,7 +209,8 @@ impl Guard {
     /// [`IssueError`]; nothing may be sent then.
     pub async fn issue(&self, count: NonZeroU64) -> Result<Issued, IssueError> {
         let covered = Sequence(self.covered.load(Ordering::SeqCst));
-        let ticket = self.commit.transact(|peers, staging| peers.reserve(count, covered, staging));
+        let ticket =
+            self.commit.transact(|peers, staging| peers.reserve(count, self.lease_length, covered, staging));
         let reserved = ticket.map_err(|_| CommitError::Unscheduled)?.await??;
         self.covered.fetch_max(reserved.lease, Ordering::SeqCst);
         Ok(Issued { first: Sequence(reserved.first), last: Sequence(reserved.last) })

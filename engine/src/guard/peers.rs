@@ -210,6 +210,7 @@ impl Peers {
     pub(super) fn reserve(
         &mut self,
         count: NonZeroU64,
+        lease_length: NonZeroU64,
         covered: Sequence,
         staging: &mut Staging<'_, Self>,
     ) -> Result<Reserved, IssueError> {
@@ -219,7 +220,7 @@ impl Peers {
             staging.buffer();
         }
         let exhausted = IssueError::Exhausted { count: count.get() };
-        let reserved = own.reserve(count, SEQUENCE_LEASE).ok_or(exhausted)?;
+        let reserved = own.reserve(count, lease_length).ok_or(exhausted)?;
         if reserved.writes {
             staging.stage(self.own_name, Undo::Reserved(before));
         } else if reserved.last <= covered.0 {

@@ -2,13 +2,13 @@
 //! connection slot; decision 4).
 //!
 //! Promise: a delivery leaves custody when the application takes its mail or when it is spent, and for nothing else. At most
-//! [`CUSTODY_MAX_ENTRIES`] are in custody, of the whole store; then a new one is refused and nothing changes. Each entry stands
+//! [`super::Tuning::custody_entries`] are in custody, of the whole store; then a new one is refused and nothing changes. Each entry stands
 //! in its stream's record; what is here is counted from there.
 
 use super::Streams;
 use super::events::{CustodyChange, CustodyStall, EngineEvent};
 use super::key::StreamKey;
-use super::record::{CUSTODY_MAX_ENTRIES, CustodyEntry};
+use super::record::CustodyEntry;
 use super::tables::Tables;
 use crate::commit::Staging;
 use crate::units::{WallMs, count};
@@ -88,7 +88,8 @@ impl Streams {
         if let Some((held, change)) = change {
             report(held, change, now);
         }
-        let stall = match (before >= CUSTODY_MAX_ENTRIES, now >= CUSTODY_MAX_ENTRIES, custody.until()) {
+        let limit = tables.tuning.custody_entries.get();
+        let stall = match (before >= limit, now >= limit, custody.until()) {
             (false, true, Some(until)) => CustodyStall::Full { until },
             (true, false, _) => CustodyStall::Over,
             _ => return,

@@ -13,6 +13,7 @@ use super::record::Introducer;
 use super::slots::{DEFAULT_SUCCESSORS, NoFreeSlot, Occupancy, SlotLease, SlotLimits};
 use super::tables::{Arriving, BadStream, Counters, Decided, Tables};
 use super::transaction::spent_by;
+use super::tuning::Tuning;
 use super::verify::{Verified, keyed};
 use super::waits::{Admitting, Judged, Reserving, Taking, Waiting};
 use super::window::{Digest, Verdict};
@@ -113,6 +114,19 @@ impl Streams {
     /// # Errors
     /// [`OpenError`]; another open begins again.
     pub async fn open(host: &Host, root: DiskPath, config: StreamsConfig) -> Result<Self, OpenError> {
+        Self::open_tuned(host, root, config, Tuning::default()).await
+    }
+
+    /// Like [`open`](Self::open), with another lease length or custody limit.
+    ///
+    /// # Errors
+    /// [`OpenError`].
+    pub async fn open_tuned(
+        host: &Host,
+        root: DiskPath,
+        config: StreamsConfig,
+        tuning: Tuning,
+    ) -> Result<Self, OpenError> {
         let (occupancy, namespaces) = (Occupancy::new(config.slots.slots), Arc::default());
         let mut streams = Self { host: host.clone(), config, namespaces, occupancy, commit: None };
         let Storage::Authoritative { capacity_bytes } = config.storage else { return Ok(streams) };
@@ -120,7 +134,7 @@ impl Streams {
         let opened = FileStore::open(host, root, StoreConfig { capacity_bytes, bugs }).await;
         let failed = |error: &store::OpenError| host.observe(CommitEvent::LoadFailed { reason: error.id() });
         let (store, scan) = opened.inspect_err(failed)?;
-        let mut tables = Tables::new(config);
+        let mut tables = Tables::new(config, tuning);
         let (restored, bad) = tables.restore(scan);
         for BadStream { record, why, spells } in &bad {
             host.report(&EngineEvent::Unrestorable { record: *record, reason: why.id(), spells: *spells });

@@ -23,6 +23,7 @@ pub mod references;
 pub mod slots;
 mod tables;
 pub mod transaction;
+mod tuning;
 pub mod verify;
 mod waits;
 pub mod window;
@@ -32,4 +33,5 @@ pub use engine::{Arrival, SEQUENCE_LEASE, STREAM_CAPACITY, Storage, Streams, Str
 pub use error::{AdmitError, OpenError, Refusal, ReserveError, TakeError};
 pub use tables::{BadStream, Counters, RefusedByLimit, SWEPT_AT_A_TIME, StateDigest, TableUse, Unrestorable};
 pub use transaction::{RELAY_INBOX_MAX_MS, spent};
+pub use tuning::Tuning;
 pub use waits::{Admitting, Reservation, Reserving, Taking, Waiting};

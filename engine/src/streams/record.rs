@@ -219,7 +219,7 @@ pub fn encode_receiver(
     introducer: Introducer,
     spent: WallMs,
 ) -> Bytes {
-    assert!(custody.len() <= CUSTODY_MAX_ENTRIES, "custody is bounded for the whole store");
+    assert!(custody.len() <= CUSTODY_MAX_ENTRIES, "custody is bounded for each stream");
     let unused_bytes = (CUSTODY_MAX_ENTRIES - custody.len()) * CUSTODY_ENTRY_MAX_BYTES;
     let mut out = Vec::with_capacity(RECEIVER_RECORD_MAX_BYTES - unused_bytes);
     out.push(1);

@@ -11,6 +11,7 @@ mod story;
 
 use crate::VERSION;
 use crate::format::{count, counted, file_stem, hex, real, swarm_words, unused};
+use crate::overview::{self, capitalised};
 use crate::plot::{self, Charts};
 use crate::report::{Part, Report, Run, ScenarioFacts};
 use crate::sections::{Section, coverage_of, coverage_of_run, spans, swarm};
@@ -122,6 +123,10 @@ fn verdict_words(outcome: &Outcome, totals: &Totals) -> String {
 fn simulated(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     let mut known =
         vec![("Simulated", html! { (size(totals)) }), ("Messages", html! { (message_words(totals)) })];
+    let findings = overview::findings(totals).into_iter().map(|(label, text)| (capitalised(&label), text));
+    let load = overview::load(totals).into_iter().map(|(label, text)| (capitalised(label), text));
+    let overview: Vec<_> = findings.chain(load).collect();
+    known.extend(overview.iter().map(|(label, text)| (label.as_str(), html! { (text) })));
     if let Some((plan, outcome)) = run {
         let (actions, faults) = (plan.actions.len() as u64, plan.faults.len() as u64);
         let (actions, faults) = (counted(actions, "action"), counted(faults, "fault"));

@@ -3,7 +3,7 @@
 //! Every key is sampled over its whole range. A value is only moved back towards the scenario's own if the resulting plan
 //! would be too much work.
 
-use crate::scenario_file::Setting;
+use crate::scenario_file::{Setting, conflict};
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
 
 /// The most sections that one run changes, and the most keys in each.
@@ -38,14 +38,14 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
         for step in steps(key, original, target) {
             let mut changed = scenario.clone();
             changed.draws.insert(key.path, Draw::Fixed(step));
-            settings.push(setting(key.path, step));
-            let fits = work(&generate(&changed, seed)) <= budget;
+            settings.push(setting(key.path, key.format(step)));
+            let fits = conflict(&changed).is_none() && work(&generate(&changed, seed)) <= budget;
             settings.pop();
             if !fits {
                 break;
             }
             scenario = changed;
-            accepted = Some(setting(key.path, step));
+            accepted = Some(setting(key.path, key.format(step)));
         }
         settings.extend(accepted);
     }

@@ -28,7 +28,7 @@ use failures::Smallest;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{
     Exit, Failure, Look, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Story, Totals, Trace, exit,
-    file_stem, hex, summary, terminal, write, write_files,
+    file_stem, hex, summary, terminal_about, write, write_files,
 };
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -364,7 +364,9 @@ impl<'a> Results<'a> {
         } else {
             let (width, colour) = (text::width() as u16, text::colour());
             text::out(&self.more().random.table(text::width()));
-            text::out(&terminal(&report, Look { width, colour, verbose: self.shown.verbose }));
+            let scenarios = self.targets.iter().filter_map(Target::drawn);
+            let about = scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
+            text::out(&terminal_about(&report, Look { width, colour, verbose: self.shown.verbose }, &about));
             // How far a night gets is a matter of time.
             if only.is_none() && self.share.is_none() {
                 text::out(&self.fingerprints());

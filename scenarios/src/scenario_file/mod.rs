@@ -11,7 +11,7 @@ pub use reader::{ScenarioError, Setting, nearest};
 
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::plan::{Crypto, DiskProfile, MAX_NODES, Scenario};
-use groundhog_sim::protection;
+use groundhog_sim::{protection, traffic};
 use reader::{Reader, Value, choice, distribution, integer, one_name, string, whole};
 use std::ops::RangeInclusive;
 
@@ -22,7 +22,7 @@ const FORMAT: i64 = 1;
 const NODES: RangeInclusive<i64> = 2..=MAX_NODES as i64;
 
 /// How many of 1,000 seeds a scenario may get.
-const SEEDS: RangeInclusive<i64> = 100..=1_000;
+const SEEDS: RangeInclusive<i64> = 1..=1_000;
 
 /// Whether signatures are real; the first where a file does not say.
 const CRYPTO: [(&str, Crypto); 2] = [("ed25519", Crypto::Ed25519), ("keyed-hash", Crypto::KeyedHash)];
@@ -74,7 +74,8 @@ pub fn head() -> [(&'static str, &'static str, String); 10] {
 }
 
 /// Keys that make a scenario send something.
-const SENDING: [&str; 6] = [
+const SENDING: [&str; 7] = [
+    "mail.lost_per_day",
     "load.bursts",
     "load.after_quiesce_bursts",
     "scenes.stalled_classes",
@@ -140,6 +141,11 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
         let percent = reader.read(key, whole(0..=1_000_000))?;
         scenario.may_rise_percent.extend(percent.map(|percent| (label.to_owned(), percent.cast_unsigned())));
     }
+    replace_traffic_amount(&mut scenario, settings);
+    if let Some((key, what)) = conflict(&scenario) {
+        let at_default = ScenarioError { place: format!("{file}: {key}"), what: what.clone() };
+        return Err(reader.error_at(key, what).unwrap_or(at_default));
+    }
     // What each key allows alone, and all of them together do not. Only what somebody asked for is wrong: a file of few nodes
     // that says nothing of hubs has as many as there are nodes.
     let most = |path: &str| {
@@ -151,10 +157,26 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
         let what = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
         reader.error_at("links.hubs", format!("{what} {hubs} and {nodes}")).map_or(Ok(()), Err)?;
     }
-    if SENDING.into_iter().all(|count| most(count) == 0) {
+    if SENDING.into_iter().chain(traffic::AMOUNT_KEYS).all(|count| most(count) == 0) {
         let what =
             "expected something that is sent: no burst here, none in load.after_quiesce_bursts and no scene";
         reader.error_at("load.bursts", what.to_owned()).map_or(Ok(()), Err)?;
     }
     Ok(scenario)
+}
+
+/// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
+pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    traffic::conflict(scenario).or_else(|| scenario.protection.conflict(scenario))
+}
+
+/// The amount of traffic has three forms. A setting in any form overrides the file's amount.
+fn replace_traffic_amount(scenario: &mut Scenario, settings: &[Setting]) {
+    let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
+    let is_positive = |key: &str| scenario.draws.get(key).is_some_and(|draw| draw.bounds().1 > 0);
+    if traffic::is_used(scenario)
+        && traffic::AMOUNT_KEYS.into_iter().any(|key| is_set(key) && is_positive(key))
+    {
+        scenario.draws.retain(|key, _| is_set(key) || !traffic::AMOUNT_KEYS.contains(key));
+    }
 }

@@ -1,7 +1,7 @@
 //! What a scenario file gives, with `--set` on top, and of every error where it is, what was expected and what was probably
 //! meant.
 
-use groundhog_sim::plan::{Draw, Key};
+use groundhog_sim::plan::{Draw, Key, Notation};
 use groundhog_sim::protection;
 use std::ops::RangeInclusive;
 use toml::Spanned;
@@ -188,11 +188,45 @@ pub fn one_name<T: Copy>(value: &Value<'_>, names: &[(&'static str, T)]) -> Read
     found.map_or_else(other, Ok)
 }
 
-/// An integer of a key, or a distribution of them.
+/// A number with up to six decimal places, in millionths.
+fn decimal(value: &Value<'_>, key: &Key) -> Read<i64> {
+    let (number, found) = match value.get_ref() {
+        DeValue::Float(float) => (float.as_str().parse::<f64>().ok(), float.to_string()),
+        DeValue::Integer(digits) => {
+            let number = i32::from_str_radix(digits.as_str(), digits.radix());
+            (number.ok().map(f64::from), digits.to_string())
+        }
+        other => (None, other.type_str().to_owned()),
+    };
+    if let Some(number) = number {
+        let millionths = (number * Notation::ONE as f64).round() as i64;
+        // Parsing and division both round to the nearest float, so they agree unless a digit was dropped.
+        let is_exact = (millionths as f64 / Notation::ONE as f64).total_cmp(&number).is_eq();
+        if is_exact && key.range.contains(&millionths) {
+            return Ok(millionths);
+        }
+    }
+    let [min, max] = [key.range.start(), key.range.end()].map(|end| key.format(*end));
+    misread(
+        value,
+        format!("expected a number from {min} to {max} with at most 6 decimal places, found {found}"),
+    )
+}
+
+/// A single value in the key's notation. `or` says what else an integer may be.
+fn scalar(value: &Value<'_>, key: &Key, or: &str) -> Read<i64> {
+    match key.notation() {
+        Notation::Decimal => decimal(value, key),
+        Notation::Words(words) => one_name(value, &words.iter().copied().zip(0..).collect::<Vec<_>>()),
+        _ => integer(value, &key.range, or),
+    }
+}
+
+/// A value of a key, or a distribution of them.
 pub fn distribution(value: &Value<'_>, key: &Key) -> Read<Draw> {
-    let whole = |value: &Value<'_>| integer(value, &key.range, "");
+    let whole = |value: &Value<'_>| scalar(value, key, "");
     let DeValue::Table(table) = value.get_ref() else {
-        return integer(value, &key.range, " or a distribution of them").map(Draw::Fixed);
+        return scalar(value, key, " or a distribution of them").map(Draw::Fixed);
     };
     if !table.contains_key("min") && !table.contains_key("max") {
         return choice(value, whole).map(Draw::OneOf);
@@ -204,7 +238,7 @@ pub fn distribution(value: &Value<'_>, key: &Key) -> Read<Draw> {
     };
     let (min, max) = (end("min")?, end("max")?);
     if min > max {
-        return misread(value, format!("min {min} is greater than max {max}"));
+        return misread(value, format!("min {} is greater than max {}", key.format(min), key.format(max)));
     }
     Ok(Draw::Between(min, max))
 }

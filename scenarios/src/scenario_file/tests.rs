@@ -2,6 +2,7 @@
 
 use super::{Setting, read};
 use crate::catalogue::CATALOGUE;
+use groundhog_sim::plan::Notation;
 use groundhog_sim::plan::draw::TIME;
 use groundhog_sim::plan::{Draw, generate, generate_swarm};
 use groundhog_sim::protection::all;
@@ -108,13 +109,20 @@ fn every_value_can_be_a_distribution_that_a_setting_gives() {
     let keys = all().iter().flat_map(|one| one.vocabulary().keys().map(|key| (one.id(), key)));
     for (protection, key) in keys {
         let text = format!("{HEAD}protection = \"{protection}\"\n");
-        let (least, most) = (key.range.start(), key.range.end());
+        let written = |value| match key.notation() {
+            Notation::Words(_) => format!("{:?}", key.format(value)),
+            _ => key.format(value),
+        };
+        let least = written(*key.range.start());
+        let most = key.range.end();
         let name = key.path.to_owned();
-        let span =
-            Setting { key: name.clone(), value: format!("{{ min = {least}, max = {} }}", key.default) };
+        let span = Setting {
+            key: name.clone(),
+            value: format!("{{ min = {least}, max = {} }}", written(key.default)),
+        };
         let choice = Setting {
             key: name.clone(),
-            value: format!("{{ choices = [{least}, {}], weights = [1, 3] }}", key.default),
+            value: format!("{{ choices = [{least}, {}], weights = [1, 3] }}", written(key.default)),
         };
         for setting in [span, choice] {
             read("test.toml", &text, &[setting]).expect(&name);

@@ -26,3 +26,4 @@ mod slow_machines;
 mod store;
 mod store_looks;
 mod sweep_plans;
+mod traffic;

@@ -1,10 +1,14 @@
 //! The guard in the world: nodes number and sign their messages, and refuse what they have accepted before (seed 001).
 
+mod instrument;
 mod invariants;
+mod limits;
 mod node;
 
 pub use node::Observed;
 
+use crate::metrics::Instrument;
+use crate::plan::Scenario;
 use crate::program::prelude::*;
 use crate::program::rest::work_ms;
 use bytes::Bytes;
@@ -33,6 +37,8 @@ struct Config {
     again_ms: u64,
     earlier_lives: u32,
     asks_for_counter: u8,
+    #[serde(flatten)]
+    limits: limits::GuardLimits,
 }
 
 impl Config {
@@ -54,6 +60,7 @@ pub struct Guard;
 impl Program for Guard {
     const ID: &'static str = "guard";
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[limits::LimitKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
@@ -65,6 +72,14 @@ impl Program for Guard {
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         let Config { copies, again_ms, .. } = plan.config.said();
         work_ms(plan, messages, 4).saturating_add(u64::from(copies - 1) * again_ms)
+    }
+
+    fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        limits::conflict(scenario)
+    }
+
+    fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(instrument::GuardInstrument::new(plan.config.said())))
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {

@@ -6,6 +6,7 @@ use crate::program::{Message, Packet, Peer, Work};
 use crate::units::{Life, MessageId, NodeId};
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
+use groundhog_engine::bugs::Bug;
 use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::guard::record::SEMANTICS;
 use groundhog_engine::guard::regime::Shown;
@@ -66,9 +67,12 @@ pub(super) async fn live(peer: Peer) {
     let is_earlier = own.is_earlier(peer.id(), peer.life());
     let usual = GuardConfig::new(NETWORK, keys.public().did());
     let semantics = if is_earlier { EARLIER_SEMANTICS } else { SEMANTICS };
-    let config = GuardConfig { crypto: peer.crypto(), bugs: peer.bugs(), semantics, ..usual };
+    // The engine has this behaviour only as an injected bug. As a setting, the invariants allow for its delays.
+    let bugs =
+        if own.limits.serial_flush == 1 { peer.bugs().with(Bug::OneFlushAtATime) } else { peer.bugs() };
+    let config = GuardConfig { crypto: peer.crypto(), bugs, limits: own.limits.engine(), semantics, ..usual };
     let guard = match Guard::open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await {
-        Ok(guard) => guard,
+        Ok(guard) => guard.with_lease_length(own.limits.lease_length),
         Err(error) => return peer.gives_up(reason(&error)),
     };
     peer.ready();

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::protection::{self, Protected};
 use crate::recovery::READY;
+use crate::traffic;
 use crate::units::NodeId;
 use std::collections::BTreeSet;
 use std::fmt::{Arguments, Display};
@@ -103,7 +104,8 @@ impl Plan {
         let (format, nodes, protection) = (self.format, self.nodes.len(), self.protection.id());
         ensure(format == FORMAT, "plan", format_args!("this build does not read format {format}"))?;
         let what = format_args!("it has {nodes} nodes, but 1 to {MAX_NODES} are allowed");
-        ensure((1..=MAX_NODES).contains(&nodes), "plan", what)?;
+        let fits = nodes <= MAX_NODES || nodes <= MAX_NODES + traffic::extra_nodes(self);
+        ensure(nodes > 0 && fits, "plan", what)?;
         ensure(self.quiesce_us <= self.end_us, "plan", "quiesce_us comes after end_us")?;
         ensure(self.actions.len() <= MAX_ACTIONS, "plan", format_args!("more than {MAX_ACTIONS} actions"))?;
         ensure(self.faults.len() <= MAX_FAULTS, "plan", format_args!("more than {MAX_FAULTS} faults"))?;
@@ -132,7 +134,8 @@ impl Plan {
         self.check_links()?;
         self.check_actions()?;
         self.check_faults()?;
-        self.protection.check(self)
+        self.protection.check(self)?;
+        traffic::check(self)
     }
 
     /// Figures with which no run could mean anything: an invariant that breaks under them says nothing of the engine.

@@ -8,6 +8,8 @@ mod dice;
 pub(crate) mod disk_model;
 pub mod draw;
 pub(crate) mod fault;
+mod notation;
+mod options;
 mod pace;
 pub(crate) mod scenario;
 pub mod swarm;
@@ -21,6 +23,7 @@ pub use fault::{
     ClockFault, Death, DiskFault, DiskOperation, Fault, FaultKind, LinkFault, Phase, Survivors, Table, When,
 };
 pub use groundhog_engine::identity::signing::Crypto;
+pub use notation::Notation;
 pub use scenario::{Key, Kind, Scenario, Section};
 pub use told::Told;
 
@@ -133,7 +136,9 @@ impl Entry {
     /// When it is no such thing: the error names the field or the value.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
         // A place in this text would mean nothing to whoever reads the plan, and errors of values name none.
-        serde_json::from_str(&self.text).or_else(|_| serde_json::from_value(self.fields().into()))
+        serde_json::from_str(&self.text)
+            .or_else(|_| serde_json::from_value(self.fields().into()))
+            .or_else(|error| self.read_without_options().ok_or(error))
     }
 
     /// The same, where it is known to be such a thing.
@@ -151,7 +156,7 @@ impl Entry {
     pub fn change<T: Serialize + DeserializeOwned>(&mut self, change: impl FnOnce(&mut T)) {
         let mut said = self.said();
         change(&mut said);
-        self.text = Self::of(&said).text;
+        self.text = self.keep_options::<T>(Self::of(&said)).text;
     }
 
     /// A whole number that it says; 0 where it has no such field.

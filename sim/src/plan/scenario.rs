@@ -49,6 +49,18 @@ pub struct Section {
     pub keys: &'static [&'static Key],
 }
 
+/// Joins sections of the same name. A released section cannot gain keys, so later keys are declared separately.
+pub(crate) fn merged(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
+    let mut merged: Vec<Section> = Vec::new();
+    for section in sections {
+        match merged.iter_mut().find(|earlier| earlier.name == section.name) {
+            Some(earlier) => earlier.keys = [earlier.keys, section.keys].concat().leak(),
+            None => merged.push(section),
+        }
+    }
+    merged
+}
+
 /// One scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {

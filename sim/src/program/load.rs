@@ -6,10 +6,11 @@ use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::{
     Action, Death, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_usual,
 };
+use crate::traffic::Sender;
 use crate::units::{ActionId, NodeId};
 use crate::words::{apart, counted, nth, time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 crate::section! {
     /// What the nodes send.
@@ -154,6 +155,7 @@ impl Act {
 /// # Errors
 /// [`PlanError`] at the first that cannot be.
 pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Act>, PlanError> {
+    let links: BTreeSet<_> = plan.links.iter().map(|link| (link.a, link.b)).collect();
     let read = |action: &Action| {
         let (node, place) = (action.node, format_args!("action {}", action.id.0));
         let act: Act = action.act.read().map_err(|error| PlanError::wrong(place, error))?;
@@ -168,7 +170,7 @@ pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Act>, PlanError> {
                 return Ok(act);
             }
         };
-        let is_linked = !plan.links_between(node, to).is_empty();
+        let is_linked = links.contains(&(node.min(to), node.max(to)));
         ensure(is_linked, place, format_args!("{node} and {to} are not linked"))?;
         Ok(act)
     };
@@ -176,9 +178,17 @@ pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Act>, PlanError> {
 }
 
 /// Draws what the nodes send, and what attackers send again.
-pub(super) fn draw(draft: &mut Draft) {
+pub(super) fn draw(draft: &mut Draft, senders: &[Sender]) {
     let settle_us = draft.end_us - draft.chaos_us;
     let mut sent: BTreeMap<(NodeId, NodeId), Vec<(u64, Burst)>> = BTreeMap::new();
+    for sender in senders {
+        let Sender { node, to, at_us, count, every_us, bytes, .. } = *sender;
+        let burst = Burst { to, count, every_us, bytes };
+        sent.entry((node, to)).or_default().push((at_us, burst.clone()));
+        draft.busy.push(node);
+        let act = sender.scheduled(&Entry::of(&Act::Send(burst)));
+        draft.actions.push(Action { id: ActionId(0), at_us, node, act });
+    }
     for (purpose, key) in [("bursts", &LOAD.bursts), ("after-quiesce", &LOAD.after_quiesce_bursts)] {
         for mut dice in draft.each(draft.count(key, purpose), purpose) {
             let (node, to) = draft.busy_link(&mut dice);

@@ -6,6 +6,7 @@
 
 mod delivers;
 mod event;
+mod instrument;
 mod judge;
 mod load;
 mod peer;
@@ -36,11 +37,14 @@ use crate::figures::ByName;
 use crate::invariants::{InvariantSelection, NoPanic, NoThread, PerBoot};
 use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::{Readers, mask::EventMask};
+use crate::metrics::Instrument;
 use crate::plan::check::ensure;
 use crate::plan::fault::unknown_fault;
+use crate::plan::scenario::{Scenario, merged};
 use crate::plan::{Draft, FaultKind, Key, PlanError, draw};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
 use crate::recovery::READY;
+use crate::traffic::{self, Traffic};
 use crate::world::network::Frame;
 use crate::world::{DATA_DIRECTORY, Node, World};
 use bytes::Bytes;
@@ -61,6 +65,10 @@ pub trait Program: Send + Sync + 'static {
     /// under the name of its key. If one is called `clock_tolerance_ms`, clock faults are reduced to stay within it.
     const SECTIONS: &'static [Section] = &[];
 
+    /// Like [`SECTIONS`](Self::SECTIONS), but a plan omits these keys if they have their defaults, so the configuration type
+    /// must supply the same defaults. Add new keys here to keep older plans valid. Sections of the same name are joined.
+    const OPTIONAL_SECTIONS: &'static [Section] = &[];
+
     /// Its injected bugs, each with the invariant that it breaks: see [`Bug::list`]. [`Peer::bugs`] says which are switched on.
     const BUGS: &'static [(Bug, &'static str)] = &[];
 
@@ -79,6 +87,16 @@ pub trait Program: Send + Sync + 'static {
     /// other.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         rest::work_ms(plan, messages, messages)
+    }
+
+    /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
+    fn conflict(&self, _scenario: &Scenario) -> Option<(&'static str, String)> {
+        None
+    }
+
+    /// Measures the program's own gauges and limits. Throughput, backlog and refusals are measured without it.
+    fn instrument(&self, _plan: &Plan) -> Option<Box<dyn Instrument>> {
+        None
     }
 
     /// One life of one node. It calls [`Peer::ready`] once it can take work, and ends with the life.
@@ -127,8 +145,12 @@ pub fn protected<P: Program>(program: P) -> Protected {
         let keys = section.keys.iter().filter(|key| !WITHOUT_EFFECT.contains(&key.path));
         Section { keys: keys.copied().collect::<Vec<_>>().leak(), ..*section }
     };
+    let mut sections = [&sections, P::SECTIONS, P::OPTIONAL_SECTIONS].concat();
+    if sections.iter().all(|section| section.name != traffic::SECTION.name) {
+        sections.push(traffic::SECTION);
+    }
     let vocabulary = Vocabulary {
-        sections: sections.iter().chain(P::SECTIONS).map(with_effect).collect(),
+        sections: merged(sections.iter().map(with_effect)),
         nodes: &["to", "from"],
         instants: &["taken_us"],
         usual: &[("count", 1)],
@@ -157,13 +179,18 @@ fn detected_by<P: Program>(bug: Bug) -> Detectors {
 
 /// The program's own keys, each with the name that its value has in the configuration.
 fn keys<P: Program>() -> impl Iterator<Item = (&'static str, &'static Key)> {
-    let keys = P::SECTIONS.iter().flat_map(|section| section.keys);
+    let keys = P::SECTIONS.iter().chain(P::OPTIONAL_SECTIONS).flat_map(|section| section.keys);
     keys.map(|key| (key.path.rsplit('.').next().unwrap_or_default(), *key))
 }
 
 /// The configuration in which each key has this value.
 fn config<P: Program>(value: impl Fn(&Key) -> i64) -> Entry {
-    Entry::of(&keys::<P>().map(|(name, key)| (name, value(key))).collect::<ByName<_>>())
+    let written = keys::<P>().filter(|(_, key)| !is_optional::<P>(key) || value(key) != key.default);
+    Entry::of(&written.map(|(name, key)| (name, value(key))).collect::<ByName<_>>())
+}
+
+fn is_optional<P: Program>(key: &Key) -> bool {
+    P::OPTIONAL_SECTIONS.iter().flat_map(|section| section.keys).any(|optional| optional.path == key.path)
 }
 
 struct Programmed<P> {
@@ -181,10 +208,13 @@ impl<P: Program> Protection for Programmed<P> {
     }
 
     fn draw(&self, draft: &mut Draft) {
+        let traffic = Traffic::sample(draft);
         draft.draw_links();
+        let senders = traffic.map(|traffic| traffic.add_senders(draft)).unwrap_or_default();
+        senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
         draft.links.iter_mut().for_each(|link| link.channels = 1);
         draft.config = config::<P>(|key| draft.roll(key, &mut draft.dice(key.path, 0)));
-        load::draw(draft);
+        load::draw(draft, &senders);
         draft.draw_faults();
         load::draw_stores(draft);
     }
@@ -203,7 +233,10 @@ impl<P: Program> Protection for Programmed<P> {
             }
         }
         let config = plan.config.fields();
-        for (name, Key { range, .. }) in keys::<P>() {
+        for (name, key @ Key { range, .. }) in keys::<P>() {
+            if is_optional::<P>(key) && !config.contains_key(name) {
+                continue;
+            }
             let is_there =
                 config.get(name).and_then(Value::as_i64).is_some_and(|value| range.contains(&value));
             let (least, most) = (range.start(), range.end());
@@ -230,6 +263,14 @@ impl<P: Program> Protection for Programmed<P> {
                 subjects: Box::new(event::Subjects::default()),
             },
         })
+    }
+
+    fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        self.program.conflict(scenario)
+    }
+
+    fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(instrument::ProgramInstrument(self.program.instrument(plan))))
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {

@@ -1,8 +1,11 @@
 //! Receipts in the world: devices that tell each other that a message arrived, and then do what it asks for (seed 004).
 
+mod instrument;
 mod invariants;
 mod node;
+mod timing;
 
+use crate::metrics::Instrument;
 use crate::plan::scenario::{PER_MILLE, TIME_MS};
 use crate::program::WITHHELD;
 use crate::program::prelude::*;
@@ -52,11 +55,18 @@ struct Config {
     seen_capacity: NonZeroUsize,
     deferred_capacity: usize,
     introductions_per_s: NonZeroU32,
+    #[serde(flatten)]
+    timing: timing::Timing,
 }
 
 impl Config {
     /// The limits of a node's receipts.
     fn limits(&self, peer: &Peer) -> ReceiptsConfig {
+        let mut bugs = peer.bugs();
+        if self.timing.is_receipt_after_handler() {
+            // The engine has this ordering only as an injected bug. As a setting, the invariants allow for it.
+            bugs = bugs.with(Bug::ReceiptAfterHandler);
+        }
         ReceiptsConfig {
             waits: self.waits,
             seen_capacity: self.seen_capacity,
@@ -64,7 +74,11 @@ impl Config {
             introductions_per_s: self.introductions_per_s,
             handlers: NonZeroU32::new(self.handlers).unwrap_or(NonZeroU32::MAX),
             reads_receipts: u32::from(peer.id().0) >= self.mobile_nodes,
-            bugs: peer.bugs(),
+            introduction_window_ms: self.timing.introduction_window_ms,
+            ordinary_window_ms: self.timing.ordinary_window_ms,
+            introduction_burst: self.timing.introduction_burst,
+            deferred_ceiling_ms: self.timing.deferred_ceiling_ms,
+            bugs,
             ..ReceiptsConfig::SEED
         }
     }
@@ -76,6 +90,7 @@ pub struct Receipts;
 impl Program for Receipts {
     const ID: &'static str = "receipts";
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[timing::TimingKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
@@ -92,6 +107,10 @@ impl Program for Receipts {
         let Config { handler_ms, handlers, .. } = plan.config.said();
         let in_a_row = if handlers == 0 { 1 } else { messages.div_ceil(handlers.into()) };
         handler_ms.saturating_mul(in_a_row)
+    }
+
+    fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(instrument::ReceiptsInstrument::new(plan.config.said())))
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {

@@ -3,12 +3,14 @@
 //! A node is a server, with one registry that all its connections share, and a client of the nodes that it is linked to.
 
 mod client;
+mod instrument;
 mod invariants;
 mod server;
 mod submission;
 
 pub use server::Observed;
 
+use crate::metrics::Instrument;
 use crate::program::prelude::*;
 use client::Client;
 use groundhog_engine::registry::{USUAL_ENTRIES, USUAL_LIFETIME_S};
@@ -123,6 +125,10 @@ impl Program for Registry {
         let late_copies_ms =
             if late_copies == 0 { 0 } else { valid_for_s * 1_000 + late_copies * LATE_COPY_INTERVAL_MS };
         tries.saturating_mul(again_ms).max(late_copies_ms).saturating_add(authentication_ms + handler_ms)
+    }
+
+    fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(instrument::RegistryInstrument(plan.config.said())))
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {

@@ -3,9 +3,13 @@
 use super::acts::is_zero;
 use super::draft::prelude::*;
 use super::{LinksPlan, MailPlan, mail, peers};
+use crate::plan::check::within;
+use crate::plan::{Entry, PlanError};
+use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
 use serde::{Deserialize, Serialize};
+use std::num::NonZero;
 
 /// The protection's limits, all inlined so that a change of a default moves no old plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,6 +131,10 @@ section! {
         inbox_share = 768, 0..=16_384;
         /// Streams for a node's own out-of-band signalling.
         self_share = 1_024, 0..=16_384;
+        /// Sequence numbers that a sender reserves with one write, and that one crash may skip.
+        lease_length = 64, 1..=1_000_000;
+        /// Mails that a node keeps in custody until its application takes them. One stream has at most 64 of them.
+        custody_entries = 64, 1..=4_096;
     }
 }
 
@@ -145,6 +153,28 @@ pub(super) fn draw(draft: &plan::Draft) -> Config {
         links: peers::plan(draft),
         mail: mail::plan(draft),
     }
+}
+
+/// The `config` of a plan. The tuning is written only if it is not the default.
+pub(super) fn entry(draft: &plan::Draft, config: &Config) -> Entry {
+    let mut dice = draft.dice("tuning", 0);
+    let mut tuning = Tuning::default();
+    tuning.lease_length =
+        NonZero::new(draft.roll(&CONFIG.lease_length, &mut dice)).expect("its range excludes 0");
+    tuning.custody_entries =
+        NonZero::new(draft.roll(&CONFIG.custody_entries, &mut dice)).expect("its range excludes 0");
+    let entry = Entry::of(config);
+    if tuning == Tuning::default() { entry } else { entry.with_options(&tuning) }
+}
+
+/// Reads and validates the tuning of a plan.
+pub(super) fn tuning_of(plan: &plan::Plan) -> Result<Tuning, PlanError> {
+    let options = plan.config.options().map_err(|error| PlanError::wrong("config.options", error))?;
+    let tuning: Tuning = options.unwrap_or_default();
+    let check = |key: &Key, value| within(key.path, value, 1, key.range.end().unsigned_abs());
+    check(&CONFIG.lease_length, tuning.lease_length.get())?;
+    check(&CONFIG.custody_entries, tuning.custody_entries.get() as u64)?;
+    Ok(tuning)
 }
 
 /// Absent where every figure is the seed's.

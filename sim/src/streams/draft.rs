@@ -3,10 +3,13 @@
 //! Promise: every part is drawn from its own keyed streams; one that a scenario leaves out is drawn from none.
 
 use self::prelude::*;
+use super::lost_mail::LostMail;
 use super::{
-    Config, Own, RingPlan, adversaries, config, fault, flooders, load, mail, peers, ring, scenes, store,
+    Config, Own, RingPlan, adversaries, config, fault, flooders, load, mail, peers, ring, scenes, steady,
+    store,
 };
 use crate::plan::Entry;
+use crate::traffic::Traffic;
 use crate::units::ActionId;
 use std::ops::{Deref, DerefMut};
 
@@ -103,6 +106,8 @@ impl Draft<'_> {
 
 /// Draws all that is of streams, and in its place the world's part.
 pub(super) fn draw(world: &mut plan::Draft) {
+    let traffic = Traffic::sample(world);
+    let lost_mail = LostMail::sample(world);
     let ring = ring::draw(world);
     match &ring {
         None => world.draw_links(),
@@ -110,7 +115,7 @@ pub(super) fn draw(world: &mut plan::Draft) {
     }
     let streams = load::streams(world);
     let config = config::draw(world);
-    world.config = Entry::of(&config);
+    world.config = config::entry(world, &config);
     let mut draft = Draft { world, config, ring, streams, acts: Vec::new() };
     let draft = &mut draft;
     load::draw(draft);
@@ -118,6 +123,10 @@ pub(super) fn draw(world: &mut plan::Draft) {
     scenes::draw(draft);
     peers::draw(draft);
     mail::draw(draft);
+    if let Some(lost_mail) = lost_mail {
+        lost_mail.draw(draft);
+    }
+    let senders = traffic.map(|traffic| steady::draw(draft, &traffic)).unwrap_or_default();
     adversaries::replays(draft);
     flooders::draw(draft);
     adversaries::second_runtimes(draft);
@@ -129,4 +138,5 @@ pub(super) fn draw(world: &mut plan::Draft) {
     draft.own = Entry::of(&Own { ring });
     let written = |Action { id, at_us, node, act }| plan::Action { id, at_us, node, act: act.into() };
     draft.actions = std::mem::take(&mut draft.acts).into_iter().map(written).collect();
+    steady::attach_schedules(&mut draft.actions, &senders);
 }

@@ -81,6 +81,12 @@ impl Fates {
             Event::World(World::Booted { node, life, .. }) => *self.lives.at(node) = Some(life),
             Event::World(World::Died { node, .. }) => *self.lives.at(node) = None,
             Event::World(World::Intended { message, node, .. }) => {
+                // A closed loop sends more messages than its action's `count`.
+                if let Some(fates) = self.fates.get_mut(&message.action)
+                    && fates.len() <= message.ordinal as usize
+                {
+                    fates.resize(message.ordinal as usize + 1, Fate::default());
+                }
                 self.moved(Some(message), Stage::Sender, node, self.life(node));
             }
             Event::Seen(Seen::ReserveAnswered { message, node, life, .. })

@@ -15,6 +15,7 @@ mod fault;
 #[cfg(test)]
 mod figures_tests;
 mod flooders;
+mod instrument;
 pub mod invariants;
 pub mod known;
 pub mod lanes;
@@ -23,6 +24,7 @@ mod ledger_tests;
 pub mod link_event;
 mod load;
 pub mod loss;
+pub(crate) mod lost_mail;
 mod mail;
 pub mod monitor;
 pub mod numbers;
@@ -34,6 +36,7 @@ mod ring;
 #[path = "tests/samples/mod.rs"]
 pub(crate) mod samples;
 mod scenes;
+mod steady;
 mod store;
 mod subjects;
 #[cfg(test)]
@@ -52,10 +55,12 @@ pub use ring::{HOP_BUDGET, LinkTemplate, RingPlan, Span};
 pub use store::{RecordOf, StoreAct};
 
 use crate::plan::fault::unknown_fault;
+use crate::plan::scenario::merged;
 use crate::plan::{Entry, Fault, FaultKind, PlanError, draw};
 use crate::protection::Vocabulary;
 use crate::recovery::READY;
 use crate::units::{FaultId, NodeId};
+use groundhog_engine::streams::Tuning;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -67,7 +72,7 @@ use std::sync::{Arc, LazyLock};
 pub struct Streams;
 
 static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
-    sections: vec![
+    sections: merged([
         draw::Time::SECTION,
         draw::machines::Machines::SECTION,
         config::ConfigKeys::SECTION,
@@ -83,13 +88,16 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         adversaries::Adversaries::SECTION,
         ring::Ring::SECTION,
         mail::Mail::SECTION,
+        lost_mail::LostMailKeys::SECTION,
         store::Store::SECTION,
-    ],
+        crate::traffic::SECTION,
+        steady::RelayKeys::SECTION,
+    ]),
     nodes: &["node", "to", "via", "origin", "destination", "peer", "of", "outside"],
     instants: &["taken_us"],
     usual: &[("count", 1), ("copies", 1), ("mails", 1), ("stopped_us", 1)],
     config: Entry::of(&Config::default()),
-    settings: Vec::new(),
+    settings: vec!["lease_length", "custody_entries"],
     bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
     detected_by: Some(invariants::catalogue::detected_by),
     invariants: invariants::catalogue::INVARIANTS
@@ -124,6 +132,7 @@ pub struct Plan {
     /// Inputs and adversaries' acts, in order of id.
     pub actions: Vec<Action>,
     own_faults: BTreeMap<FaultId, OwnFault>,
+    tuning: Tuning,
 }
 
 impl Deref for Plan {
@@ -155,6 +164,7 @@ impl Plan {
             ring,
             actions: actions.collect::<Result<_, _>>()?,
             own_faults: own_faults.collect::<Result<_, _>>()?,
+            tuning: config::tuning_of(plan)?,
             plan: Arc::clone(plan),
         })
     }

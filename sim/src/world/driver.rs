@@ -94,7 +94,10 @@ impl World {
             Due::Own { number, .. } => self.protection().due(self, number),
             // The workload stops at the planned end. Only its backlog is processed after that.
             Due::Act { .. } if self.drain.is_some() => {}
-            Due::Act { index, ordinal } => self.protection().act(self, index, ordinal),
+            Due::Act { index, ordinal } => {
+                self.pacer.advance(index, &mut self.timeline);
+                self.protection().act(self, index, ordinal);
+            }
             Due::FaultBegin(index) => self.begin_fault(index as usize),
             Due::FaultEnd(index) => self.end_fault(index as usize),
             Due::Boot(node) => self.boot(node),

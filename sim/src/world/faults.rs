@@ -261,6 +261,7 @@ impl World {
     /// A node's clocks were changed: the wall clock may have stepped, sleeps may end at another time, a paused machine
     /// may go on.
     pub(super) fn clock_changed(&mut self, node: NodeId, change: ClockChange) {
+        self.clock_changes += 1;
         if let Some((from, to)) = change.set {
             self.record(&Event::ClockSet { node, from, to });
         }

@@ -48,11 +48,13 @@ use crate::executor;
 use crate::ledger::doer::Doer;
 use crate::ledger::event::{Event, Seen};
 use crate::ledger::{Ledger, LedgerOptions};
+use crate::metrics::Meter;
 use crate::outcome::{Cut, Outcome};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::{Protected, Setup};
 use crate::recovery::{READY, Recovery};
 use crate::run::RunOptions;
+use crate::traffic::Pacer;
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskPath};
 use groundhog_engine::store::frame;
@@ -116,6 +118,10 @@ pub struct World {
     held_back: BTreeMap<(Direction, u8), Vec<(Frame, bool)>>,
     faults: ActiveFaults,
     ledger: Ledger,
+    meter: Option<Meter>,
+    pacer: Pacer,
+    /// How often a clock was adjusted, which invalidates predictions of wall time.
+    pub(crate) clock_changes: u64,
     disk_answers: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
     disk_queues: BTreeMap<NodeId, DiskQueues>,
     timers: Slots<Timer, ()>,
@@ -152,6 +158,9 @@ impl World {
         let nodes = plan.nodes.iter().map(|node| NodeState::new(node, executor::add_node(&executor)));
         let nodes = nodes.collect();
         let ledger = Ledger::new(readers, unhashed, sink);
+        let instrument = plan.protection.instrument(&plan);
+        let pacer = if instrument.is_some() { Pacer::new(&plan) } else { Pacer::default() };
+        let meter = instrument.map(|instrument| Meter::new(instrument, &plan, pacer.window.clone()));
         let world = Arc::new_cyclic(|shared| {
             Mutex::new(Some(Box::new(World {
                 kept,
@@ -165,6 +174,9 @@ impl World {
                 held_back: BTreeMap::new(),
                 faults: ActiveFaults::new(&plan),
                 ledger,
+                meter,
+                pacer,
+                clock_changes: 0,
                 disk_answers: Slots::default(),
                 disk_queues: BTreeMap::new(),
                 timers: Slots::default(),
@@ -199,6 +211,10 @@ impl World {
             }
         }
         for (index, _) in (0..).zip(&plan.actions) {
+            if self.pacer.controls(index) {
+                self.pacer.advance(index, &mut self.timeline);
+                continue;
+            }
             let first_us = plan.protection.first_due_us(self, index);
             self.timeline.at(SimTime::from_us(first_us), Due::Act { index, ordinal: 0 });
         }
@@ -211,9 +227,12 @@ impl World {
         self.timeline.at(at, Due::Boot(node));
     }
 
-    /// Has the action at this place of the plan be due again, for the `ordinal`-th time.
+    /// Has the action at this place of the plan be due again, for the `ordinal`-th time. Has no effect on steady traffic,
+    /// which the world schedules itself.
     pub fn act_again(&mut self, at: SimTime, index: u32, ordinal: u32) {
-        self.timeline.at(at, Due::Act { index, ordinal });
+        if !self.pacer.controls(index) {
+            self.timeline.at(at, Due::Act { index, ordinal });
+        }
     }
 
     /// Has [`Protection::due`](crate::protection::Protection::due) called then, with this number. Where the machine of a node
@@ -256,6 +275,11 @@ impl World {
         }
         let view = DiskView::new(&self.disks, &self.nodes, &self.store_root);
         self.ledger.record(self.timeline.now(), event, &self.doer, &view);
+        if let Some(meter) = &mut self.meter {
+            for settled in meter.event(self.timeline.now(), event) {
+                self.pacer.replace(settled, &mut self.timeline);
+            }
+        }
     }
 
     /// What is seen of a node and its protection.
@@ -279,6 +303,9 @@ impl World {
         }
         if let Some(planted) = &self.planted {
             planted.at_the_end(&mut outcome);
+        }
+        if let Some(meter) = self.meter.take() {
+            meter.finish(&mut outcome, &self.disks, &self.store_root);
         }
         outcome
     }

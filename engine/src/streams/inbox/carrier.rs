@@ -152,6 +152,11 @@ impl Carrier {
         lost.into_iter().map(|element| element.digest).collect()
     }
 
+    /// The last instant at which all of its mail is still kept, or `None` if it has none.
+    pub fn earliest_expiry(&self) -> Option<WallMs> {
+        self.inboxes.values().flatten().map(|mail| mail.until).min()
+    }
+
     /// Drops what is kept no longer at `now`; says what that was.
     pub fn expire(&mut self, now: WallMs) -> Vec<PushedOut> {
         let mut expired = Vec::new();

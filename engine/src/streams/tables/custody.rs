@@ -77,10 +77,15 @@ impl Tables {
         arriving: &Arriving<'_>,
         staging: &mut Staging<'_, Self>,
     ) -> Result<(), Refusal> {
-        let (held, limit) = (self.custody.len(), CUSTODY_MAX_ENTRIES);
-        if arriving.introducer != Introducer::Inbox || held < limit {
+        if arriving.introducer != Introducer::Inbox {
             return Ok(());
         }
+        let in_stream = self.receivers.get(arriving.stream).map_or(0, |receiver| receiver.custody.len());
+        let bounds =
+            [(self.custody.len(), self.tuning.custody_entries.get()), (in_stream, CUSTODY_MAX_ENTRIES)];
+        let Some((held, limit)) = bounds.into_iter().find(|(held, limit)| held >= limit) else {
+            return Ok(());
+        };
         self.count(|counters| &mut counters.custody.refused_full, staging);
         self.custody.iter().for_each(|held| staging.depend_on(self.receivers[&held.stream].filed.key));
         let (stream, sequence) = (*arriving.stream, arriving.sequence);

@@ -21,7 +21,6 @@ pub use sweep::SWEPT_AT_A_TIME;
 use state::Undo;
 
 // What the files of this directory, which are all of `Tables`, have in common.
-use super::StreamsConfig;
 use super::custody::{CustodyIndex, Held};
 use super::error::Refusal;
 use super::key::{StreamKey, Table};
@@ -29,6 +28,7 @@ use super::quota::{OriginQuota, QuotaCharge};
 use super::record::{self, CustodyEntry, Introducer};
 use super::slots::{Charges, SpentIndex};
 use super::window::Window;
+use super::{StreamsConfig, Tuning};
 use crate::bugs::Bug;
 use crate::commit::Staging;
 use crate::host::observe::{BatchNumber, RecordName};
@@ -101,6 +101,7 @@ type Streams<T> = IndexMap<StreamKey, T, FxBuildHasher>;
 /// Both tables of one node.
 pub(super) struct Tables {
     config: StreamsConfig,
+    pub(super) tuning: Tuning,
     senders: Streams<SenderStream>,
     /// Boxed: a table grows in steps, and must not hold room for whole streams that never come.
     receivers: Streams<Box<ReceiverStream>>,
@@ -120,9 +121,10 @@ pub(super) struct Tables {
 }
 
 impl Tables {
-    pub(super) fn new(config: StreamsConfig) -> Self {
+    pub(super) fn new(config: StreamsConfig, tuning: Tuning) -> Self {
         Self {
             config,
+            tuning,
             senders: Streams::default(),
             receivers: Streams::default(),
             charges: Charges::new(config.slots),

@@ -1,8 +1,8 @@
 //! A reservation: the next sequences of a stream, under its lease.
 
 use super::*;
+use crate::streams::Reservation;
 use crate::streams::error::ReserveError;
-use crate::streams::{Reservation, SEQUENCE_LEASE};
 use std::num::NonZeroU64;
 
 impl Tables {
@@ -22,7 +22,7 @@ impl Tables {
         let (key, reserved) = match self.senders.get_mut(stream) {
             Some(sender) => {
                 let (key, counter) = (sender.filed.key, sender.counter);
-                let Some(reserved) = sender.counter.reserve(count, SEQUENCE_LEASE) else {
+                let Some(reserved) = sender.counter.reserve(count, self.tuning.lease_length) else {
                     staging.depend_on(key);
                     self.count(|counters| &mut counters.sequence_exhausted, staging);
                     let error = ReserveError::SequenceExhausted { stream: *stream, count: count.get() };
@@ -49,8 +49,9 @@ impl Tables {
                 }
                 let mut counter = Counter::default();
                 // A first reservation ends at count - 1, so it always fits.
-                let reserved =
-                    counter.reserve(count, SEQUENCE_LEASE).expect("u64::MAX numbers fit from zero on");
+                let reserved = counter
+                    .reserve(count, self.tuning.lease_length)
+                    .expect("u64::MAX numbers fit from zero on");
                 self.senders.insert(key.stream, SenderStream { filed, counter });
                 self.joined(key, staging);
                 (key, reserved)

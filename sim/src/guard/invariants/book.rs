@@ -5,7 +5,6 @@ use crate::plan::{ClockFault, DiskFault, FaultKind, When};
 use crate::program::Act;
 use crate::program::prelude::*;
 use crate::world::network::REPLAYED;
-use groundhog_engine::guard::limits::Limits;
 
 /// One decision: a node acts on a message, or refuses it.
 #[derive(Clone, Copy, Debug)]
@@ -18,6 +17,10 @@ pub struct Decision {
     pub signed: Signed,
     /// What the receiver's clock said when the message came.
     pub came_ms: u64,
+    /// The same instant in true time.
+    pub came_at: SimTime,
+    /// The number of other senders that the receiver may remember.
+    pub other_senders: usize,
     /// When this life of the receiver was ready.
     pub ready: SimTime,
     /// When the same node acted on the message before.
@@ -101,7 +104,7 @@ impl Since {
 /// See the module.
 #[derive(Debug, Default)]
 pub struct Book {
-    config: Config,
+    pub(super) config: Config,
     signed: BTreeMap<MessageId, Signed>,
     receivers: BTreeMap<NodeId, Receiver>,
     damaged: Since,
@@ -122,6 +125,8 @@ struct Receiver {
     /// Senders who have waited for a change of releases.
     have_waited: BTreeSet<NodeId>,
     messages: BTreeMap<MessageId, Copies>,
+    /// For each sender, its arrivals that were not refused because the table was full.
+    senders: BTreeMap<NodeId, u64>,
 }
 
 /// The numbers out of one counter at one receiver.
@@ -137,6 +142,7 @@ struct Numbers {
 #[derive(Debug, Default)]
 struct Copies {
     came: u32,
+    came_at: SimTime,
     came_ms: u64,
     /// Not decided about yet.
     open: u32,
@@ -187,9 +193,9 @@ impl Book {
             Some(Observed::Arrived { message, node, life, copy, now }) => {
                 let (signed, is_earlier) = (self.signed[&message], self.config.is_earlier(node, life));
                 let receiver = self.receivers.entry(node).or_default();
-                receiver.arrives(message, &signed, now.0, is_earlier);
+                receiver.arrives(message, &signed, at, now.0, is_earlier);
                 if signed.counter_of.is_none() && copy != REPLAYED {
-                    receiver.sees_durable(signed.by, at);
+                    receiver.sees_durable(signed.by, at, self.config.limits.quarantine_ns());
                 }
             }
             None => {}
@@ -226,6 +232,8 @@ impl Book {
             refused,
             signed,
             came_ms: copies.came_ms,
+            came_at: copies.came_at,
+            other_senders: receiver.senders.len().saturating_sub(1),
             ready: receiver.ready,
             before: copies.acted,
             is_known: copies.is_accepted || copies.open > 0,
@@ -251,6 +259,11 @@ impl Book {
             copies.is_accepted = true;
             copies.acted = Some(at);
         }
+        if refused == Some("full")
+            && let Some(arrivals @ 2..) = receiver.senders.remove(&signed.by)
+        {
+            receiver.senders.insert(signed.by, arrivals - 1);
+        }
         decision
     }
 }
@@ -259,7 +272,7 @@ impl Book {
 const MOST_DRIFT_PPM: u32 = 10_000;
 
 impl Receiver {
-    fn arrives(&mut self, message: MessageId, signed: &Signed, now_ms: u64, is_earlier: bool) {
+    fn arrives(&mut self, message: MessageId, signed: &Signed, at: SimTime, now_ms: u64, is_earlier: bool) {
         let numbers = self.counters.entry((signed.by, signed.counter_of)).or_default();
         let came = &mut numbers.came_to[usize::from(!is_earlier)];
         *came = (*came).max(Some(signed.sequence));
@@ -267,11 +280,13 @@ impl Receiver {
         copies.came += 1;
         copies.open += 1;
         copies.came_ms = now_ms;
+        copies.came_at = at;
+        *self.senders.entry(signed.by).or_default() += 1;
     }
 
     /// Who waits because of an earlier release's record shows its durable counter only after that, and then waits once more.
-    fn sees_durable(&mut self, by: NodeId, at: SimTime) {
-        let has_waited = self.ready.plus_ns(Limits::USUAL.wait_ms() * 1_000_000);
+    fn sees_durable(&mut self, by: NodeId, at: SimTime, quarantine_ns: u64) {
+        let has_waited = self.ready.plus_ns(quarantine_ns);
         let since = self.durable_since.entry(by).or_insert(at);
         if *since < has_waited && at >= has_waited {
             *since = at;

@@ -12,7 +12,6 @@ use crate::invariants::RecordImage;
 use crate::program::prelude::*;
 use book::{Book, Decision, Since};
 use groundhog_engine::bugs::Bugs;
-use groundhog_engine::guard::limits::Limits;
 use groundhog_engine::guard::recent::ROTATION;
 use groundhog_engine::guard::record::{OWN_KEY, Row, SEMANTICS, decode, decode_own, peer_key};
 use groundhog_engine::host::observe::RecordName;
@@ -183,10 +182,18 @@ impl Judge for TrueRefusal {
         let (age_ms, ahead_ms) =
             (came_ms.saturating_sub(signed.stamped_ms), signed.stamped_ms.saturating_sub(came_ms));
         let is_late = decision.highest_accepted > Some(signed.sequence);
+        let limits = self.0.config.limits;
+        // With serial flushes, a message is judged only when its turn comes.
+        let queued_ms = if limits.serial_flush == 1 {
+            with_drift(found.at.0 - decision.came_at.0) / 1_000_000
+        } else {
+            0
+        };
         let is_true = match why {
+            "full" => decision.other_senders >= limits.max_peers,
             "own" => signed.by == node,
-            "stale" => age_ms + SLACK_MS > Limits::USUAL.max_age_ms,
-            "future" => ahead_ms + SLACK_MS > Limits::USUAL.max_skew_ms,
+            "stale" => age_ms + queued_ms + SLACK_MS > limits.max_age_ms,
+            "future" => ahead_ms + SLACK_MS > limits.max_skew_ms,
             "replay" | "floor" if before.is_some() => true,
             "replay" | "floor" if decision.sender_rolled_back => return found.tolerated("number-used-again"),
             "replay" | "floor" if decision.begins_anew => return found.tolerated("counted-from-one-again"),
@@ -351,8 +358,10 @@ pub struct WaitEnds {
     rows: BTreeMap<u64, Vec<Cell>>,
 }
 
-/// The longest wait on a clock that runs up to a hundredth too slow.
-const LONGEST_NS: u64 = Limits::USUAL.wait_ms() * 1_010_000;
+/// Extends a duration by the error of a clock that drifts by up to one percent.
+const fn with_drift(ns: u64) -> u64 {
+    ns + ns / 100
+}
 
 impl WaitEnds {
     fn count(&mut self, at: SimTime, decision: &Decision) {
@@ -404,7 +413,10 @@ impl Judge for WaitEnds {
         let Decision { node, signed, refused, is_replayed, waits_since, .. } = decision;
         let waits = matches!(refused, Some("quarantined" | "unsupported")) && !is_replayed;
         let waited_ns = at.0 - waits_since.0;
-        if waits && found.checked_if(!self.book.is_untimed) && waited_ns > LONGEST_NS {
+        if waits
+            && found.checked_if(!self.book.is_untimed)
+            && waited_ns > with_drift(self.book.config.limits.quarantine_ns())
+        {
             let (by, seconds) = (signed.by, waited_ns / 1_000_000_000);
             found.did_wrong(node, format!("still makes {by} wait, {seconds} s after it began to"));
         }

@@ -1,6 +1,6 @@
 //! What a device answers, and what it gives up after that.
 
-use super::{S, Step, step};
+use super::{S, Step, Timing, step};
 use crate::program::prelude::*;
 use crate::world::network::REPLAYED;
 use groundhog_engine::receipts::Counters;
@@ -10,6 +10,7 @@ use std::any::Any;
 /// Each copy is answered once, and before its work (N-S1, N-S3, N-S9).
 #[derive(Debug, Default)]
 pub struct Answered {
+    timing: Timing,
     messages: BTreeMap<(NodeId, MessageId), Copies>,
 }
 
@@ -29,6 +30,10 @@ impl Judge for Answered {
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node answers each copy that it takes once, and before it does any work for it. It never answers what it drops.";
 
+    fn begin(&mut self, plan: &Plan) {
+        self.timing = plan.config.said();
+    }
+
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
             for (_, copies) in self.messages.extract_if(.., |(of, _), _| of == node) {
@@ -47,6 +52,7 @@ impl Judge for Answered {
                 copies.answered += 1;
                 copies.answered > copies.taken
             }
+            Step::Begun if self.timing.is_receipt_after_handler() => return found.skipped(),
             Step::Begun => {
                 copies.begun += 1;
                 copies.begun > copies.answered
@@ -67,8 +73,9 @@ impl Judge for Answered {
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        for ((node, message), Copies { taken, answered, last_taken, .. }) in &self.messages {
-            if answered < taken && found.checked_if(last_taken.plus_ns(S) < found.at) {
+        for ((node, message), Copies { taken, answered, last_taken, over, .. }) in &self.messages {
+            let due = if self.timing.is_receipt_after_handler() { over } else { taken };
+            if answered < due && found.checked_if(last_taken.plus_ns(S) < found.at) {
                 let did = format!("took {taken} copies of message {message} and answered {answered}");
                 found.did_wrong(*node, did);
             }

@@ -1,8 +1,7 @@
 //! Attempts: how often one is handled, and when the next one is made.
 
-use super::{Step, is_untimed, note, step, with_drift};
+use super::{Step, Timing, is_untimed, note, step, with_drift};
 use crate::program::prelude::*;
-use groundhog_engine::receipts::ReceiptsConfig;
 use groundhog_engine::receipts::waits::{MAX_JITTER, RETRY_DELAYS};
 
 /// The coverage point.
@@ -120,6 +119,7 @@ impl Judge for EachAttemptOnce {
 #[derive(Debug, Default)]
 pub struct Retries {
     is_untimed: bool,
+    timing: Timing,
     sent: BTreeMap<(MessageId, u32), SimTime>,
     /// How often a second attempt followed after exactly this time.
     gaps_ns: BTreeMap<u64, u32>,
@@ -150,13 +150,15 @@ impl Retries {
             (least_ns - least_ns / 100..=with_drift(least_ns + MAX_JITTER.as_nanos() as u64))
                 .contains(&gap_ns)
         };
-        let ReceiptsConfig { introduction_window_ms, ordinary_window_ms, .. } = ReceiptsConfig::SEED;
+        let Timing { introduction_window_ms, ordinary_window_ms, .. } = self.timing;
         if ![introduction_window_ms, ordinary_window_ms].into_iter().any(is_after) {
             return Some(format!("a message was sent again after {ms} ms"));
         }
+        // Many retries repeat a gap by chance, so the allowance grows with the number of distinct gaps.
+        let allowed = Self::MOST_EQUAL + self.gaps_ns.len() as u32 / 256;
         let equal = self.gaps_ns.entry(gap_ns).or_default();
         *equal += u32::from(copy == 1);
-        (*equal == Self::MOST_EQUAL + 1)
+        (*equal == allowed + 1)
             .then(|| format!("{equal} messages were sent again after exactly the same {ms} ms"))
     }
 }
@@ -169,6 +171,7 @@ impl Judge for Retries {
 
     fn begin(&mut self, plan: &Plan) {
         self.is_untimed = is_untimed(plan);
+        self.timing = plan.config.said();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {

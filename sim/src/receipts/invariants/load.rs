@@ -1,6 +1,6 @@
 //! The work that waits: a metastable overload goes on after what caused it has ended.
 
-use super::{LONGEST_SEND_NS, S, Step, step};
+use super::{S, Step, Timing, step};
 use crate::program::prelude::*;
 
 /// The coverage point.
@@ -9,6 +9,7 @@ pub(super) const FELL: &str = "receipts/load-fell";
 /// An overload ends once its cause has (N-L3).
 #[derive(Debug, Default)]
 pub struct LoadFalls {
+    timing: Timing,
     quiesced: Option<SimTime>,
     /// Whether answers are lost since: then messages are rightly sent again.
     is_lossy: bool,
@@ -38,6 +39,12 @@ impl Judge for LoadFalls {
     const STATES: &'static str = "After all faults have ended, a node that does more work than new messages ask for has less and less left to do.";
     const POINTS: &'static [&'static str] = &[FELL];
 
+    fn begin(&mut self, plan: &Plan) {
+        self.timing = plan.config.said();
+        // A receipt that waits for a slow handler is as good as lost.
+        self.is_lossy = self.timing.is_receipt_after_handler();
+    }
+
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let at = found.at;
         match *event {
@@ -48,7 +55,8 @@ impl Judge for LoadFalls {
         }
         let Some((step, node, message, _)) = step(event) else { return };
         let load = self.nodes.entry(node).or_default();
-        let is_calm = self.quiesced.is_some_and(|quiesced| quiesced.plus_ns(LONGEST_SEND_NS) < at);
+        let is_calm =
+            self.quiesced.is_some_and(|quiesced| quiesced.plus_ns(self.timing.longest_send_ns()) < at);
         let waited = *load.waited.get_or_insert(load.waiting);
         let minute = self.minutes.entry(at.0 / (60 * S)).or_default();
         match step {

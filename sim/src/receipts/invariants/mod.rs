@@ -7,11 +7,11 @@ mod sends;
 #[cfg(test)]
 mod tests;
 
+use super::timing::Timing;
 use crate::plan::FaultKind;
 use crate::program::prelude::*;
 use answers::{Answered, Counted, HELD, NoProofNeeded};
 use attempts::{COPY_ANSWERED, EachAttemptOnce, Retries};
-use groundhog_engine::receipts::ReceiptsConfig;
 use groundhog_engine::receipts::waits::{MAX_JITTER, RETRY_DELAYS};
 use load::{FELL, LoadFalls};
 use sends::{Proven, RECOVERED, SLOW, SendsEnd};
@@ -157,14 +157,18 @@ fn step(event: &Event<'_>) -> Option<(Step, NodeId, MessageId, u32)> {
 
 const S: u64 = 1_000_000_000;
 
-/// The window of an attempt to carry an introduction back, in nanoseconds.
-const WINDOW_NS: u64 = ReceiptsConfig::SEED.introduction_window_ms * 1_000_000;
+impl Timing {
+    /// The longest window of an attempt, in nanoseconds.
+    fn window_ns(&self) -> u64 {
+        self.introduction_window_ms.max(self.ordinary_window_ms) * 1_000_000
+    }
 
-/// The longest time that a send may take, in nanoseconds: three windows, and the longest delays between.
-const LONGEST_SEND_NS: u64 = {
-    let delays_ns = RETRY_DELAYS[0].as_nanos() + RETRY_DELAYS[1].as_nanos() + 2 * MAX_JITTER.as_nanos();
-    3 * WINDOW_NS + delays_ns as u64
-};
+    /// The longest time that a send may take, in nanoseconds: three windows, and the longest delays between.
+    fn longest_send_ns(&self) -> u64 {
+        let delays_ns = RETRY_DELAYS[0].as_nanos() + RETRY_DELAYS[1].as_nanos() + 2 * MAX_JITTER.as_nanos();
+        3 * self.window_ns() + delays_ns as u64
+    }
+}
 
 /// Whether a clock runs wrong or a machine is paused: then a node's seconds are not those of the world, and no limit of time
 /// is judged.

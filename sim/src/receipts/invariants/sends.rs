@@ -1,6 +1,6 @@
 //! What a sender learns, and when.
 
-use super::{LONGEST_SEND_NS, WINDOW_NS, is_untimed, note, with_drift};
+use super::{Timing, is_untimed, note, with_drift};
 use crate::ledger::loss::LossCause;
 use crate::program::prelude::*;
 
@@ -14,6 +14,7 @@ pub(super) const SLOW: &str = "receipts/slow-and-acknowledged";
 #[derive(Debug, Default)]
 pub struct SendsEnd {
     is_untimed: bool,
+    timing: Timing,
     limit: usize,
     /// The sends that have not ended, with their begin.
     sends: BTreeMap<(NodeId, MessageId), SimTime>,
@@ -30,12 +31,13 @@ impl SendsEnd {
 impl Judge for SendsEnd {
     const ID: &'static str = "receipts/sends-end";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "Each send ends within three windows of 10 s and the delays between them, 37.4 s in all. It is refused only while as many \
+    const STATES: &'static str = "Each send ends within three windows of 10 s and the delays between them, 37.4 s in all by default. It is refused only while as many \
          others wait for receipts as may.";
     const POINTS: &'static [&'static str] = &[RECOVERED];
 
     fn begin(&mut self, plan: &Plan) {
         self.is_untimed = is_untimed(plan);
+        self.timing = plan.config.said();
         self.limit = plan.config.number("waits") as usize;
     }
 
@@ -55,7 +57,7 @@ impl Judge for SendsEnd {
         }
         let began = self.sends.remove(&(node, message));
         let took_ns = began.map_or(0, |began| at.0 - began.0);
-        if found.checked_if(!self.is_untimed) && took_ns > with_drift(LONGEST_SEND_NS) {
+        if found.checked_if(!self.is_untimed) && took_ns > with_drift(self.timing.longest_send_ns()) {
             let did = format!("learned after {} s what became of message {message}", took_ns / super::S);
             found.did_wrong(node, did);
         }
@@ -67,14 +69,17 @@ impl Judge for SendsEnd {
                 let did = format!("refused to send, while {waiting} messages waited and {} may", self.limit);
                 found.did_wrong(node, did);
             }
-        } else if what == note::ACKNOWLEDGED && took_ns < WINDOW_NS && self.refusing.remove(&node) {
+        } else if what == note::ACKNOWLEDGED
+            && took_ns < self.timing.window_ns()
+            && self.refusing.remove(&node)
+        {
             found.reached(RECOVERED);
         }
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
         for ((node, message), began) in &self.sends {
-            let is_overdue = found.at.0 - began.0 > with_drift(LONGEST_SEND_NS);
+            let is_overdue = found.at.0 - began.0 > with_drift(self.timing.longest_send_ns());
             if found.checked_if(is_overdue && !self.is_untimed) {
                 let did = format!("never learned what became of message {message}, sent at t={began}");
                 found.did_wrong(*node, did);
@@ -87,6 +92,7 @@ impl Judge for SendsEnd {
 #[derive(Debug, Default)]
 pub struct Proven {
     is_untimed: bool,
+    timing: Timing,
     sent: BTreeMap<(MessageId, u32), SimTime>,
     taken: BTreeSet<(MessageId, u32)>,
     acknowledged: BTreeSet<MessageId>,
@@ -97,11 +103,12 @@ impl Judge for Proven {
     const ID: &'static str = "receipts/proven";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str =
-        "A sender learns that an attempt arrived only after it has, and within 10 s of sending it.";
+        "A sender learns that an attempt arrived only after it has, and within its window, 10 s by default.";
     const POINTS: &'static [&'static str] = &[SLOW];
 
     fn begin(&mut self, plan: &Plan) {
         self.is_untimed = is_untimed(plan);
+        self.timing = plan.config.said();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -121,7 +128,8 @@ impl Judge for Proven {
                 let took_ns = self.sent.get(&(message, copy)).map_or(0, |sent| at.0 - sent.0);
                 let did = if !self.taken.contains(&(message, copy)) {
                     format!("learned that attempt {attempt} of message {message} arrived, and it had not")
-                } else if found.checked_if(!self.is_untimed) && took_ns > with_drift(WINDOW_NS) {
+                } else if found.checked_if(!self.is_untimed) && took_ns > with_drift(self.timing.window_ns())
+                {
                     let ms = took_ns / 1_000_000;
                     format!("learned after {ms} ms that attempt {attempt} of message {message} arrived")
                 } else {
@@ -134,7 +142,7 @@ impl Judge for Proven {
             }
             Some(Seen::Noted { message, node, copy, what: note::DONE | note::FAILED, .. }) => {
                 let worked_ns = self.working.remove(&(node, message, copy)).map_or(0, |began| at.0 - began.0);
-                if worked_ns > WINDOW_NS && self.acknowledged.contains(&message) {
+                if worked_ns > self.timing.window_ns() && self.acknowledged.contains(&message) {
                     found.reached(SLOW);
                 }
             }

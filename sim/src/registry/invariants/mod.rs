@@ -5,7 +5,6 @@ mod book;
 #[cfg(test)]
 mod tests;
 
-use crate::figures::LimitUse;
 use crate::program::prelude::*;
 use crate::registry::{Config, Observed};
 use crate::words::counted;
@@ -211,7 +210,7 @@ impl Judge for TrueRefusal {
 #[derive(Debug, Default)]
 pub struct Limit {
     book: Book,
-    used: LimitUse,
+    limit: u64,
     /// For each server and author, whether each message was handled that was handled or found the registry full.
     met: BTreeMap<NodeId, BTreeMap<NodeId, BTreeMap<MessageId, bool>>>,
     is_full: bool,
@@ -220,8 +219,7 @@ pub struct Limit {
 impl Limit {
     fn count(&mut self, decision: &Decision) {
         let is_handled = decision.refused.is_none();
-        self.used.limit = decision.entries as u64;
-        self.used.rise(decision.held as u64 + u64::from(is_handled));
+        self.limit = decision.entries as u64;
         if is_handled || decision.refused == Some("full") {
             let of_author = self.met.entry(decision.node).or_default().entry(decision.author).or_default();
             *of_author.entry(decision.message).or_default() |= is_handled;
@@ -272,10 +270,9 @@ impl Judge for Limit {
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         const COLUMNS: &[&str] =
             &["busiest: handled", "busiest: refused", "others: handled", "others: refused"];
-        let used = Shape::Limit { used: self.used, over_time: Vec::new() };
-        let mut figures = vec![("held-ids", Figure::new("Ids held", "ids", used))];
+        let mut figures = Vec::new();
         if self.is_full {
-            let rows = [(self.used.limit, self.row())].into();
+            let rows = [(self.limit, self.row())].into();
             let note = "Messages of each server's busiest client, and of all others. Refused: the registry was full each time. It has \
                         no shares for clients, so whoever fills it takes the place of everybody.";
             let figure =

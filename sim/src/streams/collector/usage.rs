@@ -5,7 +5,6 @@
 
 use super::*;
 use groundhog_engine::streams::TableUse;
-use groundhog_engine::streams::record::CUSTODY_MAX_ENTRIES;
 
 /// The numbers of a [`TableUse`], in the order of [`LIMITS`].
 type Used = [u32; 6];
@@ -64,7 +63,7 @@ impl Monitor for Usage {
         let SlotLimits { floor, pool, inbox, self_share, .. } = now.limits;
         let table = now.limits.most_streams().min(now.plan.config.stream_capacity.into());
         let [busiest, pool, inbox, own] = [floor + pool, pool, inbox, self_share].map(u64::from);
-        let limits = [busiest, pool, inbox, own, table, CUSTODY_MAX_ENTRIES as u64];
+        let limits = [busiest, pool, inbox, own, table, now.plan.tuning.custody_entries.get() as u64];
         let rows = LIMITS.into_iter().zip(limits).enumerate();
         rows.map(|(place, ((id, title, unit), limit))| {
             let over_time: Vec<u64> = self.over_time.iter().map(|used| used[place].into()).collect();

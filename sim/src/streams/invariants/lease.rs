@@ -4,7 +4,7 @@
 use super::prelude::*;
 use groundhog_engine::streams::events::Decision;
 
-/// Sequences that a lease covers at least (000, `TRANSACTION_SEQUENCE_LEASE`).
+/// The default of `config.lease_length`.
 pub const LEASE: u64 = 64;
 
 /// What a node has reserved of a stream.
@@ -64,8 +64,9 @@ impl Lease {
         let reserved = self.reservations.get(&of_stream).map_or(0, |reservations| reservations.sequences);
         let skipped = sequence.saturating_add(1).saturating_sub(reserved);
         let restarts = self.nodes.at(node).restarts;
-        (skipped > LEASE * restarts).then(|| {
-            format!("sent {} after skipping at least {skipped} sequence numbers in {restarts} restarts; each may skip at most 64", name())
+        let length = now.plan.tuning.lease_length.get();
+        (skipped > length * restarts).then(|| {
+            format!("sent {} after skipping at least {skipped} sequence numbers in {restarts} restarts; each may skip at most {length}", name())
         })
     }
 
@@ -85,8 +86,9 @@ impl Lease {
         state.begun += u64::from(std::mem::replace(&mut state.life, begun) != begun);
         state.sequences += last - first + 1;
         state.writes += u64::from(wrote);
-        let whole_lease = last.max(first.saturating_add(LEASE - 1));
-        let allowed = state.sequences.div_ceil(LEASE) + state.begun;
+        let length = now.plan.tuning.lease_length.get();
+        let whole_lease = last.max(first.saturating_add(length - 1));
+        let allowed = state.sequences.div_ceil(length) + state.begun;
         let Reservations { writes, sequences, .. } = *state;
         let (did, saw) = if wrote && lease != whole_lease {
             let saw = format!(" for {first} to {last}; a full reservation ends at {whole_lease}");

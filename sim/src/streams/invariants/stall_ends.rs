@@ -21,13 +21,18 @@ fn refused(node: NodeId, life: Life, now: &Now<'_>) -> Option<String> {
     let lifetime_ms = now.plan.config.transaction_lifetime_ms;
     let longest_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 4 * CLOCK_TOLERANCE_MS;
     let (mut may, mut is_too_long) = (0, false);
+    let mut in_stream = 0;
     for delivery in now.custody.of_node(node).filter(|delivery| delivery.may_have_entered(life, own.wall)) {
         may += 1;
+        in_stream += usize::from(delivery.stream == own.stream);
         is_too_long |= own.wall > delivery.first_wall.plus_ms(longest_ms);
     }
     // What is refused is not in custody itself.
-    may -= usize::from(own.may_have_entered(life, own.wall));
-    if may < CUSTODY_MAX {
+    if own.may_have_entered(life, own.wall) {
+        may -= 1;
+        in_stream -= 1;
+    }
+    if may < now.plan.tuning.custody_entries.get() && in_stream < CUSTODY_MAX {
         return Some(format!("it held at most {may} mails"));
     }
     is_too_long.then(|| "some mail in it had stayed longer than allowed".to_owned())
@@ -51,7 +56,7 @@ impl Monitor for StallEnds {
         } else if answer.admits() {
             let Some(own) = now.custody.get(*node, now.transaction()) else { return };
             let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(own.wall)).count();
-            if !own.is_held(own.wall) && held >= CUSTODY_MAX {
+            if !own.is_held(own.wall) && held >= now.plan.tuning.custody_entries.get() {
                 let saw = format!("from its relay inbox, but custody was full with {held} mails");
                 found.broken(*node, format!("{node} admitted {} {saw}", named()));
             }

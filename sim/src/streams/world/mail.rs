@@ -111,6 +111,7 @@ impl World {
             match self.of_node(node).carrier.hold(did, *digest, held.encoded(), now) {
                 Ok(others) => {
                     copies += 1;
+                    self.streams_mut().mail_expiry.invalidate(node);
                     pushed_out.extend(others.into_iter().map(|other| other.digest));
                 }
                 Err(_) if node == holder => return (MailStep::HoldRefused { reason: "no-room" }, pushed_out),
@@ -156,12 +157,12 @@ impl World {
     /// the node itself. Where the plan has no ring all nodes are members all the time.
     fn carriers(&self, by: NodeId, of: NodeId, up: impl Fn(NodeId) -> bool) -> impl Iterator<Item = NodeId> {
         let Kept { plan, order, nodes, .. } = self.streams();
-        let members: Vec<NodeId> = if plan.ring.is_some() {
-            nodes[by.index()].member.view.holders_of(order, by, order.position(of)).collect()
+        let members: Box<dyn Iterator<Item = NodeId>> = if plan.ring.is_some() {
+            Box::new(nodes[by.index()].member.view.holders_of(order, by, order.position(of)))
         } else {
-            order.after(of).collect()
+            Box::new(order.after(of))
         };
-        members.into_iter().filter(move |node| *node != of && up(*node))
+        members.filter(move |node| *node != of && up(*node))
     }
 
     /// The destination has done with a mail: every carrier that it reaches lets it go.
@@ -225,15 +226,7 @@ impl World {
     }
 
     fn expire_mail(&mut self) {
-        if self.streams().letters.is_empty() {
-            return;
-        }
-        let mut expired = Vec::new();
-        for node in (0..self.nodes.len()).map(|index| NodeId(index as u16)) {
-            let now = self.wall_now(node);
-            expired.append(&mut self.of_node(node).carrier.expire(now));
-        }
-        for PushedOut { destination, digest } in expired {
+        for PushedOut { destination, digest } in self.take_expired_mail() {
             let node = self.streams().nodes.iter().position(|node| node.identity.did == destination);
             if let Some(node) = node {
                 self.tell_of_gone(NodeId(node as u16), [digest], MailGone::Expired);
@@ -299,6 +292,7 @@ impl World {
                 let had_it = taker.keeps(did, &digest);
                 // Where there is no room for it, the giver keeps it.
                 let Ok(pushed_out) = taker.hold_until(did, digest, &mail, until) else { continue };
+                self.streams_mut().mail_expiry.invalidate(to);
                 if !giver_stays {
                     self.of_node(from).carrier.remove(did, &digest);
                 }

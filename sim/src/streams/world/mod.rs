@@ -7,6 +7,7 @@ mod adversary;
 mod due;
 mod faults;
 mod mail;
+mod mail_expiry;
 mod node;
 mod queue;
 mod receiving;
@@ -28,12 +29,14 @@ use self::traffic::{ConnectionChange, Sending};
 use self::workload::{Job, SignedMessage};
 use super::book::Book;
 use super::event::{LANES, kinds};
+use super::instrument::StreamsInstrument;
 use super::invariants::{Names, catalogue};
 use super::subjects::Subjects;
-use super::{Act, Own, OwnFault, Streams, VOCABULARY, draft, rest, scenes};
+use super::{Act, Own, OwnFault, Streams, VOCABULARY, config, draft, lost_mail, rest, scenes};
 use crate::invariants::InvariantSelection;
 use crate::ledger::mask::EventMask;
 use crate::ledger::{self, Readers};
+use crate::metrics::Instrument;
 use crate::plan::{self, Draft, Entry, Fault, LinkPlan, PlanError, Scenario, Told};
 use crate::protection::{Protection, Setup, Vocabulary};
 use crate::ring::Order;
@@ -115,6 +118,7 @@ pub struct Kept {
     letters: IndexMap<(NodeId, Digest), (Letter, bool), FxBuildHasher>,
     /// Mails that were handed over to be held.
     mails_handed_over: u64,
+    mail_expiry: mail_expiry::ExpiryIndex,
     /// Copies of disks that are to be put back, by the act that does.
     backups: BTreeMap<ActionId, Box<Disk>>,
     due: Slab<Due>,
@@ -262,12 +266,21 @@ impl Protection for Streams {
             released: BTreeSet::new(),
             letters: IndexMap::default(),
             mails_handed_over: 0,
+            mail_expiry: mail_expiry::ExpiryIndex::default(),
             backups: BTreeMap::new(),
             due: Slab::new(),
             minted_delegatees: BTreeMap::new(),
             plan,
         };
         Ok(Setup { kept: Box::new(kept), store_root: node::store_root(), gives_out: GIVES_OUT, readers })
+    }
+
+    fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        lost_mail::conflict(scenario)
+    }
+
+    fn instrument(&self, plan: &plan::Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(StreamsInstrument::new(plan.config.read().ok()?, config::tuning_of(plan).ok()?)))
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {

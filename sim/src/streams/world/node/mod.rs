@@ -137,10 +137,11 @@ async fn open(
     config: StreamsConfig,
 ) -> Result<(Streams, Option<Application>), &'static str> {
     let forgets = config.bugs.has(Bug::NamespaceForgetsAtRestart);
-    let streams = Streams::open(host, store_root(), config).await.map_err(|error| match error {
-        OpenError::Unscheduled(_) => "unscheduled",
-        OpenError::Store(error) => error.id(),
-    })?;
+    let streams =
+        Streams::open_tuned(host, store_root(), config, plan.tuning).await.map_err(|error| match error {
+            OpenError::Unscheduled(_) => "unscheduled",
+            OpenError::Store(error) => error.id(),
+        })?;
     let Some(namespace) = plan.config.links.namespace else { return Ok((streams, None)) };
     let number = if forgets { 1 } else { namespace::next_life(host).await.map_err(|_| "disk")? };
     let opened = Application::declared(namespace.delegates_message_limit)

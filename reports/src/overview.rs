@@ -1,0 +1,155 @@
+//! The opening lines of a scenario's summary: stalls, throughput, refusals, backlog and limits.
+
+use crate::format::{count, counted, duration};
+use crate::totals::Totals;
+use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape, Span};
+use groundhog_sim::metrics::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// Whether the overview covers a figure, so that it needs no table.
+pub(crate) fn shows(id: &str, figure: &Figure) -> bool {
+    match &figure.shape {
+        // A third-party figure may have the same id.
+        Shape::Counts(counts) if id == THROUGHPUT => counts.contains_key("window-us"),
+        Shape::Counts(counts) if id == BACKLOG => counts.contains_key("at-end"),
+        _ => figure.unit == SETTING || [PEAK_BACKLOG, REFUSED_MESSAGES].contains(&id),
+    }
+}
+
+/// A labelled line for each kind of period that occurred, such as a stall. Message counts and percentiles hide these.
+pub(crate) fn findings(totals: &Totals) -> Vec<(String, String)> {
+    let mut lines = Vec::new();
+    for (id, total) in &totals.figures {
+        if let Shape::Spans(spans) = &total.figure.shape
+            && let Some(longest @ Span { label, .. }) = spans.iter().max_by_key(|span| span.length_ns())
+        {
+            let length = period(longest.length_ns());
+            let text = match total.seed {
+                Some(seed) if totals.seeds > 1 => {
+                    format!("the longest lasted {length} (seed {seed}): {label}")
+                }
+                _ => format!("{}, lasting up to {length}: {label}", count(spans.len() as u64)),
+            };
+            lines.push((id.replace('-', " "), text));
+        }
+    }
+    lines
+}
+
+/// Labelled lines about the load and the limits.
+pub(crate) fn load(totals: &Totals) -> Vec<(&'static str, String)> {
+    let lines = [
+        ("throughput", throughput(totals)),
+        ("refused", refusals(totals)),
+        ("backlog", backlog(totals)),
+        ("peak use", peak_use(totals)),
+        ("changed limits", changed_limits(totals)),
+    ];
+    lines.into_iter().filter_map(|(label, text)| Some((label, text?))).collect()
+}
+
+/// A sentence about the messages that the latency figure `id` has no sample of.
+pub(crate) fn excluded(totals: &Totals, id: &str) -> Option<String> {
+    let (offered, delivered) = match id {
+        "latency" => (totals.intended, totals.dispatched),
+        STEADY_LATENCY => (number(totals, THROUGHPUT, "offered")?, number(totals, THROUGHPUT, "delivered")?),
+        _ => return None,
+    };
+    Some(match offered.saturating_sub(delivered) {
+        0 => "No message is excluded.".to_owned(),
+        missing => format!("Excludes {} of {}.", counted(missing, "undelivered message"), count(offered)),
+    })
+}
+
+pub(crate) fn capitalised(label: &str) -> String {
+    let mut letters = label.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
+fn counts<'t>(totals: &'t Totals, id: &str) -> Option<&'t BTreeMap<&'static str, u64>> {
+    let Shape::Counts(counts) = &totals.figures.get(id)?.figure.shape else { return None };
+    Some(counts)
+}
+
+fn number(totals: &Totals, id: &str, name: &str) -> Option<u64> {
+    counts(totals, id)?.get(name).copied()
+}
+
+/// The first cell of each row of a table of limits.
+fn limit_cells(figure: &Figure) -> Vec<LimitUse> {
+    let Shape::Table { rows, .. } = &figure.shape else { return Vec::new() };
+    let first = |row: &Vec<Cell>| if let Some(Cell::Limit(used)) = row.first() { Some(*used) } else { None };
+    rows.values().filter_map(first).collect()
+}
+
+fn listed(items: Vec<String>) -> Option<String> {
+    (!items.is_empty()).then(|| items.join(", "))
+}
+
+/// Formats a duration, in days if it is that long.
+fn period(ns: u64) -> String {
+    const DAY_NS: u64 = 86_400_000_000_000;
+    if ns < DAY_NS { duration(ns) } else { format!("{:.2} days", ns as f64 / DAY_NS as f64) }
+}
+
+/// Formats a rate with at least three significant digits.
+fn per_second(messages: u64, window_us: u64) -> String {
+    let rate = messages as f64 * 1e6 / window_us as f64;
+    if messages == 0 || rate >= 100.0 {
+        return format!("{}/s", count(rate.round() as u64));
+    }
+    let decimals = (2.0 - rate.log10().floor()) as usize;
+    format!("{rate:.decimals$}/s")
+}
+
+fn throughput(totals: &Totals) -> Option<String> {
+    let window_us = number(totals, THROUGHPUT, "window-us").filter(|us| *us > 0)?;
+    let offered = per_second(number(totals, THROUGHPUT, "offered")?, window_us);
+    let delivered = per_second(number(totals, THROUGHPUT, "completed")?, window_us);
+    let window = period((window_us / totals.seeds.max(1)).saturating_mul(1_000));
+    let when = if totals.figures.contains_key(STEADY_LATENCY) { "after the warm-up" } else { "of activity" };
+    Some(format!("{offered} offered, {delivered} delivered, in {window} {when}"))
+}
+
+fn refusals(totals: &Totals) -> Option<String> {
+    let mut reasons: Vec<_> = counts(totals, REFUSED_MESSAGES)?.iter().collect();
+    reasons.sort_by_key(|(_, messages)| Reverse(**messages));
+    let reasons = reasons.iter().map(|(reason, messages)| format!("{reason} {}", count(**messages)));
+    listed(reasons.collect())
+}
+
+fn backlog(totals: &Totals) -> Option<String> {
+    let peak = limit_cells(&totals.figures.get(PEAK_BACKLOG)?.figure).first()?.most;
+    let at_end = number(totals, BACKLOG, "at-end")?.div_ceil(totals.seeds.max(1));
+    let average = if totals.seeds > 1 { " on average" } else { "" };
+    let end =
+        if totals.figures.contains_key(STEADY_LATENCY) { "when the traffic ended" } else { "at the end" };
+    Some(format!("up to {}, {}{average} {end}", counted(peak, "message"), count(at_end)))
+}
+
+/// Every limit that was used at all, the fullest first.
+fn peak_use(totals: &Totals) -> Option<String> {
+    let mut limits = Vec::new();
+    for (id, total) in &totals.figures {
+        if let Shape::Limit { used, .. } = total.figure.shape
+            && used.most > 0
+        {
+            limits.push((id, used));
+        }
+    }
+    limits.sort_by(|(_, one), (_, other)| other.nearness(one));
+    listed(
+        limits.iter().map(|(id, used)| format!("{id} {}/{}", count(used.most), count(used.limit))).collect(),
+    )
+}
+
+fn changed_limits(totals: &Totals) -> Option<String> {
+    let settings = totals.figures.iter().filter(|(_, total)| total.figure.unit == SETTING);
+    let settings = settings.filter_map(|(key, total)| {
+        let cells = limit_cells(&total.figure);
+        let values: Vec<String> = cells.iter().map(|cell| count(cell.most)).collect();
+        Some(format!("{key} {} (production {})", values.join(" to "), count(cells.first()?.limit)))
+    });
+    listed(settings.collect())
+}

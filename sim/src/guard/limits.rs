@@ -1,0 +1,74 @@
+//! The keys for the guard's limits.
+
+use crate::plan::Scenario;
+use groundhog_engine::guard::SEQUENCE_LEASE;
+use groundhog_engine::guard::limits::Limits;
+use serde::Deserialize;
+use std::num::NonZeroU64;
+
+crate::section! {
+    /// The limits of each guard.
+    LIMITS LimitKeys guard {
+        /// Maximum number of peers that a guard remembers. It refuses further ones.
+        max_peers = 4_096, 1..=1_000_000;
+        /// Age of the oldest message that a guard accepts, in milliseconds.
+        max_age_ms = 300_000, 1..=86_400_000;
+        /// How far a message's timestamp may be ahead of the receiver's clock, in milliseconds.
+        max_skew_ms = 300_000, 0..=86_400_000;
+        /// How long a guard remembers a silent peer, in milliseconds. Must exceed max_age_ms + max_skew_ms.
+        max_peer_age_ms = 3_600_000, 600_001..=604_800_000;
+        /// Sequence numbers that a sender reserves with one write.
+        lease_length = 1_000, 1..=1_000_000;
+        /// 1 commits each received message separately. With 0, concurrent messages share a commit.
+        serial_flush = 0, 0..=1;
+    }
+}
+
+/// The values of [`LIMITS`] in a plan.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(default)]
+pub(super) struct GuardLimits {
+    pub max_peers: usize,
+    pub max_age_ms: u64,
+    pub max_skew_ms: u64,
+    max_peer_age_ms: u64,
+    pub lease_length: NonZeroU64,
+    pub serial_flush: u8,
+}
+
+impl Default for GuardLimits {
+    fn default() -> Self {
+        let Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers } = Limits::USUAL;
+        Self {
+            max_peers,
+            max_age_ms,
+            max_skew_ms,
+            max_peer_age_ms,
+            lease_length: SEQUENCE_LEASE,
+            serial_flush: 0,
+        }
+    }
+}
+
+impl GuardLimits {
+    /// How long it takes until everything accepted so far is stale. The invariants do not rely on the engine for this.
+    pub const fn quarantine_ns(self) -> u64 {
+        (self.max_age_ms + self.max_skew_ms + 1) * 1_000_000
+    }
+
+    pub const fn engine(self) -> Limits {
+        let Self { max_peers, max_age_ms, max_skew_ms, max_peer_age_ms, .. } = self;
+        Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers }
+    }
+}
+
+/// Rejects a scenario that can generate limits with which a guard refuses to open.
+pub(super) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    let worst = Limits {
+        max_age_ms: scenario.draw(&LIMITS.max_age_ms).bounds().1.unsigned_abs(),
+        max_skew_ms: scenario.draw(&LIMITS.max_skew_ms).bounds().1.unsigned_abs(),
+        max_peer_age_ms: scenario.draw(&LIMITS.max_peer_age_ms).bounds().0.unsigned_abs(),
+        ..Limits::USUAL
+    };
+    Some((LIMITS.max_peer_age_ms.path, worst.check().err()?.to_string()))
+}

@@ -1,0 +1,20 @@
+//! The disk space and memory that the fullest store needs.
+
+use super::maxima;
+use crate::figures::Figure;
+use crate::world::disk::Disk;
+use groundhog_engine::host::disk::DiskPath;
+
+const BLOCK_BYTES: u64 = 4_096;
+const COLUMNS: &[&str] = &["records", "bytes", "blocks", "inodes", "memory"];
+const NOTE: &str = "At the end of the run. Bytes are the records' own. Blocks (4 KiB) and inodes include markers, but not the \
+                    directory. Memory is an upper bound in bytes, computed from the number of records.";
+
+pub(super) fn figure(disks: &[Disk], root: &DiskPath, memory_per_record: u64) -> Figure {
+    let disk = disks.iter().max_by_key(|disk| disk.counted_files()).expect("a plan has at least one node");
+    let (records, bytes) = disk.counted_files();
+    let files = || disk.visible_names(root).filter_map(|(path, _)| disk.visible(path));
+    let blocks = files().map(|file| (file.len() as u64).div_ceil(BLOCK_BYTES)).sum();
+    let values = [records, bytes, blocks, files().count() as u64, records * memory_per_record];
+    Figure { note: NOTE, ..Figure::new("Footprint of the fullest store", "", maxima(COLUMNS, &values)) }
+}

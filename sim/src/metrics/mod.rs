@@ -1,0 +1,203 @@
+//! Metrics common to all protections: throughput, backlog, refusals, gauges, store footprint and changed limits.
+//!
+//! A protection's [`Instrument`] translates its events into calls on [`Metrics`]. The results are added to
+//! [`Outcome::figures`]. Measuring records no events, so it does not affect fingerprints.
+
+mod footprint;
+mod gauge;
+#[cfg(any(feature = "streams", feature = "guard"))]
+pub(crate) mod leases;
+mod messages;
+#[cfg(any(feature = "streams", feature = "receipts"))]
+pub(crate) mod token_bucket;
+
+pub use gauge::Gauge;
+pub(crate) use messages::Settled;
+
+use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
+use crate::ledger::event::Event;
+use crate::ledger::loss::LossCause;
+use crate::outcome::Outcome;
+use crate::plan::{Key, Plan};
+use crate::units::{MessageId, NodeId, SimTime};
+use crate::world::disk::Disk;
+use gauge::Readings;
+use groundhog_engine::host::disk::DiskPath;
+use messages::Messages;
+use std::ops::Range;
+
+/// Counts for the measurement window. `offered` messages were due in it; of those, `delivered` arrived at any time and
+/// `refused` were refused and never arrived. `completed` counts deliveries inside the window, and `window-us` is its length.
+pub const THROUGHPUT: &str = "throughput";
+/// Counts of the messages in flight `at-start` and `at-end` of the window.
+pub const BACKLOG: &str = "backlog";
+/// A table with one cell: the maximum number of messages in flight.
+pub const PEAK_BACKLOG: &str = "peak-backlog";
+/// Counts of the window's refused messages, by the last reason given.
+pub const REFUSED_MESSAGES: &str = "refused-messages";
+/// Latency of the window's delivered messages. Only runs with `[traffic]` have it.
+pub const STEADY_LATENCY: &str = "steady-latency";
+/// A table with one row: the size of the fullest store at the end of the run.
+pub const FOOTPRINT: &str = "footprint";
+/// The unit of a figure that reports a limit that differs from production. The figure's id is the key, and it has one
+/// row for each value, whose cell holds that value and the production value.
+pub const SETTING: &str = "setting";
+
+/// Reads a protection's events and reports what they mean for the common metrics.
+pub trait Instrument: Send {
+    /// Called before the first event, to declare gauges and limits.
+    fn begin(&mut self, _metrics: &mut Metrics) {}
+
+    /// Called for every event. Messages that are offered, not sent or lost on a link are already accounted for.
+    fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics);
+
+    /// Adds the instrument's own figures at the end of the run.
+    fn finish(&mut self, _figures: &mut ByName<Figure>) {}
+}
+
+/// Collects the metrics of one run.
+pub struct Metrics {
+    now: SimTime,
+    end: SimTime,
+    messages: Messages,
+    gauges: ByName<Readings>,
+    settings: ByName<Figure>,
+    memory_per_record: Option<u64>,
+}
+
+impl Metrics {
+    /// The time of the current event.
+    pub const fn now(&self) -> SimTime {
+        self.now
+    }
+
+    /// Records a delivery. Returns the latency in nanoseconds if it is the message's first.
+    pub fn delivered(&mut self, message: MessageId) -> Option<u64> {
+        self.messages.deliver(self.now, message)
+    }
+
+    /// Records a refusal, with a reason in kebab case. A later delivery overrides it.
+    pub fn refused(&mut self, message: MessageId, reason: &'static str) {
+        self.messages.fail(self.now, message, Some(reason));
+    }
+
+    /// Records that a message was lost without being refused. A later delivery overrides it.
+    pub fn lost(&mut self, message: MessageId) {
+        self.messages.fail(self.now, message, None);
+    }
+
+    /// Declares a gauge and the limit that applies to each node.
+    pub fn declare(&mut self, gauge: Gauge, limit: u64) {
+        self.gauges.insert(gauge.id, Readings::new(gauge, limit, self.end));
+    }
+
+    /// Sets a node's reading of a gauge, if that was declared. A crash resets it to zero.
+    pub fn set(&mut self, gauge: Gauge, node: NodeId, value: u64) {
+        self.update(gauge, node, |_| value);
+    }
+
+    /// Like [`set`](Self::set), but computes the reading from the previous one.
+    pub fn update(&mut self, gauge: Gauge, node: NodeId, change: impl FnOnce(u64) -> u64) {
+        if let Some(readings) = self.gauges.get_mut(gauge.id) {
+            readings.update(self.now, node, change);
+        }
+    }
+
+    /// Declares the value of a limit whose default is the production value. Reports name it if the two differ.
+    pub fn limit(&mut self, key: &Key, value: u64) {
+        self.limit_against(key, value, key.default.unsigned_abs());
+    }
+
+    /// Like [`limit`](Self::limit), for a key whose default is not the production value.
+    pub fn limit_against(&mut self, key: &Key, value: u64, production: u64) {
+        if value != production {
+            let rows = [(value, vec![Cell::Limit(LimitUse { most: value, limit: production })])].into();
+            let table = Shape::Table { columns: &["production"], rows };
+            self.settings.insert(key.path, Figure::new(key.path, SETTING, table));
+        }
+    }
+
+    /// Requests the [`FOOTPRINT`] of the record store, given an upper bound on the bytes of memory per record.
+    pub fn measure_store(&mut self, memory_per_record: u64) {
+        self.memory_per_record = Some(memory_per_record);
+    }
+}
+
+/// Feeds the events of a run to an instrument.
+pub(crate) struct Meter {
+    instrument: Box<dyn Instrument>,
+    metrics: Metrics,
+}
+
+impl Meter {
+    pub fn new(mut instrument: Box<dyn Instrument>, plan: &Plan, window: Option<Range<SimTime>>) -> Self {
+        let mut metrics = Metrics {
+            now: SimTime(0),
+            end: SimTime::from_us(plan.end_us),
+            messages: Messages::new(window),
+            gauges: ByName::default(),
+            settings: ByName::default(),
+            memory_per_record: None,
+        };
+        instrument.begin(&mut metrics);
+        Self { instrument, metrics }
+    }
+
+    /// Reads one event, and returns the messages that are no longer in flight because of it.
+    pub fn event(&mut self, now: SimTime, event: &Event<'_>) -> impl Iterator<Item = Settled> {
+        let metrics = &mut self.metrics;
+        metrics.now = now;
+        match *event {
+            Event::Intended { message, .. } => metrics.messages.offer(now, message),
+            Event::FrameSent { message: Some(message), .. } => metrics.messages.send(now, message),
+            Event::NotSent { message, cause, .. }
+            | Event::FrameLost { message: Some(message), cause, .. } => {
+                if cause == LossCause::LANE_FULL {
+                    metrics.refused(message, cause.id());
+                } else {
+                    metrics.lost(message);
+                }
+            }
+            Event::Died { node, .. } => {
+                metrics.gauges.values_mut().for_each(|gauge| gauge.update(now, node, |_| 0))
+            }
+            _ => {}
+        }
+        self.instrument.event(event, metrics);
+        std::iter::from_fn(|| metrics.messages.settled.pop())
+    }
+
+    /// Adds the metrics to an outcome.
+    pub fn finish(mut self, outcome: &mut Outcome, disks: &[Disk], store_root: &DiskPath) {
+        let Metrics { end, messages, gauges, settings, memory_per_record, .. } = self.metrics;
+        if outcome.slice_ns == 0 && !gauges.is_empty() {
+            outcome.slice_ns = gauge::slice_ns(end);
+        }
+        let figures = &mut outcome.figures;
+        for (id, figure) in messages.figures(outcome.covered) {
+            // A third-party protection's own figure keeps its id.
+            figures.entry(id).or_insert(figure);
+        }
+        figures.extend(gauges.into_iter().map(|(id, readings)| (id, readings.figure(outcome.covered))));
+        if let Some(memory_per_record) = memory_per_record {
+            figures.insert(FOOTPRINT, footprint::figure(disks, store_root, memory_per_record));
+        }
+        self.instrument.finish(figures);
+        figures.extend(settings);
+    }
+}
+
+/// A table with one row, whose cells keep their maximum when seeds are combined.
+fn maxima(columns: &'static [&'static str], values: &[u64]) -> Shape {
+    let cells = values.iter().map(|value| Cell::Limit(LimitUse { most: *value, limit: 0 }));
+    Shape::Table { columns, rows: [(0, cells.collect())].into() }
+}
+
+impl Event<'_> {
+    /// The node and the report, if this event is an engine's report of type `T`.
+    pub fn reported<T: std::any::Any>(&self) -> Option<(NodeId, &T)> {
+        let Self::Engine { node, event, .. } = self else { return None };
+        let event: &dyn std::any::Any = *event;
+        Some((*node, event.downcast_ref()?))
+    }
+}

@@ -1,0 +1,126 @@
+//! The gauges and limits of receipts, and the results of sends.
+
+use super::invariants::note;
+use super::timing::TIMING;
+use super::{Config, RECEIPTS};
+use crate::figures::ByName;
+use crate::metrics::token_bucket::TokenBucket;
+use crate::metrics::{Gauge, Instrument, Metrics};
+use crate::program::prelude::*;
+use groundhog_engine::receipts::events::ReceiptEvent;
+use groundhog_engine::receipts::{Attempt, Handled};
+
+const WAITS: Gauge = Gauge::new("waits", "waits for receipts", "sends");
+const SEEN: Gauge = Gauge::new("seen-table", "seen table", "attempts");
+const DEFERRED: Gauge = Gauge::new("deferred", "deferred queue", "messages");
+const HANDLERS: Gauge = Gauge::new("running-handlers", "running handlers", "handlers");
+const INTRODUCTIONS: Gauge = Gauge::new("introduction-burst", "introduction burst", "messages");
+
+#[derive(Default)]
+struct DeviceUse {
+    deferred: BTreeSet<Attempt>,
+    introductions: TokenBucket,
+}
+
+pub(super) struct ReceiptsInstrument {
+    config: Config,
+    devices: BTreeMap<NodeId, DeviceUse>,
+    sends: BTreeMap<&'static str, u64>,
+}
+
+impl ReceiptsInstrument {
+    pub fn new(config: Config) -> Self {
+        let sends = ["acknowledged", "timed-out", "retried", "unproven"].map(|result| (result, 0)).into();
+        Self { config, devices: BTreeMap::new(), sends }
+    }
+
+    fn count_send(&mut self, report: &ReceiptEvent) {
+        let result = match report {
+            ReceiptEvent::Acknowledged { .. } => "acknowledged",
+            ReceiptEvent::TimedOut { is_last: true, .. } => "timed-out",
+            ReceiptEvent::AttemptBegan { attempt: Attempt { number: 2, .. }, .. } => "retried",
+            ReceiptEvent::SentUnproven { .. } => "unproven",
+            _ => return,
+        };
+        *self.sends.entry(result).or_default() += 1;
+    }
+
+    fn update_gauges(&mut self, node: NodeId, report: &ReceiptEvent, metrics: &mut Metrics) {
+        let config = &self.config;
+        let device = self.devices.entry(node).or_default();
+        match *report {
+            ReceiptEvent::AttemptBegan { waits, .. } => metrics.set(WAITS, node, waits.into()),
+            ReceiptEvent::Acknowledged { .. }
+            | ReceiptEvent::TimedOut { is_last: true, .. }
+            | ReceiptEvent::Abandoned { .. } => {
+                metrics.update(WAITS, node, |waits| waits.saturating_sub(1));
+            }
+            ReceiptEvent::Recorded { kind, is_new, .. } => {
+                // A full table evicts an entry for each new one.
+                let capacity = config.seen_capacity.get() as u64;
+                metrics.update(SEEN, node, |seen| capacity.min(seen + u64::from(is_new)));
+                if kind.is_introduction() {
+                    let rate = config.introductions_per_s.get().into();
+                    let burst = config.timing.introduction_burst.get().into();
+                    metrics.set(INTRODUCTIONS, node, device.introductions.take(metrics.now(), rate, burst));
+                }
+            }
+            ReceiptEvent::HandlerStarted { .. } => metrics.update(HANDLERS, node, |running| running + 1),
+            ReceiptEvent::HandlerEnded { attempt, handled } => {
+                metrics.update(HANDLERS, node, |running| running.saturating_sub(1));
+                if handled != Handled::NotYet {
+                    device.deferred.remove(&attempt);
+                } else if device.deferred.len() < config.deferred_capacity {
+                    device.deferred.insert(attempt);
+                }
+                metrics.set(DEFERRED, node, device.deferred.len() as u64);
+            }
+            ReceiptEvent::GaveUp { attempt, .. } => {
+                device.deferred.remove(&attempt);
+                metrics.set(DEFERRED, node, device.deferred.len() as u64);
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Instrument for ReceiptsInstrument {
+    fn begin(&mut self, metrics: &mut Metrics) {
+        let Config { waits, seen_capacity, deferred_capacity, handlers, introductions_per_s, timing, .. } =
+            self.config;
+        for (gauge, key, limit) in [
+            (WAITS, &RECEIPTS.waits, waits as u64),
+            (SEEN, &RECEIPTS.seen_capacity, seen_capacity.get() as u64),
+            (DEFERRED, &RECEIPTS.deferred_capacity, deferred_capacity as u64),
+            (INTRODUCTIONS, &TIMING.introduction_burst, timing.introduction_burst.get().into()),
+        ] {
+            metrics.declare(gauge, limit);
+            metrics.limit(key, limit);
+        }
+        if handlers > 0 {
+            metrics.declare(HANDLERS, handlers.into());
+        }
+        metrics.limit(&RECEIPTS.handlers, handlers.into());
+        metrics.limit(&RECEIPTS.introductions_per_s, introductions_per_s.get().into());
+        metrics.limit(&TIMING.introduction_window_ms, timing.introduction_window_ms);
+        metrics.limit(&TIMING.ordinary_window_ms, timing.ordinary_window_ms);
+        metrics.limit(&TIMING.deferred_ceiling_ms, timing.deferred_ceiling_ms);
+        metrics.limit(&TIMING.receipt_after_handler, timing.is_receipt_after_handler().into());
+    }
+
+    fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {
+        if let Some((node, report)) = event.reported() {
+            self.count_send(report);
+            self.update_gauges(node, report, metrics);
+        } else if let Some(Seen::Noted { message, what: note::WAITS_FULL, .. }) = event.seen() {
+            metrics.refused(message, note::WAITS_FULL);
+        } else if let Event::Died { node, .. } = event {
+            self.devices.remove(node);
+        }
+    }
+
+    fn finish(&mut self, figures: &mut ByName<Figure>) {
+        let sends = Shape::Counts(std::mem::take(&mut self.sends));
+        figures.insert("sends", Figure::new("Sends, by result", "sends", sends));
+    }
+}

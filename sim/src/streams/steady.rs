@@ -1,0 +1,55 @@
+//! Steady traffic over streams: each sender has one application stream to the receiver, directly or through a relay.
+
+use super::draft::prelude::*;
+use crate::traffic::{Sender, Traffic};
+
+section! {
+    /// How steady traffic reaches its receiver.
+    RELAYS RelayKeys traffic {
+        /// Relays that the senders share, each with one connection to the receiver. 0 uses relays only if slots run out.
+        relays = 0, 0..=10_000;
+    }
+}
+
+/// Adds the senders and their actions. [`attach_schedules`] completes the actions.
+pub(super) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
+    let senders = traffic.add_senders(draft);
+    let Some(receiver) = senders.first().map(|sender| sender.to) else { return senders };
+    let route = if draft.ring.is_some() { Route::Ring } else { Route::Links };
+    let relays = if route == Route::Links { relay_count(draft, receiver, senders.len()) } else { 0 };
+    let relays: Vec<NodeId> = (0..relays).map(|_| draft.add_node()).collect();
+    relays.iter().for_each(|relay| draft.add_spoke(*relay, receiver));
+    let mut relays = relays.into_iter().cycle();
+    for &Sender { node, at_us, count, every_us, bytes, .. } in &senders {
+        let via = relays.next();
+        match via {
+            Some(relay) => draft.link(node, relay),
+            None if route == Route::Links => draft.add_spoke(node, receiver),
+            None => {}
+        }
+        let burst = Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, Class::Application) };
+        draft.act(at_us, node, Act::Send(burst));
+    }
+    senders
+}
+
+fn relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> usize {
+    let requested: usize = draft.roll(&RELAYS.relays, &mut draft.dice(RELAYS.relays.path, 0));
+    let limits = draft.config.slot_limits();
+    let free_slots = usize::from(limits.slots).saturating_sub(draft.neighbours(receiver).len());
+    if requested > 0 || senders <= free_slots {
+        return requested.min(senders);
+    }
+    // Stay within the receiver's floor and the relay's own slots, as far as possible.
+    let per_relay = (limits.floor as usize).min(usize::from(limits.slots).saturating_sub(1));
+    senders.div_ceil(per_relay.max(1)).min(free_slots)
+}
+
+/// Attaches each sender's schedule to its first action. Those actions are in the order of the senders.
+pub(super) fn attach_schedules(actions: &mut [plan::Action], senders: &[Sender]) {
+    let mut actions = actions.iter_mut();
+    for sender in senders {
+        let action = actions.find(|action| action.node == sender.node).expect("each sender has an action");
+        action.act = sender.scheduled(&action.act);
+    }
+}

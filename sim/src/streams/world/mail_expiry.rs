@@ -1,0 +1,67 @@
+//! Finds expired mail without visiting every carrier.
+//!
+//! Mail expires by its carrier's wall clock. Each carrier that holds mail is indexed by a true time before which none of it
+//! can expire. That prediction is valid until a clock is adjusted; then every indexed carrier is checked again.
+
+use super::prelude::*;
+use groundhog_engine::streams::inbox::PushedOut;
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Default)]
+pub(super) struct ExpiryIndex {
+    by_time: BTreeSet<(SimTime, NodeId)>,
+    by_carrier: BTreeMap<NodeId, SimTime>,
+    /// The world's number of clock changes when the index was last used.
+    clock_changes: u64,
+}
+
+impl ExpiryIndex {
+    /// Has a carrier checked at the next opportunity, because it received mail.
+    pub fn invalidate(&mut self, carrier: NodeId) {
+        self.schedule(carrier, SimTime(0));
+    }
+
+    fn schedule(&mut self, carrier: NodeId, at: SimTime) {
+        if let Some(previous) = self.by_carrier.insert(carrier, at) {
+            self.by_time.remove(&(previous, carrier));
+        }
+        self.by_time.insert((at, carrier));
+    }
+
+    /// Removes and returns the carriers that need a check.
+    fn take_due(&mut self, now: SimTime, clock_changes: u64) -> BTreeSet<NodeId> {
+        let is_stale = self.clock_changes != clock_changes;
+        self.clock_changes = clock_changes;
+        let mut due = BTreeSet::new();
+        while let Some(&(at, carrier)) = self.by_time.first()
+            && (is_stale || at <= now)
+        {
+            self.by_time.pop_first();
+            self.by_carrier.remove(&carrier);
+            due.insert(carrier);
+        }
+        due
+    }
+}
+
+impl World {
+    /// Removes expired mail from all carriers, and returns it in the order of the carriers.
+    pub(super) fn take_expired_mail(&mut self) -> Vec<PushedOut> {
+        let now = self.now();
+        let clock_changes = self.clock_changes;
+        let mut expired = Vec::new();
+        for node in self.streams_mut().mail_expiry.take_due(now, clock_changes) {
+            let wall = self.wall_now(node);
+            let carrier = &mut self.of_node(node).carrier;
+            expired.append(&mut carrier.expire(wall));
+            let Some(until) = carrier.earliest_expiry() else { continue };
+            let mut wait_ns = (until.0 - wall.0).saturating_mul(1_000_000);
+            // A fast clock gets there sooner.
+            while self.nodes[node.index()].clock.wall_now(now.plus_ns(wait_ns)) > until {
+                wait_ns /= 2;
+            }
+            self.streams_mut().mail_expiry.schedule(node, now.plus_ns(wait_ns));
+        }
+        expired
+    }
+}
