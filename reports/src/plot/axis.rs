@@ -35,7 +35,8 @@ impl Axis {
 
     /// A vertical axis without labels, on which row `n` from the top covers `n..n + 1`.
     pub(super) fn rows(rows: usize) -> Self {
-        Self { from: place(rows as u64), until: 0.0, labels: Vec::new() }
+        let separators = (0..=rows as u64).map(|row| (place(row), String::new())).collect();
+        Self { from: place(rows as u64), until: 0.0, labels: separators }
     }
 }
 

@@ -22,13 +22,15 @@ pub(super) const FAULT: Colour = Colour::solid(0xB0892F, 0xC9A24D);
 pub(super) const PASSED: Colour = Colour { light: 0x156F43, dark: 0x5CC893, dashes: "2 4" };
 pub(super) const FAILED: Colour = Colour { light: 0xB3261E, dark: 0xFF8A80, dashes: "6 6" };
 
-pub(super) const SERIES: [Colour; 6] = [
+pub(super) const SERIES: [Colour; 8] = [
     Colour::solid(0x0072B2, 0x56B4E9),
     Colour { light: 0xC65600, dark: 0xF0A04B, dashes: "9 4" },
     Colour { light: 0x00815F, dark: 0x3ECF9F, dashes: "3 3" },
     Colour { light: 0xB3588B, dark: 0xE3A0C8, dashes: "10 3 2 3" },
     Colour { light: 0x7D8790, dark: 0x8E98A1, dashes: "1.5 2.5" },
     Colour { light: 0x6A4FC2, dark: 0xB3A1F7, dashes: "14 3" },
+    Colour { light: 0x7A6A00, dark: 0xE6DC6A, dashes: "6 2 2 2 2 2" },
+    Colour { light: 0x5C3A21, dark: 0xD8BFA8, dashes: "5 2" },
 ];
 
 impl Colour {

@@ -41,13 +41,13 @@ fn rates(figure: &Figure, outcome: &Outcome) -> Option<Plot> {
     let most = counts.values().flatten().copied().max().filter(|most| *most > 0)?;
     // A week with a message a minute is told by the hour.
     let is_frequent = u128::from(most) * u128::from(NS_PER_S) >= u128::from(outcome.slice_ns);
-    let (unit_ns, unit) = if is_frequent { (NS_PER_S, "a second") } else { (3_600 * NS_PER_S, "an hour") };
+    let (unit_ns, unit) = if is_frequent { (NS_PER_S, "second") } else { (3_600 * NS_PER_S, "hour") };
     let rate = |count: &u64| {
         let rate = u128::from(*count) * u128::from(unit_ns) / u128::from(outcome.slice_ns.max(1));
         u64::try_from(rate).unwrap_or(u64::MAX)
     };
     let lines = counts.iter().map(|(name, counts)| (*name, counts.iter().map(rate).collect())).collect();
-    let about = format!("{} in {unit} of simulated time", figure.title);
+    let about = format!("{} per {unit}", figure.title);
     Some(plot(about, &lines, Axis::linear(rate(&most), 6, count), outcome))
 }
 
