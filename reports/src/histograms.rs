@@ -27,7 +27,11 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
                 files.push((format!("{prefix}{id}-{class}.hgrm"), percentile_distribution(one)));
             }
             if !named.is_empty() {
-                files.push((format!("{prefix}{id}.hlog"), log(&named, scenario.totals.covered_ns)));
+                let mut all = Histogram::new(named[0].1.sigfig()).expect("a histogram has this precision");
+                for latency in latencies.values() {
+                    all.add(&latency.from_intended).expect("it resizes itself");
+                }
+                files.push((format!("{prefix}{id}.hlog"), log(&all, &named, scenario.totals.covered_ns)));
             }
         }
     }
@@ -37,19 +41,24 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
 /// The name and the samples of one line.
 type Named<'t> = (String, &'t Histogram<u64>);
 
-/// One interval that is as long as all runs, with a line for each class.
-fn log(latencies: &[Named<'_>], covered_ns: u128) -> String {
+/// One interval that is as long as all runs, with a tagged line for each class and an untagged one for `all`, which is the
+/// line that HistogramLogProcessor reads by default.
+fn log(all: &Histogram<u64>, latencies: &[Named<'_>], covered_ns: u128) -> String {
     let (mut text, mut serializer) = (Vec::new(), V2DeflateSerializer::new());
     let covered = Duration::from_nanos(u64::try_from(covered_ns).unwrap_or(u64::MAX));
     let mut head = IntervalLogWriterBuilder::new();
     head.add_comment("[Histogram log format version 1.3]").with_max_value_divisor(NS_PER_MS);
     let mut log = head.begin_log_with(&mut text, &mut serializer).expect("memory takes every text");
-    for (name, histogram) in latencies {
+    // A tag cannot contain commas or white space, but the name of a third party's class can.
+    let tag = |name: &str| name.replace(|letter: char| letter == ',' || letter.is_whitespace(), "-");
+    let tagged = latencies.iter().map(|(name, histogram)| (Some(tag(name)), *histogram));
+    for (tag, histogram) in tagged.chain([(None, all)]) {
         // How far a histogram has grown depends on the order in which it was filled, and stands in its encoded form.
         let most = histogram.max().max(2);
         let mut same = Histogram::new_with_bounds(1, most, histogram.sigfig()).expect("such a one is there");
-        same.add(*histogram).expect("it has room for the greatest");
-        log.write_histogram(&same, Duration::ZERO, covered, Tag::new(name)).expect("it has a form");
+        same.add(histogram).expect("it has room for the greatest");
+        log.write_histogram(&same, Duration::ZERO, covered, tag.as_deref().and_then(Tag::new))
+            .expect("it has a form");
     }
     String::from_utf8(text).expect("it is text")
 }
@@ -156,13 +165,15 @@ mod tests {
     fn a_log_reads_back_to_what_was_recorded() {
         let mut histogram = Histogram::<u64>::new(3).unwrap();
         histogram.record_n(7_000_000, 40).unwrap();
-        let text = log(&[("e2e".to_owned(), &histogram)], 6_500_000_000);
+        let text = log(&histogram, &[("end to,end".to_owned(), &histogram)], 6_500_000_000);
         let entry = IntervalLogIterator::new(text.as_bytes()).next().unwrap();
         let Ok(LogEntry::Interval(interval)) = entry else { panic!("{text}") };
         assert_eq!(
             (interval.tag().unwrap().as_str(), interval.duration()),
-            ("e2e", Duration::from_millis(6_500))
+            ("end-to-end", Duration::from_millis(6_500))
         );
+        let last = IntervalLogIterator::new(text.as_bytes()).last().unwrap();
+        assert!(matches!(last, Ok(LogEntry::Interval(all)) if all.tag().is_none()), "{text}");
         assert!((interval.max() - 7.0).abs() < 0.01, "{text}");
     }
 

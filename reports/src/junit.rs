@@ -6,7 +6,8 @@
 
 use crate::failure::{Exit, Failure, block, exit};
 use crate::format::unused;
-use crate::report::Report;
+use crate::report::{Report, ScenarioFacts};
+use crate::text::xml_characters;
 use maud::html;
 use std::collections::BTreeSet;
 
@@ -21,24 +22,28 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
         (exit(report.failures) != report.exit).then(|| Failure::new(report.exit, "the command", saw));
     let has_passed = |exit: Exit| exit == Exit::Passed;
     let parts =
-        report.parts.iter().filter(|part| has_passed(part.verdict)).map(|part| ("groundhog", part.what));
+        report.parts.iter().filter(|part| has_passed(part.verdict)).map(|part| ("groundhog", part.what, 0));
     let scenarios = report.scenarios.iter().filter(|scenario| has_passed(scenario.exit()));
-    let scenarios = scenarios.map(|scenario| ("groundhog.scenario", scenario.totals.scenario.as_str()));
+    let scenarios = scenarios.map(|scenario| {
+        ("groundhog.scenario", scenario.totals.scenario.as_str(), estimated_ms(report, scenario))
+    });
     let mut taken = BTreeSet::new();
     let mut name = |name: &str| unused(&mut taken, name.to_owned());
-    let passed: Vec<_> = parts.chain(scenarios).map(|(class, what)| (class, name(what))).collect();
+    let passed: Vec<_> = parts.chain(scenarios).map(|(class, what, ms)| (class, name(what), ms)).collect();
     let causes = report.failures.iter().chain(&unfinished);
     let causes: Vec<_> = causes.map(|failure| (name(&failure.what), failure)).collect();
     let is_failed = |failure: &Failure| failure.exit.verdict() == "FAILED";
     let failures = causes.iter().filter(|(_, failure)| is_failed(failure)).count();
     let (tests, errors) = (passed.len() + causes.len(), causes.len() - failures);
-    let time = format!("{:.3}", report.real.as_secs_f64());
+    let time = seconds(report.real.as_millis());
+    let passed_ms: u128 = passed.iter().map(|(_, _, ms)| ms).sum();
+    let time_per_cause = seconds((report.real.as_millis() - passed_ms) / causes.len().max(1) as u128);
     let xml = html! {
         testsuites tests=(tests) failures=(failures) errors=(errors) time=(time) { "\n"
             testsuite name="groundhog" tests=(tests) failures=(failures) errors=(errors) skipped="0" time=(time) { "\n"
-                @for (class, name) in passed { testcase classname=(class) name=(name) {} "\n" }
+                @for (class, name, ms) in passed { testcase classname=(class) name=(name) time=(seconds(ms)) {} "\n" }
                 @for (name, failure) in causes {
-                    testcase classname="groundhog.failure" name=(name) {
+                    testcase classname="groundhog.failure" name=(name) time=(time_per_cause) {
                         @let text = block(std::slice::from_ref(failure), WIDTH, false);
                         @if is_failed(failure) {
                             failure message=(failure.saw) type=(failure.exit.verdict()) { (text) }
@@ -50,7 +55,16 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
             } "\n"
         }
     };
-    // XML has no form at all for most control characters.
-    let xml = xml.into_string().replace(|letter: char| letter.is_control() && letter != '\n', " ");
+    let xml = xml_characters(&xml.into_string());
     format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{xml}\n")
+}
+
+/// Scenarios run interleaved on all cores, so the elapsed time is divided among them by their number of events.
+fn estimated_ms(report: &Report<'_>, scenario: &ScenarioFacts) -> u128 {
+    let events: u128 = report.scenarios.iter().map(|scenario| u128::from(scenario.totals.events)).sum();
+    report.real.as_millis() * u128::from(scenario.totals.events) / events.max(1)
+}
+
+fn seconds(ms: u128) -> String {
+    format!("{}.{:03}", ms / 1_000, ms % 1_000)
 }

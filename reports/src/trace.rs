@@ -1,8 +1,8 @@
 //! The events of a run in the Trace Event Format, which ui.perfetto.dev and chrome://tracing open: a process for each node, in it a
 //! thread for its lives, one for its disk and one for each lane, and a flow for each frame that arrives.
 //!
-//! Promise: every event of the run is in it. A frame's sending and its arrival take no time; they are drawn a nanosecond long, for a
-//! flow must lead from something to something.
+//! The trace holds every event of the run. A flow must connect slices, so a frame's send and delivery are 1 ns long. Perfetto nests
+//! simultaneous events and attaches a flow to the innermost, so events are spread at least [`SPACING_NS`] apart, in their order.
 
 use crate::plot::place;
 use groundhog_engine::host::observe::CommitEvent;
@@ -24,6 +24,9 @@ const LANES: u64 = 3;
 const WORLD: u64 = 1;
 const APART: u64 = 100;
 
+/// Minimum distance between events. It leaves a gap after a slice of 1 ns.
+const SPACING_NS: u64 = 2;
+
 /// A process and a thread.
 type Track = (u64, u64);
 
@@ -37,6 +40,10 @@ pub struct Trace {
     nodes: BTreeSet<NodeId>,
     /// What lasts on each track, and since when.
     lasting: BTreeMap<Track, (SimTime, String)>,
+    /// The earliest timestamp for the next event.
+    next_ns: u64,
+    /// When and where each frame was sent.
+    sends: BTreeMap<u64, (SimTime, Track)>,
 }
 
 impl Trace {
@@ -50,7 +57,10 @@ impl Trace {
             self.text = String::new();
             return;
         }
-        let (at, track, word) = (line.at, self.track(line), line.event.word());
+        let at = SimTime(line.at.0.max(self.next_ns));
+        self.next_ns = at.0.saturating_add(SPACING_NS);
+        let track = self.track(line);
+        let word = line.event.word();
         let what = line.text.split_once(word).map_or("", |(_, what)| what.trim());
         match *line.event {
             Event::Booted { life, .. } => _ = self.lasting.insert(track, (at, format!("life {}", life.0))),
@@ -69,13 +79,26 @@ impl Trace {
             }
             _ => {}
         }
-        let (phase, frame) = match *line.event {
-            Event::FrameSent { frame, .. } => ("s", frame.0),
-            Event::FrameDelivered { frame, .. } => ("f", frame.0),
-            _ => return self.object("i", at, track, word, json!({ "s": "t", "args": { "what": what } })),
-        };
-        self.object("X", at, track, word, json!({ "dur": 0.001, "args": { "what": what } }));
-        self.object(phase, at, track, "frame", json!({ "cat": "frame", "id": frame, "bp": "e" }));
+        let slice = json!({ "dur": 0.001, "args": { "what": what } });
+        match *line.event {
+            Event::FrameSent { frame, .. } => {
+                self.object("X", at, track, word, slice);
+                self.sends.insert(frame.0, (at, track));
+            }
+            Event::FrameDelivered { frame, .. } => {
+                self.object("X", at, track, word, slice);
+                self.flow(frame.0, at, track);
+            }
+            _ => self.object("i", at, track, word, json!({ "s": "t", "args": { "what": what } })),
+        }
+    }
+
+    /// Connects a delivery to its send. A flow has one end, so each delivery of a duplicated frame gets its own.
+    fn flow(&mut self, frame: u64, at: SimTime, track: Track) {
+        let Some(&(sent_at, sender)) = self.sends.get(&frame) else { return };
+        let flow = json!({ "cat": "frame", "id": self.events, "bp": "e" });
+        self.object("s", sent_at, sender, "frame", flow.clone());
+        self.object("f", at, track, "frame", flow);
     }
 
     /// The run is over: the file, or nothing where the run had too many events.
@@ -84,7 +107,7 @@ impl Trace {
             return None;
         }
         for track in self.lasting.keys().copied().collect::<Vec<_>>() {
-            self.ends(outcome.covered, track);
+            self.ends(SimTime(outcome.covered.0.max(self.next_ns)), track);
         }
         for (id, span) in outcome.fault_spans.iter().enumerate() {
             for (phase, at) in [("b", span.from), ("e", span.until)] {

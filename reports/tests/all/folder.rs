@@ -195,19 +195,22 @@ fn story() -> Story {
 #[test]
 fn a_server_reads_a_case_for_each_thing_that_passed_and_each_cause_of_failure() {
     let folder = tempfile::tempdir().unwrap();
-    let failures =
-        [failure(Exit::Broken), failure(Exit::Broken), Failure::new(Exit::Incomplete, "polls", "\u{1b}many")];
+    let failures = [
+        failure(Exit::Broken),
+        failure(Exit::Broken),
+        Failure::new(Exit::Incomplete, "polls", "\u{1b}\u{ffff}many"),
+    ];
     write_run(folder.path(), &crate::samples::plan("a", 7), &crate::samples::held(7), &failures).unwrap();
     let text = fs::read_to_string(folder.path().join("junit.xml")).unwrap();
     assert!(text.contains("<testsuites tests=\"4\" failures=\"2\" errors=\"1\" time=\"0.412\">"), "{text}");
     let cases = [
-        "scenario\" name=\"a\"",
+        "scenario\" name=\"a\" time=\"0.412\"",
         "name=\"streams/at-most-once\"",
         "name=\"streams/at-most-once-again\"",
-        "name=\"polls\"",
+        "name=\"polls\" time=\"0.000\"",
     ];
     assert!(cases.iter().all(|case| text.matches(case).count() == 1), "{text}");
-    assert!(text.contains("<error message=\" many\"") && text.contains(REPEAT), "{text}");
+    assert!(text.contains("<error message=\"  many\"") && text.contains(REPEAT), "{text}");
 }
 
 #[test]
