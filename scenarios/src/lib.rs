@@ -16,6 +16,7 @@ mod campaign;
 mod catalogue;
 mod command;
 mod corpus;
+mod file_names;
 mod incidents;
 mod names;
 mod night;

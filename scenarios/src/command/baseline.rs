@@ -3,12 +3,14 @@
 //! Promise: a baseline changes only with its scenario's figures, and then says why.
 
 use super::{Result, answered, command};
+use crate::file_names::{hashed_stem, stem_among};
 use crate::own_folder;
 use crate::print::text::{self, wrapped};
 use clap::Subcommand;
 use clap::builder::NonEmptyStringValueParser;
 use groundhog_reports::{Exit, Measured, compare, counted, file_stem, measured, write_files};
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 /// The folder of the repository's baselines, seen from its root.
 const FOLDER: &str = "scenarios/baselines";
@@ -36,7 +38,11 @@ pub fn main(What::Update { run, reason, baselines }: &What) -> Result<Exit> {
     if let Some(one) = after.iter().find(|one| one.has_bugs()) {
         return Err(format!("an injected bug was on in {}, so it is no baseline", one.scenario).into());
     }
-    let path = |scenario: &str| format!("{}.json", file_stem(scenario));
+    let mut file_names = BTreeMap::new();
+    for one in &after {
+        file_names.insert(one.scenario.as_str(), file_name(&folder, &one.scenario, &after)?);
+    }
+    let path = |scenario: &str| file_names[scenario].clone();
     let known = after.iter().map(|one| folder.join(path(&one.scenario))).filter(|path| path.exists());
     let before: Vec<_> = known.map(|path| measured(&path)).collect::<Result<Vec<_>, _>>()?.concat();
     let has_others = |one: &&Measured| {
@@ -61,4 +67,20 @@ pub fn main(What::Update { run, reason, baselines }: &What) -> Result<Exit> {
     let wrote = format!("wrote {} to {}", counted(files.len() as u64, "baseline"), folder.display());
     let colon = if names.is_empty() { "" } else { ": " };
     answered(&format!("{}\n", wrapped(&format!("{wrote}{colon}{}", names.join(", ")), text::width(), 2)))
+}
+
+/// The file that already holds the scenario's baseline, or else one that no other scenario uses.
+fn file_name(folder: &Path, scenario: &str, run: &[Measured]) -> Result<String> {
+    let hashed = format!("{}.json", hashed_stem(scenario));
+    for name in [&format!("{}.json", file_stem(scenario)), &hashed] {
+        let path = folder.join(name);
+        if path.exists() && measured(&path)?.iter().any(|stored| stored.scenario == scenario) {
+            return Ok(name.clone());
+        }
+    }
+    let preferred = format!("{}.json", stem_among(scenario, run.iter().map(|one| one.scenario.as_str())));
+    let free = [&preferred, &hashed].into_iter().find(|name| !folder.join(name).exists());
+    free.cloned().ok_or_else(|| {
+        format!("{} holds the baseline of another scenario", folder.join(&hashed).display()).into()
+    })
 }

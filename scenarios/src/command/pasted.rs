@@ -1,6 +1,7 @@
 //! Commands that are printed to be pasted into a shell.
 
 use super::Cli;
+use crate::print::escape::starts_command;
 use clap::CommandFactory;
 use clap::parser::ValueSource;
 
@@ -62,15 +63,27 @@ pub fn given(options: &[&str]) -> String {
 pub fn quote(word: &str) -> String {
     let plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./=:,+@%".contains(letter);
     if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
+        return word.to_owned();
     }
+    let mut quoted = String::new();
+    for (index, character) in word.char_indices() {
+        if character == '\'' {
+            quoted += r"'\''";
+        } else if starts_command(&word[index..]) {
+            // The character itself would be escaped when printed, so the shell has to produce it.
+            let octal: String = character.to_string().bytes().map(|byte| format!("\\{byte:03o}")).collect();
+            quoted += &format!(r#"'"$(printf '{octal}')"'"#);
+        } else {
+            quoted.push(character);
+        }
+    }
+    format!("'{quoted}'")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::print::escape::escape;
 
     #[test]
     fn a_shell_reads_every_word_back() {
@@ -84,11 +97,12 @@ mod tests {
             "{ min = 1, max = 2 }",
             "a\nb",
             "*",
+            "a\x1b[2J\u{9b}##[b]",
             "\"",
             "\\",
         ] {
             let output = std::process::Command::new("sh")
-                .args(["-c", &format!("printf %s {}", quote(word))])
+                .args(["-c", &format!("printf %s {}", escape(&quote(word), false))])
                 .output()
                 .expect("there is a shell");
             assert_eq!(String::from_utf8_lossy(&output.stdout), word);

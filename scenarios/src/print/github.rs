@@ -3,6 +3,7 @@
 //!
 //! Its documentation, "Workflow commands for GitHub Actions", says how both are written.
 
+use crate::print::escape::escape;
 use crate::print::text;
 use groundhog_reports::{Exit, Failure, Report, worst_first};
 use std::fs::OpenOptions;
@@ -13,8 +14,8 @@ pub fn tell(report: &Report<'_>) {
     if std::env::var("GITHUB_ACTIONS").as_deref() != Ok("true") {
         return;
     }
-    // Whoever reads the output as JSON finds nothing else there.
-    text::err(annotations(report.failures));
+    // Standard output may be JSON. `text::err` is bypassed because it escapes workflow commands.
+    let _ = std::io::stderr().write_all(annotations(report.failures).as_bytes());
     let Some(file) = std::env::var_os("GITHUB_STEP_SUMMARY") else { return };
     let opened = OpenOptions::new().create(true).append(true).open(file);
     if let Err(error) = opened.and_then(|mut file| file.write_all(step_summary(report).as_bytes())) {
@@ -37,7 +38,7 @@ fn annotations(failures: &[Failure]) -> String {
 }
 
 fn escaped(text: &str) -> String {
-    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+    escape(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 /// The verdict and what kept it from passing, as Markdown.
@@ -46,10 +47,12 @@ fn step_summary(report: &Report<'_>) -> String {
     let mut text = format!("## Groundhog: {}\n\n{passed} of {seeds} seeds passed.\n", report.exit.verdict());
     for failure in worst_first(report.failures) {
         let Failure { what, saw, repeat, .. } = failure;
-        // What was seen may hold anything that Markdown reads.
-        let saw = saw.replace('<', "&lt;").replace(['*', '_', '`', '|'], " ");
-        text += &format!("\n- **{}** `{what}`: {saw}\n", failure.exit.verdict());
-        text += &repeat.iter().map(|repeat| format!("\n  ```sh\n  {repeat}\n  ```\n")).collect::<String>();
+        text += &format!("\n- **{}** {}: {}\n", failure.exit.verdict(), code_span(what), code_span(saw));
+        if let Some(repeat) = repeat {
+            let fence = delimiter(repeat, "```");
+            let command = escape(repeat, false).replace('\n', "\n  ");
+            text += &format!("\n  {fence}sh\n  {command}\n  {fence}\n");
+        }
     }
     if report.exit != Exit::Passed {
         text += "\nThe page `report.html` shows how it came to it.\n";
@@ -57,9 +60,31 @@ fn step_summary(report: &Report<'_>) -> String {
     text
 }
 
+/// Markdown that shows the text literally, without links, images or HTML.
+fn code_span(text: &str) -> String {
+    let ticks = delimiter(text, "`");
+    let padding = if text.contains('`') { " " } else { "" };
+    format!("{ticks}{padding}{}{padding}{ticks}", text.replace(char::is_control, " "))
+}
+
+/// A run of backticks, no shorter than `shortest`, that does not occur in the text.
+fn delimiter(text: &str, shortest: &str) -> String {
+    let mut ticks = shortest.to_owned();
+    while text.contains(&ticks) {
+        ticks.push('`');
+    }
+    ticks
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn text_cannot_leave_its_code_span() {
+        assert_eq!(code_span("flush_us"), "`flush_us`");
+        assert_eq!(code_span("`\n# [a](b)"), "`` ` # [a](b) ``");
+    }
 
     #[test]
     fn the_worst_is_annotated_first_and_nothing_ends_a_line_early() {

@@ -2,6 +2,7 @@
 
 pub use groundhog_reports::wrapped;
 
+use super::escape::escape;
 use clap::ValueEnum;
 use groundhog_reports::Exit;
 use serde::Serialize;
@@ -31,6 +32,8 @@ static LOST: AtomicBool = AtomicBool::new(false);
 /// Writes to the output. Whoever no longer reads it has seen enough; an output that cannot be written otherwise, such as a
 /// full disk, is told once on the standard error, and [`ending`] gives it its exit code.
 pub fn out(text: &str) {
+    // Asking for the colour setting costs a system call, and most text has no escape sequence.
+    let text = escape(text, text.contains('\x1b') && colour());
     let mut output = std::io::stdout().lock();
     if let Err(error) = output.write_all(text.as_bytes()).and_then(|()| output.flush())
         && error.kind() != std::io::ErrorKind::BrokenPipe
@@ -42,7 +45,7 @@ pub fn out(text: &str) {
 
 /// Writes to the standard error. Where that is gone, too, the exit code is what is left.
 pub fn err(text: impl Display) {
-    let _ = write!(std::io::stderr().lock(), "{text}");
+    let _ = write!(std::io::stderr().lock(), "{}", escape(&text.to_string(), colour()));
 }
 
 /// Writes something as JSON to the output.

@@ -17,6 +17,7 @@ use crate::campaign::signals;
 use crate::campaign::tally::Tally;
 use crate::command::{Result, Unwritten, now, print_failures, this_call};
 use crate::corpus::{self, Account};
+use crate::file_names::stem_among;
 use crate::print::columns::{Columns, Until};
 use crate::print::{github, text};
 use crate::random_settings::RandomTally;
@@ -27,8 +28,8 @@ use causes::Cause;
 use failures::Smallest;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{
-    Exit, Failure, Look, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Story, Totals, Trace, exit,
-    file_stem, hex, summary, terminal_about, write, write_files,
+    Exit, Failure, Look, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Story, Totals, Trace, exit, hex,
+    summary, terminal_about, write, write_files,
 };
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -148,11 +149,6 @@ enum State<'r> {
     Done,
 }
 
-/// The folder of one run of many.
-fn folder_name(plan: &Plan) -> String {
-    format!("{}-{}", file_stem(&plan.scenario), plan.seed)
-}
-
 impl More {
     /// Equal ones are one; in an order that does not depend on who found them.
     fn add_failures(&mut self, failures: Vec<Failure>) {
@@ -212,7 +208,8 @@ impl<'a> Results<'a> {
             Some(folder) => folder.path(),
             None => Path::new("out"),
         };
-        let path = below.join(folder_name(plan));
+        let stem = stem_among(&plan.scenario, self.targets.iter().map(Target::scenario));
+        let path = below.join(format!("{stem}-{}", plan.seed));
         let taken = &mut self.more().taken;
         if !taken.contains_key(&path) {
             taken.insert(path.clone(), RunFolder::begin(&path, &now(), None)?);

@@ -4,7 +4,7 @@
 
 use super::failures::Smallest;
 use super::share::{SAME_RUN_WINDOW, Share};
-use super::{Results, State, folder_name};
+use super::{Results, State};
 use crate::campaign::monitor::Reason;
 use crate::campaign::tally::Lane;
 use crate::command::Result;
@@ -165,7 +165,7 @@ impl Results<'_> {
     fn brought(&self, smallest: Smallest, plan: &Plan, invariant: &str, from: &Path) -> Smallest {
         let Smallest::Case { words, violation, path: Some(path), .. } = smallest else { return smallest };
         let bring = || -> Result<(PathBuf, Option<Story>)> {
-            let from = from.join(folder_name(plan));
+            let from = from.join(path.parent().and_then(Path::file_name).unwrap_or_default());
             let name = path.file_name().unwrap_or_default();
             let mut files = Vec::new();
             for name in [Path::new(name).to_owned(), Path::new(name).with_extension("txt")] {

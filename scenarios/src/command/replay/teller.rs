@@ -4,6 +4,7 @@
 
 use super::filter::{Filter, name};
 use crate::print::columns::{Until, abbreviated, what};
+use crate::print::escape::escape;
 use crate::print::text::{self, wrapped};
 use groundhog_sim::ledger::names::HEAD_COLUMNS;
 use groundhog_sim::ledger::onlooker::Line;
@@ -101,7 +102,7 @@ impl Teller {
 
     fn write(&mut self, text: &str) {
         // The run goes on for its verdict when nobody reads any more.
-        let _ = self.output.write_all(text.as_bytes());
+        let _ = self.output.write_all(escape(text, self.colour).as_bytes());
     }
 
     /// One event, and the invariants that it broke.

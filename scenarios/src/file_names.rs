@@ -1,0 +1,16 @@
+//! File names for scenarios whose names map to the same [`file_stem`].
+
+use groundhog_reports::{file_stem, hex};
+use sha2::{Digest, Sha256};
+
+/// The file stem followed by a hash of the exact name.
+pub fn hashed_stem(scenario: &str) -> String {
+    format!("{}-{}", file_stem(scenario), hex(&Sha256::digest(scenario)[..4]))
+}
+
+/// The file stem, hashed if it is shared with another of these scenarios. Case is ignored, as some file systems do.
+pub fn stem_among<'a>(scenario: &str, mut all: impl Iterator<Item = &'a str>) -> String {
+    let stem = file_stem(scenario);
+    let is_shared = all.any(|other| other != scenario && file_stem(other).eq_ignore_ascii_case(&stem));
+    if is_shared { hashed_stem(scenario) } else { stem }
+}

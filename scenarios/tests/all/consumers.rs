@@ -1,0 +1,79 @@
+//! Output files as other tools read them.
+
+use crate::common::{err, groundhog_in, out};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+use tempfile::TempDir;
+
+const SCHEMA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/summary.schema.json");
+
+/// Runs a command line and returns its output folder.
+fn output_of(line: &str, exit_code: i32) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let arguments: Vec<&str> = line.split(' ').chain(["--out", "."]).collect();
+    let output = groundhog_in(folder.path(), &arguments);
+    assert_eq!(output.status.code(), Some(exit_code), "{line}: {}{}", out(&output), err(&output));
+    folder
+}
+
+fn read_json(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+fn validate(summary: &Path) -> Output {
+    // System packages are installed for this interpreter, which may not be the first on the path.
+    let mut python = Command::new("/usr/bin/python3");
+    python
+        .args(["-m", "jsonschema", SCHEMA, "--instance"])
+        .arg(summary)
+        .output()
+        .expect("Python is installed")
+}
+
+#[test]
+#[ignore = "needs python3-jsonschema"]
+fn every_kind_of_summary_matches_the_schema() {
+    let commands = [
+        ("run crash-mid-batch --seed 7", 0),
+        ("run crash-mid-batch --seed 7 --max-polls 100", 3),
+        ("run handler-rejects --seeds 2 --bug no-registry --no-shrink", 1),
+    ];
+    for (line, exit_code) in commands {
+        let folder = output_of(line, exit_code);
+        let path = folder.path().join("summary.json");
+        let result = validate(&path);
+        assert!(result.status.success(), "{line}: {}", err(&result));
+
+        let mut summary = read_json(&path);
+        summary["undocumented"] = true.into();
+        fs::write(&path, summary.to_string()).unwrap();
+        assert!(!validate(&path).status.success(), "{line}: the schema accepts any field");
+    }
+}
+
+#[test]
+fn each_end_of_a_flow_touches_exactly_one_event() {
+    let folder = output_of("run crash-mid-batch --seed 7", 0);
+    let trace = read_json(&folder.path().join("trace.json"));
+    let events = trace["traceEvents"].as_array().unwrap();
+    let of_phase = |phase: &'static str| events.iter().filter(move |event| event["ph"] == phase);
+    let position = |event: &Value| {
+        (event["tid"].as_u64().unwrap(), (event["ts"].as_f64().unwrap() * 1_000.0).round() as i64)
+    };
+    let mut names: BTreeMap<_, Vec<&Value>> = BTreeMap::new();
+    for event in of_phase("X").chain(of_phase("i")) {
+        names.entry(position(event)).or_default().push(&event["name"]);
+    }
+    let deliveries = of_phase("X").filter(|event| event["name"] == "deliver").count();
+    assert!(deliveries > 100);
+    for (phase, expected) in [("s", "send"), ("f", "deliver")] {
+        assert_eq!(of_phase(phase).count(), deliveries);
+        for (thread, ns) in of_phase(phase).map(position) {
+            let touching = names.range((thread, ns - 1)..=(thread, ns + 1)).flat_map(|(_, names)| names);
+            assert_eq!(touching.copied().collect::<Vec<_>>(), [expected], "thread {thread} at {ns} ns");
+        }
+    }
+}
