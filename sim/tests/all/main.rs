@@ -6,6 +6,7 @@ mod crash;
 mod determinism;
 mod disk_conformance;
 mod disk_faults;
+mod disk_model;
 mod faults_together;
 mod floods;
 mod link_faults;

@@ -150,3 +150,13 @@ fn one_that_is_saved_now_and_then_acts_twice_after_a_death_in_a_case_of_three() 
     assert_eq!(outcome(&read).fingerprint, outcome(&small).fingerprint);
     assert_eq!(outcome(&read).violations[0].invariant, ACTED_ONCE);
 }
+
+#[test]
+fn shrinking_keeps_the_disk_model() {
+    let scenario =
+        scenario(&[("window.save_every", 64), ("crashes.at_time", 10), ("machines.flush_depth", 1)]);
+    let plan = (0..100).map(|seed| generate(&scenario, seed)).find(|plan| !outcome(plan).held()).unwrap();
+    let small = shrink(&plan, "program/acted-once", &mut OneByOne, None).expect("it shrinks").plan;
+    assert!(small.nodes.len() < plan.nodes.len());
+    assert!(small.to_json().contains("\"flush_depth\": 1"), "{}", small.to_json());
+}

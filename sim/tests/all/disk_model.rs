@@ -1,0 +1,156 @@
+//! Disk queues, merged flushes and latency percentiles, as a third-party protection sees them.
+
+use crate::support::fault;
+use futures_util::future::join_all;
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_sim::plan::{
+    Crypto, Death, DiskFault, DiskOperation, DiskProfile, Draw, Fault, FaultKind, Scenario, generate,
+};
+use groundhog_sim::program::prelude::*;
+use groundhog_sim::program::protected;
+use groundhog_sim::run::{RunOptions, run};
+use groundhog_sim::world::DATA_DIRECTORY;
+use serde_json::{Value, json};
+use std::sync::mpsc::{Receiver, Sender, channel};
+
+/// At each boot, node 0 creates, and then flushes, several files at once. It reports when each flush ends.
+struct Flusher {
+    files: usize,
+    done_us: Sender<u64>,
+}
+
+impl Program for Flusher {
+    const ID: &'static str = "flusher";
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        let files = if peer.id() == NodeId(0) { self.files } else { 0 };
+        let done_us = self.done_us.clone();
+        Box::pin(async move {
+            peer.ready();
+            let host = peer.host();
+            let booted = host.monotonic_now();
+            let done_us = &done_us;
+            let flush = |number: usize| async move {
+                let file =
+                    host.create(&DiskPath::new(DATA_DIRECTORY).join(&number.to_string())).await.unwrap();
+                host.flush(file).await.unwrap();
+                done_us.send((host.monotonic_now().0 - booted.0) / 1_000).unwrap();
+            };
+            join_all((0..files).map(flush)).await;
+        })
+    }
+}
+
+type Keys<'a> = &'a [(&'static str, i64)];
+
+fn plan(files: usize, keys: Keys<'_>) -> (Plan, Receiver<u64>) {
+    let defaults =
+        [("machines.metadata_us", 1), ("machines.flush_us", 1_000), ("machines.disk_jitter_per_mille", 0)];
+    let (done_us, receiver) = channel();
+    let scenario = Scenario {
+        name: "flushes".to_owned(),
+        about: String::new(),
+        protection: protected(Flusher { files, done_us }),
+        nodes: 2,
+        counts_for: 2,
+        crypto: vec![(Crypto::KeyedHash, 1)],
+        disk: vec![(DiskProfile::Strict, 1)],
+        draws: defaults.iter().chain(keys).map(|(key, value)| (*key, Draw::Fixed(*value))).collect(),
+        seeds_per_thousand: 1_000,
+        deviations: BTreeMap::new(),
+        may_rise_percent: BTreeMap::new(),
+    };
+    (Plan { actions: Vec::new(), ..generate(&scenario, 1) }, receiver)
+}
+
+fn completions_us((plan, receiver): (Plan, Receiver<u64>)) -> Vec<u64> {
+    let outcome = run(&plan, RunOptions::default()).unwrap();
+    assert!(outcome.violations.is_empty(), "{:?}", outcome.violations);
+    receiver.try_iter().collect()
+}
+
+const SERIAL: Keys<'_> = &[("machines.flush_depth", 1)];
+const MERGED: Keys<'_> = &[("machines.merge_flushes", 1), ("machines.merged_flush_us", 50)];
+const QUEUED_CREATES: Keys<'_> = &[("machines.queue_depth", 1), ("machines.create_us", 100)];
+const NFS: Keys<'_> = &[
+    ("machines.flush_us", 3_680),
+    ("machines.flush_p50_us", 4_984),
+    ("machines.flush_p95_us", 6_305),
+    ("machines.flush_p99_us", 18_882),
+    ("machines.flush_max_us", 26_333),
+];
+
+#[test]
+fn operations_queue_and_waiting_flushes_merge() {
+    for (keys, expected) in [
+        (&[][..], [1_001; 4]),
+        (SERIAL, [1_001, 2_001, 3_001, 4_001]),
+        (&[("machines.flush_depth", 2)], [1_001, 1_001, 2_001, 2_001]),
+        (MERGED, [1_001, 2_101, 2_101, 2_101]),
+        (QUEUED_CREATES, [1_100, 1_200, 1_300, 1_400]),
+    ] {
+        assert_eq!(completions_us(plan(4, keys)), expected, "{keys:?}");
+    }
+}
+
+#[test]
+fn latencies_follow_the_percentiles() {
+    let times = completions_us(plan(4_000, NFS));
+    // Three standard deviations of each binomial count.
+    for (limit_us, expected, tolerance) in
+        [(3_680, 0, 0), (4_984, 2_000, 95), (6_305, 3_800, 42), (18_882, 3_960, 19), (26_334, 4_000, 0)]
+    {
+        let below = times.iter().filter(|us| **us <= limit_us).count();
+        assert!(below.abs_diff(expected) <= tolerance, "{below} took up to {limit_us} us");
+    }
+    let mean_us = times.iter().sum::<u64>() / 4_000;
+    assert!(mean_us.abs_diff(5_288) < 110, "{mean_us}");
+}
+
+#[test]
+fn the_latency_bound_covers_a_full_queue() {
+    for keys in [SERIAL, MERGED, QUEUED_CREATES, NFS, &[NFS, SERIAL].concat()] {
+        let (plan, receiver) = plan(32, keys);
+        let bound = plan.disk_latency_bound();
+        let last_us = completions_us((plan, receiver))[31];
+        assert!(last_us * 1_000 <= bound.metadata_ns + bound.flush_ns, "{keys:?}");
+    }
+}
+
+#[test]
+fn a_crash_empties_the_queue() {
+    let (mut plan, receiver) = plan(3, SERIAL);
+    let crash = FaultKind::Crash { node: NodeId(0), death: Death::Process, down_us: 10, survivors: None };
+    plan.faults = vec![Fault { until_us: None, ..fault(0, 1_500, 0, crash) }];
+    assert_eq!(completions_us((plan, receiver)), [1_001, 1_001, 2_001, 3_001]);
+}
+
+#[test]
+fn the_model_is_stored_in_the_plan_and_hidden_from_the_protection() {
+    assert!(!plan(1, &[]).0.to_json().contains("disk_model"));
+    let (original, receiver) = plan(2, SERIAL);
+    let mut read = Plan::from_json_of(&original.to_json(), &[original.protection]).unwrap();
+    assert_eq!(read, original);
+    assert_eq!(json!(read.own), json!({}));
+    read.own.change(|own: &mut Value| assert_eq!(*own, json!({})));
+    assert_eq!(completions_us((read, receiver)), [1_001, 2_001]);
+
+    let misspelled = original.to_json().replace("flush_depth", "flush_dept");
+    let error = Plan::from_json_of(&misspelled, &[original.protection]).unwrap_err();
+    assert!(error.to_string().contains("unknown field `flush_dept`"), "{error}");
+}
+
+#[test]
+fn a_slow_disk_delays_its_queue_only_until_faults_end() {
+    let (mut plan, receiver) = plan(3, SERIAL);
+    let slow = FaultKind::Disk {
+        node: NodeId(0),
+        fault: DiskFault::Slow { factor: 100 },
+        operations: vec![DiskOperation::Flush],
+        skip: 0,
+        count: 3,
+    };
+    plan.quiesce_us = 150_000;
+    plan.faults = vec![fault(0, 0, plan.quiesce_us, slow)];
+    assert_eq!(completions_us((plan, receiver)), [100_001, 151_000, 152_000]);
+}
