@@ -12,6 +12,7 @@
 //! }
 //! ```
 
+mod calibration;
 mod campaign;
 mod catalogue;
 mod command;

@@ -2,6 +2,7 @@
 
 mod baseline;
 mod bench;
+mod calibrate;
 mod compare;
 pub mod corpus;
 mod ending;
@@ -95,6 +96,8 @@ enum Command {
     /// How fast are the engine and the simulator on this machine?
     #[command(subcommand)]
     Bench(Bench),
+    /// Measure this machine's disk and CPU, and write a profile for --profile.
+    Calibrate(calibrate::Arguments),
     /// Print everything that will happen in a run, as data.
     Plan(plan::Arguments),
     /// What would the right answer to recorded traffic have been?
@@ -157,6 +160,7 @@ pub fn main() -> ExitCode {
         Some(Command::Size(Question::Custody(arguments))) => size::custody::main(&arguments),
         Some(Command::Bench(Bench::Admissions(arguments))) => bench::admissions::main(&arguments),
         Some(Command::Bench(Bench::World(arguments))) => bench::world::main(&arguments),
+        Some(Command::Calibrate(arguments)) => calibrate::main(&arguments),
         Some(Command::SelfTest(arguments)) => self_test::main(&arguments),
         Some(Command::Nightly(arguments)) => nightly::main(&arguments),
         Some(Command::RandomSettings(arguments)) => random_settings::main(&arguments),

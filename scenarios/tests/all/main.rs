@@ -2,6 +2,7 @@
 
 mod asked_for;
 mod bench_admissions;
+mod calibration;
 mod command;
 mod common;
 mod compare;

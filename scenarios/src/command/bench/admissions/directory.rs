@@ -39,7 +39,7 @@ pub fn described(directory: &TempDir) -> String {
         "tmpfs" | "ramfs" => format!(" ({kind}, which never reaches a disk: give one that does with --dir)"),
         _ => format!(" ({kind})"),
     });
-    format!("{}{}", inside.display(), kind.unwrap_or_default())
+    format!("{}{}", inside.display(), kind.as_deref().unwrap_or(" (file system unknown)"))
 }
 
 /// Among lines of `device mount-point kind ...`, the kind of the deepest mount above `path`; of two at one point the later.

@@ -4,23 +4,22 @@
 //! starts its next one when its last was released, so nothing waits outside the engine.
 
 use super::Arguments;
+use super::closed_loop::{ClosedLoop, Timings};
 use super::directory::described;
 use super::node::{Node, signed, signer, verified};
 use crate::campaign::monitor::Monitor;
 use crate::campaign::{cores, pool};
+use crate::command::Result;
 use crate::command::bench::per_second;
-use crate::command::{CallError, Result};
 use crate::print::progress::Progress;
 use crate::print::text::{self, wrapped};
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::host::observe::CommitEvent;
-use groundhog_engine::streams::Admitting;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::units::{Sequence, WallMs};
-use groundhog_reports::{Failure, LADDER, count, counted, duration, percentile, table};
-use hdrhistogram::Histogram;
+use groundhog_reports::{Failure, count, counted, duration, table};
 use serde_json::json;
 use std::fs::{self, File};
 use std::io::Write;
@@ -59,27 +58,23 @@ fn count_batch(event: CommitEvent<'_>) {
 /// A row of the table.
 struct Row {
     in_flight: u32,
-    latency_ns: Histogram<u64>,
-    /// From the first call to the last release.
-    elapsed: Duration,
+    timings: Timings,
     batches: [u64; 3],
     /// Records written one at a time, and how long that took.
     raw: (u64, Duration),
 }
 
 impl Row {
-    fn percentile_ns(&self, label: &str) -> Option<u64> {
-        percentile(&self.latency_ns, *LADDER.iter().find(|step| step.label == label)?)
-    }
-
     fn data(&self) -> serde_json::Value {
         let [batches, records, transitions] = self.batches;
         json!({
             "in_flight": self.in_flight,
-            "admissions": self.latency_ns.len(),
-            "elapsed_ns": ns(self.elapsed),
+            "admissions": self.timings.latency_ns.len(),
+            "elapsed_ns": ns(self.timings.elapsed),
             "latency_ns": {
-                "p50": self.percentile_ns("p50"), "p99": self.percentile_ns("p99"), "max": self.latency_ns.max(),
+                "p50": self.timings.percentile_ns("p50"),
+                "p99": self.timings.percentile_ns("p99"),
+                "max": self.timings.latency_ns.max(),
             },
             "batches": batches, "records": records, "transitions": transitions,
             "raw": { "records": self.raw.0, "elapsed_ns": ns(self.raw.1) },
@@ -88,15 +83,15 @@ impl Row {
 
     fn cells(&self) -> Vec<String> {
         let tenths = |part: u64, whole: u64| format!("{:.1}", part as f64 / whole.max(1) as f64);
-        let latency = |label| self.percentile_ns(label).map_or_else(|| "-".to_owned(), duration);
-        let admitted = per_second(self.latency_ns.len(), self.elapsed);
+        let latency = |label| self.timings.percentile_ns(label).map_or_else(|| "-".to_owned(), duration);
+        let admitted = per_second(self.timings.latency_ns.len(), self.timings.elapsed);
         let raw = per_second(self.raw.0, self.raw.1);
         vec![
             count(self.in_flight.into()),
             count(admitted),
             latency("p50"),
             latency("p99"),
-            duration(self.latency_ns.max()),
+            duration(self.timings.latency_ns.max()),
             tenths(self.batches[1], self.batches[0]),
             count(raw),
             tenths(admitted, raw),
@@ -107,10 +102,16 @@ impl Row {
 /// Measures, and prints it.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.in_flight.len() as u64), "rows");
-    let (prepared, mut rows) = (Arc::new(prepared(arguments.streams)), Vec::new());
+    let (prepared, mut rows) = (Arc::new(prepared(arguments.streams, wall_now())), Vec::new());
     for (place, in_flight) in arguments.in_flight.iter().enumerate() {
         let row = directory.path().join(place.to_string());
-        rows.push(measured(arguments.seconds, &prepared, &row, *in_flight, monitor)?);
+        let load = ClosedLoop {
+            transactions: Arc::clone(&prepared),
+            in_flight: *in_flight,
+            duration: arguments.seconds,
+            stop: Arc::clone(&monitor.stop),
+        };
+        rows.push(measured(load, &row)?);
         progress.step(|| 0);
     }
     drop(progress);
@@ -133,10 +134,8 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
 }
 
 /// Transactions that are signed and verified, of so many streams in turn, or each of a stream of its own.
-fn prepared(streams: Option<u32>) -> Vec<Verified> {
+pub fn prepared(streams: Option<u32>, now: WallMs) -> Vec<Verified> {
     let streams = u64::from(streams.unwrap_or(STREAMS_MAX));
-    let since_epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let now = WallMs(u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX));
     let prepare = |_, number: &u64| {
         let (stream, classes) = (number % streams, Class::ALL.len() as u64);
         let place = (Class::ALL[(stream % classes) as usize], Sequence(number / streams));
@@ -148,66 +147,25 @@ fn prepared(streams: Option<u32>) -> Vec<Verified> {
     all
 }
 
-/// What is in flight, and what is next.
-struct Load {
-    node: Node,
-    prepared: Arc<Vec<Verified>>,
-    next: Mutex<usize>,
-    until: Instant,
-    stop: Arc<std::sync::atomic::AtomicBool>,
-    latency_ns: Mutex<Histogram<u64>>,
+/// The real wall clock.
+pub fn wall_now() -> WallMs {
+    let since_epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    WallMs(u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX))
 }
 
-impl Load {
-    /// Begins the next admission. Under a lock, so that the transactions of a stream come in their order.
-    fn begin(&self) -> Option<(Instant, Admitting)> {
-        let mut next = self.next.lock().expect("beginning does not panic");
-        let now = Instant::now();
-        // Measure at least one admission, even if the tasks start late on a busy machine.
-        let has_time = *next == 0 || now < self.until;
-        let goes_on = has_time && !self.stop.load(std::sync::atomic::Ordering::Relaxed);
-        let verified = self.prepared.get(*next).filter(|_| goes_on)?;
-        *next += 1;
-        Some((now, self.node.admit(verified)))
-    }
-
-    async fn one_after_the_other(self: Arc<Self>) -> Result<()> {
-        while let Some((began, admitting)) = self.begin() {
-            admitting.await?;
-            let mut latency_ns = self.latency_ns.lock().expect("recording does not panic");
-            latency_ns.record(ns(began.elapsed())).expect("it grows");
-        }
-        Ok(())
-    }
+/// Applies the load to a new store in `directory`.
+pub fn on_real_disk(load: ClosedLoop, directory: &Path) -> Result<Timings> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    runtime.block_on(async { load.run(Node::open(directory, Bugs::NONE, count_batch).await?).await })
 }
 
 /// One row, in a store of its own.
-fn measured(
-    time: Duration,
-    prepared: &Arc<Vec<Verified>>,
-    directory: &Path,
-    in_flight: u32,
-    monitor: &Monitor,
-) -> Result<Row> {
+fn measured(load: ClosedLoop, directory: &Path) -> Result<Row> {
     let batches = || BATCHES.lock().expect("counting does not panic");
     *batches() = Default::default();
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let (elapsed, load) = runtime.block_on(async {
-        let node = Node::open(directory, Bugs::NONE, count_batch).await?;
-        let (began, next, prepared) = (Instant::now(), Mutex::default(), Arc::clone(prepared));
-        let latency_ns = Mutex::new(Histogram::new(3).expect("three figures"));
-        let (until, stop) = (began + time, Arc::clone(&monitor.stop));
-        let load = Arc::new(Load { node, prepared, next, until, stop, latency_ns });
-        let tasks: Vec<_> =
-            (0..in_flight).map(|_| tokio::spawn(Arc::clone(&load).one_after_the_other())).collect();
-        for task in tasks {
-            task.await??;
-        }
-        Ok::<_, CallError>((began.elapsed(), load))
-    })?;
-    let latency_ns = load.latency_ns.lock().expect("recording does not panic").clone();
-    let raw = raw(&directory.join("raw"), time / 4)?;
-    Ok(Row { in_flight, latency_ns, elapsed, batches: *batches(), raw })
+    let timings = on_real_disk(load.clone(), directory)?;
+    let raw = raw(&directory.join("raw"), load.duration / 4)?;
+    Ok(Row { in_flight: load.in_flight, timings, batches: *batches(), raw })
 }
 
 /// For `time`, and at least once: a file is created, written, flushed and renamed in the fresh `directory`, and that is flushed.

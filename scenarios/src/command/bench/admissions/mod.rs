@@ -3,10 +3,12 @@
 //! Promise: every time it gives is this machine's real time, says what it covers, and stands beside what the directory
 //! itself can do, measured in the same run.
 
-mod directory;
+mod closed_loop;
+pub mod directory;
 pub mod kill;
 mod load;
 mod node;
+mod predict;
 
 use crate::campaign::monitor::{Limits, Monitor};
 use crate::command::{Result, interrupted, print_failures, seconds, this_call};
@@ -20,7 +22,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// Options that mean nothing where a process is killed.
-const OF_MEASURING: [&str; 3] = ["in_flight", "seconds", "streams"];
+const OF_MEASURING: [&str; 6] = ["in_flight", "seconds", "streams", "predict", "profile", "repeats"];
 
 /// The engine on this machine's real disk: admissions a second and their latency, beside the rate at which the directory
 /// makes single records durable. All times are this machine's real time.
@@ -45,6 +47,16 @@ pub struct Arguments {
     /// the worst case, for each then writes a record of its own.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=load::STREAMS_MAX as i64))]
     streams: Option<u32>,
+    /// Also simulate the same load, and print simulated beside measured throughput, p50 and p99.
+    #[arg(long)]
+    predict: bool,
+    /// Machine profile to simulate [default: calibrate first]
+    #[arg(long, value_name = "NAME|FILE", requires = "predict")]
+    profile: Option<String>,
+    /// Number of real and of simulated runs for each row of --predict.
+    #[arg(long, value_name = "N", default_value_t = 5, requires = "predict",
+        value_parser = clap::value_parser!(u32).range(1..=100))]
+    repeats: u32,
     /// Instead of measuring: let a process reserve, sign and admit, end it with SIGKILL again and again, and show that
     /// nothing was admitted twice and no sequence signed twice. Each life works over the store that the one before left,
     /// and is handed transactions of earlier lives again; the last one is not killed, and is handed all of them. This is
@@ -79,7 +91,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let monitor = Monitor::listen(Limits::NONE)?;
     let interrupted = || interrupted("the bench was stopped");
     let give_up = || print_failures(&[interrupted()], arguments.json);
-    let bench = if arguments.kill { kill::main } else { load::main };
+    let bench = if arguments.kill {
+        kill::main
+    } else if arguments.predict {
+        predict::main
+    } else {
+        load::main
+    };
     let mut failures = match monitor.during(&give_up, || bench(arguments, &directory, &monitor)) {
         Ok(failures) => failures,
         // Ctrl-C at a terminal ends every process of the bench.

@@ -89,11 +89,15 @@ impl Node {
     pub async fn open(directory: &Path, bugs: Bugs, watch: fn(CommitEvent<'_>)) -> Result<Self> {
         let machine = NativeMachine::new(directory)?;
         machine.watch.get_or_init(|| watch);
-        let host = machine.host();
+        Self::on_host(machine.host(), &DiskPath::root(), bugs).await
+    }
+
+    /// Opens the store in a directory of a real or simulated host.
+    pub async fn on_host(host: Host, directory: &DiskPath, bugs: Bugs) -> Result<Self> {
         // One origin sends more here than any quota allows.
         let usual = StreamsConfig::new(NETWORK, NODE.account());
         let config = StreamsConfig { bugs, crypto: CRYPTO, quota: None, ..usual };
-        let streams = Streams::open(&host, DiskPath::new("store"), config).await?;
+        let streams = Streams::open(&host, directory.join("store"), config).await?;
         let connections = std::iter::from_fn(|| streams.connected(PEER.account()).ok()).collect();
         Ok(Self { streams, host, connections, next: AtomicUsize::new(0) })
     }

@@ -1,0 +1,140 @@
+//! Derives the keys of the disk model from the probe's samples.
+
+use super::probe::{DiskProbe, DiskSamples};
+use super::{MachineProfile, Result, SimulatedMachine, percentile_of};
+use groundhog_engine::store::CONCURRENT_FILES;
+use std::sync::Arc;
+
+/// The values of `flush_depth` that are tried.
+const FLUSH_DEPTHS: [u64; 6] = [1, 2, 4, 8, 16, 32];
+
+/// The upper end of the range of `machines.merged_flush_us`.
+const MAX_MERGED_FLUSH_US: u64 = 1_000_000;
+
+pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
+    let create_ns = median(&samples.create_ns);
+    let write_ns = median(&samples.write_ns);
+    let rename_ns = median(&samples.rename_ns);
+    let mut profile = MachineProfile::default();
+    profile.set("disk_jitter_per_mille", 0);
+    profile.set_us("metadata_us", median(&samples.open_ns));
+    profile.set_us("create_us", create_ns);
+    profile.set_us("transfer_us", write_ns);
+    profile.set_us("rename_us", rename_ns);
+    profile.set_us("replace_us", samples.replace_ns);
+
+    let concurrent_ns = median(&samples.concurrent_create_ns).max(1);
+    let speedup = (create_ns + concurrent_ns / 2) / concurrent_ns;
+    profile.set("queue_depth", speedup.clamp(1, CONCURRENT_FILES as u64));
+
+    // The first operations after a flush are slower than in a series. That cost occurs once per flush, so it counts as flush time.
+    let flush_ns = subtract(&samples.durable_write_ns, create_ns + write_ns);
+    let flush_directory_ns = subtract(&samples.durable_rename_ns, rename_ns);
+    let mut profile = with_flush_queue(profile, median(&flush_ns), samples)?;
+    for (operation, latencies_ns) in [("flush", flush_ns), ("flush_directory", flush_directory_ns)] {
+        for (suffix, percent) in [("us", 0), ("p50_us", 50), ("p95_us", 95), ("p99_us", 99), ("max_us", 100)]
+        {
+            profile.set_us(&format!("{operation}_{suffix}"), percentile_of(&latencies_ns, percent));
+        }
+    }
+    Ok(profile)
+}
+
+/// Adds the flush queue with which the probe takes as long on the simulated disk as it took on the real one.
+///
+/// Queueing and merging cannot be observed directly. For each depth, the cost of a merged flush is bisected to match sustained
+/// writes; the depth with the least error over bursts and sustained writes is chosen.
+fn with_flush_queue(
+    mut profile: MachineProfile,
+    flush_ns: u64,
+    samples: &DiskSamples,
+) -> Result<MachineProfile> {
+    let burst_ns = median(&samples.burst_ns);
+    let sustained_ns = median(&samples.sustained_ns);
+    profile.set_us("flush_us", flush_ns);
+    profile.set("merge_flushes", 1);
+    let mut candidates = Vec::new();
+    for depth in FLUSH_DEPTHS {
+        profile.set("flush_depth", depth);
+        let mut low_us = 0;
+        let mut high_us = (2 * depth * sustained_ns / 1_000).min(MAX_MERGED_FLUSH_US);
+        while high_us - low_us > high_us / 100 {
+            let middle_us = low_us.midpoint(high_us);
+            profile.set("merged_flush_us", middle_us);
+            if simulate(&profile)?.sustained_ns < sustained_ns {
+                low_us = middle_us + 1;
+            } else {
+                high_us = middle_us;
+            }
+        }
+        profile.set("merged_flush_us", high_us);
+        let simulated = simulate(&profile)?;
+        let error = error_per_mille(simulated.burst_ns, burst_ns)
+            + error_per_mille(simulated.sustained_ns, sustained_ns);
+        candidates.push((error, profile.clone()));
+    }
+    let (_, best) = candidates.into_iter().min_by_key(|(error, _)| *error).expect("there are several depths");
+    Ok(best)
+}
+
+struct ConcurrentWrites {
+    burst_ns: u64,
+    sustained_ns: u64,
+}
+
+fn simulate(profile: &MachineProfile) -> Result<ConcurrentWrites> {
+    SimulatedMachine::new(&profile.settings())?.run(0, &Arc::default(), |host, directory| async move {
+        let mut probe = DiskProbe::new(host, directory);
+        Ok(ConcurrentWrites { burst_ns: probe.bursts().await?, sustained_ns: probe.sustained().await? })
+    })
+}
+
+fn error_per_mille(simulated: u64, measured: u64) -> u64 {
+    simulated.abs_diff(measured) * 1_000 / measured.max(1)
+}
+
+fn median(samples: &[u64]) -> u64 {
+    percentile_of(samples, 50)
+}
+
+fn subtract(samples: &[u64], ns: u64) -> Vec<u64> {
+    samples.iter().map(|sample| sample.saturating_sub(ns)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn calibrating_a_simulated_disk_recovers_its_settings() {
+        let mut actual = MachineProfile::default();
+        for (key, value) in [
+            ("disk_jitter_per_mille", 0),
+            ("metadata_us", 11),
+            ("transfer_us", 7),
+            ("create_us", 40),
+            ("rename_us", 25),
+            ("replace_us", 90),
+            ("queue_depth", 4),
+            ("flush_us", 900),
+            ("flush_directory_us", 600),
+            ("flush_depth", 2),
+            ("merge_flushes", 1),
+            ("merged_flush_us", 80),
+        ] {
+            actual.set(key, value);
+        }
+        let machine = SimulatedMachine::new(&actual.settings()).unwrap();
+        let samples = machine.run(0, &Arc::default(), |host, directory| async move {
+            let mut probe = DiskProbe::new(host, directory);
+            let mut samples = DiskSamples::default();
+            probe.round(&mut samples).await?;
+            samples.replace_ns = probe.replace().await?;
+            Ok(samples)
+        });
+        let fitted = disk_profile(&samples.unwrap()).unwrap();
+        for (key, value) in &actual.0 {
+            assert_eq!(fitted.0[key], *value, "{key} in {fitted:?}");
+        }
+    }
+}
