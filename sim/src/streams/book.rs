@@ -7,6 +7,7 @@ use super::collector::{self, Collector};
 use super::coverage;
 use super::fates::Ending;
 use super::invariants::at_most_once::AtMostOnce;
+use super::invariants::catalogue::INVARIANTS;
 use super::invariants::licences::Licences;
 use super::invariants::markers::Markers;
 use super::invariants::old_or_new::OldOrNew;
@@ -19,6 +20,7 @@ use super::invariants::slots::Slots;
 use super::invariants::store_limits::StoreLimits;
 use super::invariants::verdict::Verdict;
 use super::known::Known;
+use crate::cases::{self, CaseCounts};
 use crate::invariants::{About, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT, exceeded_guarantee};
 use crate::ledger;
 use crate::ledger::event::Event as Recorded;
@@ -47,6 +49,7 @@ struct Member {
     is_of_durable_windows: bool,
     /// How often it was broken.
     broken: usize,
+    cases: CaseCounts,
     /// Tolerated deviations that it met.
     deviations: BTreeMap<&'static str, u64>,
 }
@@ -81,6 +84,7 @@ impl Book {
             is_of_durable_windows: OF_DURABLE_WINDOWS.contains(&invariant)
                 || delegates && invariant == OriginRate::ID,
             broken: 0,
+            cases: CaseCounts::default(),
             deviations: BTreeMap::new(),
         };
         let invariants = invariants.into_iter().filter(|(about, _)| selection.takes(about.id, about.kind));
@@ -106,6 +110,11 @@ impl Book {
             found: Found::NOTHING,
         }
     }
+}
+
+/// Built-in invariants all count their cases, so a count of zero is meaningful for them.
+fn is_built_in(invariant: &str) -> bool {
+    INVARIANTS.iter().any(|entry| entry.about.id == invariant)
 }
 
 impl Member {
@@ -141,7 +150,7 @@ impl ledger::Monitor for Book {
     fn event(&mut self, at: SimTime, event: &Recorded<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
         let event = &Event::of(event);
         let Self { known, collector, licences, members, readers, found } = self;
-        known.before(event);
+        known.before(at, event);
         let now = &Now { at, view, known };
         collector.event(event, now);
         licences.event(event, now);
@@ -152,7 +161,9 @@ impl ledger::Monitor for Book {
             {
                 continue;
             }
+            found.cases = member.cases;
             member.monitor.event(event, now, found);
+            member.cases = found.cases;
             if !found.broken.is_empty() || !found.tolerated.is_empty() {
                 member.settle(found, (Some(event), licences, now), broken);
             }
@@ -165,9 +176,12 @@ impl ledger::Monitor for Book {
         let now = &Now { at, view, known };
         let mut outcome = collector.finish(now);
         let mut figures = crate::figures::ByName::default();
+        let mut counts = Vec::new();
         for member in members {
             if whole {
+                found.cases = member.cases;
                 member.monitor.end(now, found);
+                member.cases = found.cases;
                 member.settle(found, (None, licences, now), broken);
             }
             for (deviation, count) in &member.deviations {
@@ -180,8 +194,13 @@ impl ledger::Monitor for Book {
                 *outcome.deviations.entry(deviation).or_default() += count;
             }
             figures.extend(member.monitor.figures(now));
+            let is_counted = member.cases != CaseCounts::default() || is_built_in(member.invariant);
+            if is_counted {
+                counts.push((member.invariant, member.cases));
+            }
         }
         figures.extend(outcome.figures);
+        figures.extend(cases::figures(&counts));
         Outcome { coverage: found.coverage().collect(), figures, ..outcome }
     }
 }

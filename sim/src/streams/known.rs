@@ -2,7 +2,7 @@
 //!
 //! Promise: kept from observed events and the plan alone, but for batches and quotas, of which engines report: only mechanism
 //! invariants, coverage points and figures ask for these. The windows that connections keep in memory are no part of
-//! what is known of clocks, charges and arrivals: they are never written, and end with their connections.
+//! what is known of charges and arrivals: they are never written, and end with their connections.
 
 use super::Burst;
 use super::batches::{Batches, NodeBatches};
@@ -14,6 +14,7 @@ use super::invariants::reference_quota::ReferenceQuota;
 use super::invariants::reference_slots::ReferenceSlots;
 use super::invariants::stalled_class::Stall;
 use super::invariants::store_acts::{self, StoreActs};
+use super::invariants::store_budget::StoreBudget;
 use super::numbers::Numbers;
 use crate::plan::Fault;
 use std::sync::Arc;
@@ -56,12 +57,18 @@ pub struct Known {
     pub limits: SlotLimits,
     /// Who is charged with what at each node, the event included.
     pub slots: PerNode<ReferenceSlots>,
+    pub(super) budget: StoreBudget,
+    /// Whether the event is a node's first boot after its disk was replaced with a backup.
+    pub(super) boots_from_backup: bool,
+    /// The restores of backups that no boot has followed yet.
+    restores: Vec<(NodeId, SimTime)>,
     arrivals: FxHashMap<u64, u32>,
 }
 
 impl Known {
     /// Of a run that has not begun.
     pub fn new(plan: Arc<Plan>, names: Names) -> Self {
+        let restores = plan.actions.iter().filter(|action| matches!(action.act, Act::PutBack { .. }));
         Self {
             acts: store_acts::of_run(&plan, &names),
             numbers: Numbers::default(),
@@ -79,6 +86,9 @@ impl Known {
             quotas: PerNode::default(),
             limits: plan.config.slot_limits(),
             slots: PerNode::default(),
+            budget: StoreBudget::default(),
+            boots_from_backup: false,
+            restores: restores.map(|action| (action.node, SimTime::from_us(action.at_us))).collect(),
             arrivals: FxHashMap::default(),
             plan,
             names,
@@ -87,8 +97,10 @@ impl Known {
 
     /// What is to be known when monitors read the event.
     #[inline]
-    pub(super) fn before(&mut self, event: &Event<'_>) {
+    pub(super) fn before(&mut self, at: SimTime, event: &Event<'_>) {
         self.numbers.event(event);
+        self.budget.event(event);
+        self.boots_from_backup = false;
         self.is_first_dispatch = self.fates.event(event);
         (self.told, self.link) = (None, None);
         match event {
@@ -101,11 +113,17 @@ impl Known {
             Event::World(World::Booted { node, .. }) => {
                 // What the engine of the life before held in memory is gone.
                 *self.batches.at(*node) = NodeBatches::default();
+                self.apply_restores(*node, at);
                 self.charge(*node, event);
             }
             Event::World(World::FaultBegan { fault }) => {
                 if let Some(touch) = self.acts.get_mut(fault) {
                     touch.has_begun = true;
+                    for (record, stream) in self.numbers.receiver_records(touch.node) {
+                        if touch.forgets(touch.node, stream, Table::Receiver) {
+                            self.lifespans.forget(record);
+                        }
+                    }
                     self.slots.at(touch.node).touched(touch, &self.numbers);
                 }
                 let stall = self.fault(*fault).and_then(|fault| Stall::of(&self.plan, fault));
@@ -128,6 +146,16 @@ impl Known {
         }
     }
 
+    /// After a restore, the node's records may be older than what it has answered.
+    fn apply_restores(&mut self, node: NodeId, at: SimTime) {
+        let applied = self.restores.extract_if(.., |(of, since)| *of == node && *since <= at);
+        self.boots_from_backup = applied.count() > 0;
+        if self.boots_from_backup {
+            self.numbers.receiver_records(node).for_each(|(record, _)| self.lifespans.forget(record));
+            self.custody.restored(node);
+        }
+    }
+
     fn charge(&mut self, node: NodeId, event: &Event<'_>) {
         if self.link.is_none() {
             self.told = self.slots.at(node).event(event, &self.limits, &self.numbers);
@@ -141,10 +169,15 @@ impl Known {
         match event {
             Event::World(World::Ready { node, .. }) => _ = self.ready.insert(*node),
             Event::World(World::Died { node, .. }) => _ = self.ready.remove(node),
-            Event::Seen(Seen::Arrived { node, wall, transaction, .. }) if self.link.is_none() => {
+            Event::Seen(Seen::Arrived { node, wall, transaction, .. }) => {
+                // Every admission retires spent streams, even one that a link-local window judges.
                 self.lifespans.arrived(*node, *wall);
-                *self.arrivals.entry(DigestKey::word(&transaction.digest)).or_default() += 1;
+                self.slots.at(*node).saw_clock(*wall);
+                if self.link.is_none() {
+                    *self.arrivals.entry(DigestKey::word(&transaction.digest)).or_default() += 1;
+                }
             }
+            Event::World(World::Booted { node, .. }) => self.lifespans.booted(*node),
             Event::Seen(Seen::Answered { transaction, answer, .. })
                 if self.link.is_none() && answer.dispatches() =>
             {

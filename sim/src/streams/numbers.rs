@@ -101,6 +101,16 @@ pub struct Numbers {
 }
 
 impl Numbers {
+    /// The receiver records that events have named at a node, with their streams.
+    pub(super) fn receiver_records(&self, node: NodeId) -> impl Iterator<Item = (RecordNumber, &StreamKey)> {
+        let records = self
+            .records
+            .keys()
+            .enumerate()
+            .filter(move |(_, (of, table, _))| *of == node && *table == Table::Receiver);
+        records.map(|(index, (.., stream))| (RecordNumber::nth(index), self.key(*stream)))
+    }
+
     /// Reads one event: what it names is asked for until the next.
     #[inline]
     pub(super) fn event(&mut self, event: &Event<'_>) {

@@ -24,9 +24,10 @@ pub struct ArrivalOrder {
 }
 
 impl ArrivalOrder {
-    fn arrived(&mut self, carried: Carried) -> Option<String> {
+    fn arrived(&mut self, carried: Carried, found: &mut Found) -> Option<String> {
         let Delivered { frame, lane, place } = self.delivered.get_mut(&carried)?.pop_front()?;
         let (_, last) = self.lanes.get_mut(&lane)?;
+        found.checked();
         if place > *last {
             *last = place;
             return None;
@@ -43,11 +44,16 @@ impl Monitor for ArrivalOrder {
     reads!(World { Died FrameSent FrameDelivered FrameLost } Seen { Arrived });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        let links = &plan.config.links;
-        links.references.is_some() && links.chunks.is_none()
+        plan.config.links.references.is_some()
     }
 
-    fn event(&mut self, event: &Event<'_>, _: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        if now.plan.config.links.chunks.is_some() {
+            if let Event::Seen(Seen::Arrived { .. }) = event {
+                found.skipped();
+            }
+            return;
+        }
         match *event {
             Event::World(World::Died { node, .. }) => self.delivered.retain(|(_, _, at), _| *at != node),
             Event::World(World::FrameSent {
@@ -69,7 +75,8 @@ impl Monitor for ArrivalOrder {
                 }
             }
             Event::Seen(Seen::Arrived { node, message: Some(message), passage, .. }) => {
-                found.broken(node, self.arrived((message, passage.copy, node)));
+                let wrong = self.arrived((message, passage.copy, node), found);
+                found.broken(node, wrong);
             }
             _ => {}
         }

@@ -33,6 +33,7 @@ impl Monitor for AtMostOnce {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
             Event::Seen(Seen::Answered { node, life, transaction, passage, answer: REDELIVERED, .. }) => {
+                found.checked();
                 let delivery = now.custody.get(*node, now.transaction());
                 let is_held = delivery.is_some_and(|delivery| delivery.may_be_held(*life, delivery.wall));
                 if !passage.is_from_inbox() || !is_held {
@@ -49,6 +50,7 @@ impl Monitor for AtMostOnce {
             // Judged by its answer.
             Event::Seen(Seen::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
             Event::Seen(Seen::Dispatched { node, transaction, .. }) => {
+                found.checked();
                 let known = self.at(now.transaction());
                 let Some(before) = known.dispatched.replace(now.at) else { return };
                 if known.excursion {

@@ -4,6 +4,7 @@
 //! Only damage that the plan did licenses an unavailable stream (see [`super::deviations`]). Through whom a stream came is not
 //! seen here: a share may be met once as many records are held as it takes to meet the smallest.
 
+use super::fair_claim::fair_share;
 use super::prelude::*;
 
 /// The engine's reason for a stream whose record does not restore.
@@ -32,18 +33,27 @@ impl Available {
         *refusals <= 16 || refusals.is_multiple_of(64)
     }
 
-    fn refused(&mut self, node: NodeId, reason: &str, needs: u64, now: &Now<'_>) -> Option<String> {
+    fn refused(&mut self, node: NodeId, reason: &str, needs: u64, now: &Now<'_>, found: &mut Found) {
         if reason == UNAVAILABLE {
+            found.checked();
             let saw = "refused a stream as unavailable, but no fault had damaged its record";
-            return Some(format!("{node} {saw}"));
+            return found.broken(node, format!("{node} {saw}"));
         }
-        if reason != CAPACITY || !self.looks(node) {
-            return None;
+        // Once a store is removed under a running node, the disk no longer shows what its tables hold.
+        let is_removed =
+            |touch: &Touch| touch.node == node && touch.has_begun && touch.while_it_runs && touch.is_of_all();
+        if reason != CAPACITY || !found.checked_if(self.looks(node) && !now.acts.values().any(is_removed)) {
+            return;
         }
-        let records = now.view.store_use(node).records;
-        (records < needs).then(|| {
-            format!("{node} refused a new stream for lack of room, but its store holds {records} records and no limit is reached before {needs}")
-        })
+        // A missing record keeps its place in both tables.
+        let missing = now.view.visible_orphan_markers(node).len() as u64;
+        let records = now.view.store_use(node).records + missing;
+        if records < needs {
+            let saw = format!(
+                "{node} refused a new stream for lack of room, but its store holds {records} records and no limit is reached before {needs}"
+            );
+            found.broken(node, saw);
+        }
     }
 }
 
@@ -52,7 +62,7 @@ impl Available {
 fn least_at_limit(limits: &SlotLimits) -> u64 {
     let claimed = (1..=u32::from(limits.slots)).map(|over_floor| {
         let others = u64::from(over_floor - 1) * u64::from(limits.floor + 1);
-        u64::from(limits.fair_claim(over_floor)) + others
+        u64::from(fair_share(limits, over_floor)) + others
     });
     let shares = [limits.inbox, limits.self_share].map(u64::from);
     claimed.chain(shares).min().unwrap_or(0)
@@ -70,15 +80,16 @@ impl Monitor for Available {
             }
             Event::Seen(Seen::Answered { node, transaction, answer: Answer::Refused(SPENT), .. }) => {
                 let saw = "refused a transaction as expired, but its clock never passed the expiry time";
+                found.checked();
                 let is_early = *self.latest.at(*node) <= spent(transaction);
                 found.broken(*node, is_early.then(|| format!("{node} {saw}")));
             }
             Event::Seen(Seen::Answered { node, answer: Answer::Refused(reason), .. }) => {
                 let needs = capacity.min(least_at_limit(&now.limits));
-                found.broken(*node, self.refused(*node, reason, needs, now));
+                self.refused(*node, reason, needs, now, found);
             }
             Event::Seen(Seen::ReserveAnswered { node, refusal: Some(reason), .. }) => {
-                found.broken(*node, self.refused(*node, reason, capacity, now));
+                self.refused(*node, reason, capacity, now, found);
             }
             _ => {}
         }

@@ -47,10 +47,14 @@ impl BadRecords {
         let bad = if now.acts.is_empty() { BTreeMap::new() } else { bad_now(node, now) };
         let state = self.at(node);
         state.rootless = None;
+
+        if now.boots_from_backup {
+            state.touched.extend(state.bad.keys());
+        }
         let touched = std::mem::take(&mut state.touched);
         for (name, why) in std::mem::replace(&mut state.bad, bad) {
             let is_tolerated = touched.contains(&name) || state.will_be_mended.contains(&name);
-            if !is_tolerated && !state.bad.contains_key(&name) {
+            if found.checked_if(!is_tolerated) && !state.bad.contains_key(&name) {
                 let saw = "at its last start and no longer is, though no operator changed it";
                 found.broken(node, format!("record {name} of {node} was {why} {saw}"));
             }
@@ -130,12 +134,14 @@ impl Monitor for BadRecords {
                     Answer::Refused(reason) => Some(*reason),
                     Answer::FailedBatch | Answer::Unscheduled => return,
                 };
+                found.checked();
                 found.broken(*node, self.told(*node, *record, refusal, &transaction.stream, now));
             }
             Event::Seen(Seen::ReserveAnswered { message, node, refusal, .. })
                 if !now.acts.is_empty() || *refusal == Some(UNAVAILABLE) =>
             {
-                let Some(stream) = stream_of(*message, now) else { return };
+                let Some(stream) = stream_of(*message, now) else { return found.skipped() };
+                found.checked();
                 let record = record_name_of(Table::Sender, &stream);
                 found.broken(*node, self.told(*node, record, *refusal, &stream, now));
             }

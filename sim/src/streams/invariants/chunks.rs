@@ -8,7 +8,7 @@ use crate::streams::ChunksPlan;
 #[derive(Default)]
 pub struct Chunks {
     exposed: FxHashMap<MessageId, DigestKey>,
-    dispatched: FxHashMap<(MessageId, NodeId), SimTime>,
+    dispatched: FxHashMap<(MessageId, NodeId), (Life, SimTime)>,
 }
 
 /// What is wrong with what waits at a node: so many messages, at this cost.
@@ -20,7 +20,8 @@ fn waits(node: NodeId, cost_bytes: u64, pending: u32, plan: &Plan) -> Option<Str
         ));
     }
     // Each peer may have so many messages wait.
-    let peers = plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count() as u64;
+    let linked = plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count();
+    let peers = if plan.ring.is_some() { plan.nodes.len() - 1 } else { linked } as u64;
     let most = u64::from(pending_messages) * peers;
     let saw = || format!("{node} holds {pending} incomplete messages; the limit for its peers is {most}");
     (u64::from(pending) > most).then(saw)
@@ -38,12 +39,25 @@ impl Monitor for Chunks {
             Event::Seen(Seen::Exposed { message, transaction, .. }) => {
                 self.exposed.entry(message).or_insert_with(|| DigestKey::of(&transaction.digest));
             }
-            Event::Seen(Seen::Dispatched { message: Some(message), node, transaction, .. }) => {
+            Event::Seen(Seen::Dispatched {
+                message: Some(message),
+                node,
+                life,
+                transaction,
+                verdict,
+                ..
+            }) => {
+                found.checked();
                 let (digest, at) = (DigestKey::of(&transaction.digest), now.at);
                 // Where connections have windows of their own, a message may pass once through each.
                 let may_come_again = now.plan.config.links.namespace.is_some();
-                let again = self.dispatched.insert((message, node), at).filter(|_| !may_come_again);
-                if let Some(before) = again {
+                // `streams/at-most-once` judges a repeat out of custody, after a restart or after expiry: it knows when one is legal.
+                let is_excused = may_come_again
+                    || verdict == VerdictKind::Redelivered
+                    || now.lifespans.is_past(node, spent(&transaction));
+                if let Some((earlier_life, before)) = self.dispatched.insert((message, node), (life, at))
+                    && found.checked_if(earlier_life == life && !is_excused)
+                {
                     let saw = format!("{node} dispatched message {message} twice (t={before}, t={at})");
                     found.broken(node, saw);
                 } else if self.exposed.get(&message).is_some_and(|exposed| *exposed != digest) {
@@ -52,6 +66,7 @@ impl Monitor for Chunks {
                 }
             }
             Event::Seen(Seen::Link { node, event: LinkEvent::Chunk { cost_bytes, pending, .. }, .. }) => {
+                found.checked();
                 found.broken(node, waits(node, cost_bytes, pending, &now.plan));
             }
             _ => {}

@@ -108,6 +108,7 @@ impl Counters {
     fn ask(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         let state = self.at(node);
         let counted = now.view.asked(node).and_then(|counted| counted.downcast::<Counted>().ok());
+        found.checked_if(counted.is_some() && !state.is_told);
         if let Some(counted) = counted.filter(|_| !state.is_told)
             && let Some(wrong) = state.wrong(&counted)
         {

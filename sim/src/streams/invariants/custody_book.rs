@@ -16,7 +16,7 @@ pub enum Memory {
     /// Nobody has touched it.
     #[default]
     Kept,
-    /// It was removed under a node that ran, and has it in memory until it dies.
+    /// It was damaged, or removed under a running node that has it in memory until it dies.
     Unsure,
     /// It was removed while the node was stopped.
     Gone,
@@ -63,8 +63,13 @@ impl Delivery {
     /// Whether it may be in custody in this life at this clock, by what came of earlier arrivals.
     pub fn may_be_held(&self, life: Life, now: WallMs) -> bool {
         let landed = self.failed_in.is_some_and(|failed_in| failed_in < life);
-        let may = self.dispatched || self.unanswered || landed;
-        may && !self.taken && now <= self.spent && self.memory != Memory::Gone
+        let entered_unseen = self.unanswered || landed;
+        let may = match self.memory {
+            Memory::Kept => (self.dispatched || entered_unseen) && !self.taken,
+            Memory::Unsure => self.dispatched && !self.taken || entered_unseen,
+            Memory::Gone => entered_unseen,
+        };
+        may && now <= self.spent
     }
 
     fn answered(&mut self, life: Life, answer: Answer) {
@@ -76,9 +81,11 @@ impl Delivery {
                     (self.memory, self.taking, self.taken) = (Memory::Kept, false, false);
                 }
             }
-            Answer::FailedBatch if !self.dispatched => {
-                (self.unanswered, self.failed_in) = (false, Some(life));
+            // Neither answer shows whether an earlier arrival entered custody.
+            Answer::FailedBatch if !self.dispatched || self.memory != Memory::Kept => {
+                self.failed_in = self.failed_in.or(Some(life))
             }
+            Answer::Refused(super::available::UNAVAILABLE) => {}
             Answer::Verdict(_) | Answer::Refused(_) | Answer::FailedBatch => self.unanswered = false,
             Answer::Unscheduled => {}
         }
@@ -123,7 +130,15 @@ impl CustodyBook {
             Event::World(World::FaultBegan { fault }) => {
                 let Some(touch @ Touch { node, while_it_runs, .. }) = acts.get(fault) else { return };
                 for delivery in self.nodes.at(*node).values_mut() {
-                    if !touch.forgets(*node, numbers.key(delivery.stream), Table::Receiver) {
+                    let stream = numbers.key(delivery.stream);
+                    if !touch.forgets(*node, stream, Table::Receiver) {
+                        // The custody entries of a record that does not restore are not loaded.
+                        if touch.changes_records()
+                            && touch.names(stream, Table::Receiver)
+                            && delivery.memory == Memory::Kept
+                        {
+                            delivery.memory = Memory::Unsure;
+                        }
                         continue;
                     }
                     delivery.memory = if *while_it_runs { Memory::Unsure } else { Memory::Gone };
@@ -133,6 +148,14 @@ impl CustodyBook {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// The node boots from a backup, which may or may not have any earlier delivery in custody.
+    pub(in crate::streams) fn restored(&mut self, node: NodeId) {
+        for delivery in self.nodes.at(node).values_mut() {
+            delivery.memory = Memory::Unsure;
+            delivery.unanswered = true;
         }
     }
 

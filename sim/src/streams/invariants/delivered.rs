@@ -6,10 +6,11 @@
 
 use super::deviations::TWO_ALLOCATORS;
 use super::licences::Licences;
+use super::lifespan::CLOCK_TOLERANCE_MS;
 use super::prelude::*;
 use crate::plan::{Fault, FaultKind};
 use crate::streams::fates::{Ending, STILL_HELD};
-use crate::streams::rest::way_us;
+use crate::streams::world::SET_UP_BEFORE_MS;
 
 /// The tolerated deviation that stands for honest delegations that a wrong clock made look expired or unborn.
 pub const EXPIRED_BY_CLOCK: &str = "expired-by-clock";
@@ -20,39 +21,70 @@ pub const CLEARED_SENDER: &str = "cleared-sender";
 /// A batch that failed at the last moment takes what gathers on top of it along until it is undone: some disk operations.
 const SETTLING_NS: u64 = 10_000_000;
 
-/// The longest way of a message from its intention to its verification in quiet times, where no machine is slow.
-const UNDER_WAY_NS: u64 = 1_000_000_000;
-
-/// How many times as long as alone a message may be under way among others.
-const CROWDED: u64 = 2;
-
 /// A message that must be dispatched.
 struct Due {
     message: MessageId,
     ends: Ends,
-    /// It may expire, or a delegation may end, before it comes.
-    outlives_its_proofs: bool,
+    intended: SimTime,
+    relay: Option<NodeId>,
 }
 
 /// See the module.
 #[derive(Default)]
 pub struct Delivered {
-    /// How long a message may be under way in quiet times, as the plan's links and machines have it.
-    way_ns: u64,
     /// When every fault had ended, and what the last ones did was undone.
     settled: Option<SimTime>,
     due: Vec<Due>,
+    /// Messages that failed while their node's store was at its byte budget.
+    over_budget: BTreeSet<MessageId>,
+    /// When and why each message last failed verification or reassembly.
+    rejected: BTreeMap<MessageId, (SimTime, &'static str)>,
 }
 
 impl Delivered {
-    /// Whether what is signed now, or its signer's delegation, issued at its last rotation, ends before it has come.
-    fn outlives_its_proofs(&self, at: SimTime, signer: NodeId, plan: &Plan) -> bool {
-        let mut before = plan.actions.iter().rev().filter(|action| action.at_us * 1_000 <= at.0);
-        let issued =
-            before.find(|action| action.node == signer && matches!(action.act, Act::RotateDelegatee {}));
-        let ends_us = issued.map_or(0, |action| action.at_us) + plan.config.delegation_lifetime_ms * 1_000;
-        self.way_ns >= plan.config.transaction_lifetime_ms * 1_000_000
-            || at.0.saturating_add(self.way_ns.max(UNDER_WAY_NS)) >= ends_us * 1_000
+    /// Whether the specification requires the rejection that the message met before its admission.
+    fn is_rightly_rejected(&self, due: &Due, plan: &Plan, found: &mut Found) -> bool {
+        let Some(&(at, reason)) = self.rejected.get(&due.message) else { return false };
+        let (from, to, _) = due.ends;
+        // On a ring, any member may sign and verify a hop.
+        let is_on_path =
+            |node: &NodeId| plan.ring.is_some() || [Some(from), Some(to), due.relay].contains(&Some(*node));
+        let path: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).filter(is_on_path).collect();
+        // How far clocks must differ for the rejection to be right.
+        let at_ms = at.as_us().div_ceil(1_000);
+        let margin_ms = match reason {
+            "too-many-messages" | "peer-full" | "reassembly-full" => {
+                return plan.config.links.chunks.is_some();
+            }
+            "expired" => {
+                (due.intended.as_us() / 1_000 + plan.config.transaction_lifetime_ms).saturating_sub(at_ms)
+            }
+            "delegation-expired" => {
+                let signers = path.iter().filter(|node| **node != to);
+                let ends_ms = signers.map(|signer| delegation_end_ms(*signer, due.intended, plan));
+                ends_ms.min().unwrap_or(u64::MAX).saturating_sub(at_ms)
+            }
+            "from-the-future" | "delegation-not-yet" => CLOCK_TOLERANCE_MS,
+            _ => return false,
+        };
+        if margin_ms == 0 {
+            return true;
+        }
+        let skew_ms = path.iter().map(|node| clock_error_ms(*node, at, plan)).fold(0, u64::saturating_add);
+        if skew_ms >= margin_ms {
+            found.tolerated(EXPIRED_BY_CLOCK);
+        }
+        skew_ms >= margin_ms
+    }
+}
+
+/// When the delegation that `signer` uses at `at` expires, in milliseconds since the run began.
+fn delegation_end_ms(signer: NodeId, at: SimTime, plan: &Plan) -> u64 {
+    let lifetime_ms = plan.config.delegation_lifetime_ms;
+    let mut earlier = plan.actions.iter().rev().filter(|action| action.at_us <= at.as_us());
+    match earlier.find(|action| action.node == signer && matches!(action.act, Act::RotateDelegatee {})) {
+        Some(rotation) => rotation.at_us / 1_000 + lifetime_ms,
+        None => lifetime_ms.saturating_sub(SET_UP_BEFORE_MS),
     }
 }
 
@@ -87,13 +119,10 @@ fn is_no_fault(due: &Due, cause: LossCause, plan: &Plan, found: &mut Found) -> b
             let enough = plan.nodes.len() - 1;
             return plan.ring.as_ref().is_some_and(|ring| usize::from(ring.hop_budget) < enough);
         }
-        LossCause::UNVERIFIED if due.outlives_its_proofs => return true,
-        LossCause::UNVERIFIED => {
-            let mut judges = plan.nodes.iter().filter(|node| plan.ring.is_some() || is_end(node.id));
-            if !judges.any(|node| is_clock_wrong(node.id, plan)) {
-                return false;
-            }
-            EXPIRED_BY_CLOCK
+        // A member whose slots are all taken cannot connect to its successors.
+        LossCause::NO_ROUTE => {
+            return plan.ring.is_some()
+                && usize::from(plan.config.slot_limits().slots) < plan.nodes.len() - 1;
         }
         _ => return false,
     };
@@ -112,21 +141,19 @@ fn is_cleared((from, to, class): Ends, plan: &Plan) -> bool {
     })
 }
 
-fn is_clock_wrong(node: NodeId, plan: &Plan) -> bool {
+/// An upper bound on the error of a node's wall clock until `at`. There is none if the plan has a fault of that clock.
+fn clock_error_ms(node: NodeId, at: SimTime, plan: &Plan) -> u64 {
+    let is_of_clock = |fault: &Fault| matches!(fault.kind, FaultKind::Clock { node: of, .. } if of == node);
+    if plan.faults.iter().any(is_of_clock) {
+        return u64::MAX;
+    }
     let clock = &plan.nodes[node.index()].clock;
-    let is_of_clock = |fault: &Fault| matches!(fault.kind, FaultKind::Clock { node: at, .. } if at == node);
-    clock.wrong_at_boot_ms != 0
-        || clock.offset_ms.unsigned_abs() > plan.config.clock_tolerance_ms
-        || plan.faults.iter().any(is_of_clock)
+    let drift_ms = (at.as_us() / 1_000 * u64::from(clock.drift_ppm.unsigned_abs())).div_ceil(1_000_000);
+    clock.offset_ms.unsigned_abs() + clock.wrong_at_boot_ms.unsigned_abs() + drift_ms
 }
 
 impl Monitor for Delivered {
-    reads!(World { Quiesced Intended });
-
-    fn begin(&mut self, plan: &Plan) -> bool {
-        self.way_ns = way_us(plan).saturating_mul(1_000 * CROWDED);
-        true
-    }
+    reads!(World { Quiesced Intended } Seen { Unverified Answered ReserveAnswered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
@@ -141,15 +168,27 @@ impl Monitor for Delivered {
                 let relay = now.burst(*message).and_then(|(_, burst)| burst.via);
                 if [Some(*node), Some(*to), relay].into_iter().flatten().all(|node| now.ready.contains(&node))
                 {
-                    let mut signers = [Some(*node), relay].into_iter().flatten();
-                    let outlives = signers.any(|signer| self.outlives_its_proofs(now.at, signer, &now.plan));
                     let (message, ends) = (*message, (*node, *to, (*lane).into()));
-                    self.due.push(Due { message, ends, outlives_its_proofs: outlives });
+                    self.due.push(Due { message, ends, intended: now.at, relay });
                 } else {
                     found.skipped();
                 }
             }
             Event::World(World::Intended { .. }) if self.settled.is_some() => found.skipped(),
+            Event::Seen(Seen::Unverified { message: Some(message), reason, .. })
+                if self.settled.is_some() =>
+            {
+                self.rejected.insert(*message, (now.at, reason));
+            }
+            Event::Seen(Seen::Answered {
+                message: Some(message), node, answer: Answer::FailedBatch, ..
+            })
+            | Event::Seen(Seen::ReserveAnswered { message, node, refusal: Some(_), .. })
+                if self.settled.is_some()
+                    && now.budget.may_exceed(*node, now.plan.config.store_budget_bytes, now.view) =>
+            {
+                self.over_budget.insert(*message);
+            }
             _ => {}
         }
     }
@@ -160,6 +199,10 @@ impl Monitor for Delivered {
             let lost_by = match now.fates.ending(due.message) {
                 Ending::NotIntended | Ending::Dispatched => continue,
                 Ending::Held => STILL_HELD,
+                Ending::Lost(LossCause::UNVERIFIED) if self.is_rightly_rejected(&due, &now.plan, found) => {
+                    continue;
+                }
+                Ending::Lost(LossCause::FAILED_BATCH) if self.over_budget.contains(&due.message) => continue,
                 Ending::Lost(cause) if is_no_fault(&due, cause, &now.plan, found) => continue,
                 Ending::Lost(cause) => cause.id(),
                 Ending::Unexplained => "no known cause",

@@ -52,10 +52,10 @@ deviations! {
     "damaged-record", under Damage,
         "A stream whose record was damaged on disk is refused until an operator clears it.",
         from "streams/slots" "streams/old-or-new" "streams/available" "streams/refusal-true" "streams/lease"
-            "commit/release" "streams/delivered" "streams/bad-records";
+            "commit/release" "streams/delivered" "streams/bad-records" "streams/stall-ends" "commit/undo-digest";
     "unreadable-record", under FailedRead,
         "A stream whose record could not be read when the store was opened is refused until the node restarts.",
-        from "streams/slots" "streams/available" "streams/delivered" "streams/bad-records";
+        from "streams/slots" "streams/available" "streams/delivered" "streams/bad-records" "streams/stall-ends";
     // The disk that was put back is what the next life begins from, and what it says is shown by it: no invariant
     // that reads the disk beside the events is excused. What is lost by it `streams/delivered` tells apart itself.
     TWO_ALLOCATORS, under PutBack,

@@ -29,6 +29,18 @@ impl fmt::Display for OverClaim {
     }
 }
 
+/// The specified claim of each of `claimants` slots: an even share of the pool, rounded up. The engine's own arithmetic is what
+/// is being checked, so it is not called here.
+pub(super) fn fair_share(limits: &SlotLimits, claimants: u32) -> u32 {
+    limits.pool.div_ceil(claimants)
+}
+
+/// The streams that all floors, the pool and both shares allow together.
+pub(super) fn sum_of_shares(limits: &SlotLimits) -> u64 {
+    let shared: u64 = [limits.pool, limits.inbox, limits.self_share].into_iter().map(u64::from).sum();
+    u64::from(limits.slots) * u64::from(limits.floor) + shared
+}
+
 /// How many streams an introducer has before it draws on the pool; `None` for who never does.
 pub(super) fn floor_of(introducer: Introducer, limits: &SlotLimits) -> Option<u64> {
     match introducer {
@@ -53,7 +65,7 @@ impl ReferenceSlots {
         };
         let over_floor = surely.iter().filter(above).count() + usize::from(charged == floor);
         let over_floor = u32::try_from(over_floor).expect("slots have 16 bits");
-        let claim = limits.fair_claim(over_floor);
+        let claim = fair_share(limits, over_floor);
         (charged - floor >= claim.into()).then_some(OverClaim { introducer, charged, over_floor, claim })
     }
 
@@ -65,7 +77,7 @@ impl ReferenceSlots {
         let floor = floor_of(introducer, limits)?;
         let above = most.saturating_sub(floor);
         // Alone it would have all of the pool. Who had what when it was refused is not known where streams have moved since.
-        if above >= limits.pool.into() || capacity < limits.most_streams() || refused.moved > 0 {
+        if above >= limits.pool.into() || capacity < sum_of_shares(limits) || refused.moved > 0 {
             return None;
         }
         let (mut over_floor, mut pooled, mut total) = (0, 0, 0);
@@ -75,7 +87,7 @@ impl ReferenceSlots {
             over_floor += u32::from(above > 0);
             pooled += above;
         }
-        let claim = limits.fair_claim(over_floor + u32::from(most <= floor));
+        let claim = fair_share(limits, over_floor + u32::from(most <= floor));
         let is_wrong = above < claim.into() && pooled < limits.pool.into() && total < capacity;
         is_wrong.then(|| {
             format!(

@@ -7,7 +7,7 @@
 //! whoever brings it.
 
 use super::prelude::*;
-use groundhog_engine::streams::window::WINDOW_SLOTS;
+use super::reading::WINDOW_SLOTS;
 
 /// See the module.
 #[derive(Default)]
@@ -45,10 +45,11 @@ impl Monitor for Honest {
                 }
                 first.get_or_insert(passage.honest);
             }
-            Event::Seen(Seen::Answered { node, transaction, passage, answer, .. })
-                if passage.honest && !answer.dispatches() =>
-            {
+            Event::Seen(Seen::Answered { node, transaction, passage, answer, .. }) if passage.honest => {
                 let Answer::Verdict(verdict) = answer else { return };
+                if verdict.dispatches() {
+                    return found.checked();
+                }
                 // Only one arrival of a transaction is honest, so an honest answer is the first arrival's iff that was
                 // honest.
                 let is_first = *self.first_was_honest.at(now.transaction()) == Some(true);
@@ -59,7 +60,7 @@ impl Monitor for Honest {
                 let behind = ahead.and_then(|ahead| ahead.checked_sub(transaction.sequence.0));
                 let is_overtaken =
                     *verdict == VerdictKind::Stale && behind.is_some_and(|behind| behind >= WINDOW_SLOTS);
-                if is_first && !is_mixed && !is_overtaken {
+                if is_first && found.checked_if(!is_mixed && !is_overtaken) {
                     let (name, verdict) = (now.names.transaction(transaction), verdict.id());
                     let saw = "at its first arrival, though its sender is honest";
                     found.broken(*node, format!("{node} refused {name} as {verdict} {saw}"));

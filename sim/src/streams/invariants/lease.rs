@@ -128,12 +128,16 @@ impl Monitor for Lease {
             Event::World(World::FaultBegan { fault }) => return self.touched(*fault, now),
             Event::Seen(Seen::SecondRuntime { node, of }) => return self.second_runtime(*node, *of),
             Event::Seen(Seen::Exposed { node, life, transaction, .. }) => {
+                found.checked();
                 (*node, self.exposed(*node, *life, transaction, now))
             }
             Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { .. }), .. } => {
                 return self.nodes.at(*node).failures += 1;
             }
             Event::Engine { node, life, event: Report::Own(event) } => {
+                if let EngineEvent::Transition { decision: Decision::Reserved { .. }, .. } = event {
+                    found.checked();
+                }
                 (*node, self.reserved(*node, *life, event, now))
             }
             _ => return,

@@ -129,7 +129,7 @@ impl Licences {
         match event {
             Event::World(World::FaultBegan { fault }) => {
                 if let Some(touch) = now.acts.get(fault) {
-                    self.touched(touch, now.at);
+                    self.touched(touch, now);
                 }
                 if let Some((node, licence)) = now.fault(*fault).and_then(|fault| of_disk(&fault.kind)) {
                     self.0.push(Begun { fault: Some(*fault), ..Begun::of_all(node, licence, now.at) });
@@ -137,6 +137,14 @@ impl Licences {
             }
             Event::World(World::FaultEnded { fault }) => {
                 self.end(|begun| begun.fault == Some(*fault) && begun.licence == Licence::FailedRead);
+            }
+            // A second runtime starts from a copy of the disk, including its damage.
+            Event::Seen(Seen::SecondRuntime { node, of }) => {
+                let damage = self.0.iter().filter(|begun| {
+                    begun.node == *of && matches!(begun.licence, Licence::RecordTouched | Licence::Damage)
+                });
+                let copied: Vec<_> = damage.map(|begun| Begun { node: *node, ..*begun }).collect();
+                self.0.extend(copied);
             }
             Event::World(World::Quiesced) => self.end(|begun| begun.is_mended),
             Event::World(World::Booted { node, .. }) => {
@@ -151,10 +159,11 @@ impl Licences {
     }
 
     /// Somebody touches a store.
-    fn touched(&mut self, touch: &Touch, at: SimTime) {
+    fn touched(&mut self, touch: &Touch, now: &Now<'_>) {
+        let accounts = now.plan.accounts();
         let Touch { node, act, while_it_runs, .. } = *touch;
-        let route = |of: RecordOf| Some((of.origin, of.destination, of.class));
-        let begun = |licence, stream| Begun { stream, ..Begun::of_all(node, licence, at) };
+        let route = |of: RecordOf| Some((accounts.of(of.origin), accounts.of(of.destination), of.class));
+        let begun = |licence, stream| Begun { stream, ..Begun::of_all(node, licence, now.at) };
         let is_touched = |begun: &Begun| (begun.node, begun.licence) == (node, Licence::RecordTouched);
         match act {
             StoreAct::Clear { of } => {
@@ -211,7 +220,8 @@ fn route(event: &Event<'_>, now: &Now<'_>) -> Option<Ends> {
         | Event::Seen(Seen::Answered { transaction, .. })
         | Event::Seen(Seen::Dispatched { transaction, .. }) => now.names.ends(&transaction.stream),
         Event::Seen(Seen::ReserveAnswered { message, .. }) => {
-            now.burst(*message).map(|(node, burst)| (node, burst.to, burst.class))
+            let accounts = now.plan.accounts();
+            now.burst(*message).map(|(node, burst)| (accounts.of(node), accounts.of(burst.to), burst.class))
         }
         _ => None,
     }

@@ -35,6 +35,7 @@ pub(super) fn drifts(plan: &Plan) -> impl Iterator<Item = (NodeId, i32)> {
 #[derive(Debug, Default)]
 pub struct Lifespans {
     latest: PerNode<WallMs>,
+    latest_since_boot: PerNode<WallMs>,
     /// When each receiver's record is spent, as far as it was told what the record holds.
     told: Each<RecordNumber, Option<WallMs>>,
 }
@@ -43,8 +44,18 @@ impl Lifespans {
     /// A transaction comes to its admission.
     #[inline]
     pub fn arrived(&mut self, node: NodeId, wall: WallMs) {
-        let latest = self.latest.at(node);
-        *latest = wall.max(*latest);
+        for latest in [self.latest.at(node), self.latest_since_boot.at(node)] {
+            *latest = wall.max(*latest);
+        }
+    }
+
+    pub(in crate::streams) fn booted(&mut self, node: NodeId) {
+        *self.latest_since_boot.at(node) = WallMs::default();
+    }
+
+    /// The latest reading at an admission of the node's current incarnation.
+    pub(super) fn latest_since_boot(&self, node: NodeId) -> WallMs {
+        self.latest_since_boot.get(node).copied().unwrap_or_default()
     }
 
     /// A transaction was accepted into a record.
@@ -52,6 +63,11 @@ impl Lifespans {
     pub fn accepted(&mut self, record: RecordNumber, transaction: &Transaction) {
         let told = self.told.at(record);
         *told = (*told).max(Some(spent(transaction)));
+    }
+
+    /// An operator removed or replaced the record, so its age is no longer known.
+    pub(in crate::streams) fn forget(&mut self, record: RecordNumber) {
+        *self.told.at(record) = None;
     }
 
     /// The node's latest reading at an admission.

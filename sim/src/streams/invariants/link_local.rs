@@ -29,7 +29,7 @@ impl Monitor for LinkLocal {
                 let Some(window) = self.windows.get_mut(&(now.record(), link)) else { return };
                 let (sequence, word) = (transaction.sequence.0, DigestKey::word(&transaction.digest));
                 window.ended(sequence, word, Some(*passage), *answer);
-                let Some(Mismatch { sequence, told, expected }) = window.judge(0) else { return };
+                let Some(Mismatch { sequence, told, expected }) = window.judge(0, found) else { return };
                 let (stream, told) = (now.names.stream(&transaction.stream), told.id());
                 let expected = expected.as_ref().map_or("nothing", VerdictKind::id);
                 let saw = format!(

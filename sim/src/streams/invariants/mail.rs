@@ -37,6 +37,7 @@ impl Mail {
         transaction: &Transaction,
         step: MailStep,
         now: &Now<'_>,
+        found: &mut Found,
     ) -> Option<&'static str> {
         let number = now.transaction();
         match step {
@@ -46,7 +47,9 @@ impl Mail {
                 let new = Held { node, transaction, asked, gone: None, stored: false, refused: false };
                 let held = self.held.entry(number).or_insert(new);
                 (held.gone, held.asked) = (None, held.asked.max(asked));
-                return (!is_admitted).then_some("is held, but its holder has not admitted it");
+                let can_judge = is_admitted || !is_record_disturbed(owner, &transaction, now);
+                return (found.checked_if(can_judge) && !is_admitted)
+                    .then_some("is held, but its holder has not admitted it");
             }
             MailStep::Gone { why } => self.held.get_mut(&number)?.gone = Some(why),
             MailStep::Stored => self.held.get_mut(&number)?.stored = true,
@@ -66,6 +69,14 @@ fn is_admitted(node: NodeId, transaction: &Transaction, now: &Now<'_>) -> bool {
     let Some(window) = window_in(&now.view.visible_image(node, name)) else { return false };
     let word = DigestKey::word(&transaction.digest);
     matches!(window.classify(transaction.sequence.0, word), VerdictKind::Replay | VerdictKind::Stale)
+}
+
+/// Whether a fault or an operator has changed the holder's record, so that it no longer shows what was admitted.
+fn is_record_disturbed(node: NodeId, transaction: &Transaction, now: &Now<'_>) -> bool {
+    let name = record_name_of(Table::Receiver, &transaction.stream);
+    let image = now.view.visible_image(node, name);
+    let is_damaged = image != RecordImage::Absent && !is_in_place(name, &image);
+    is_damaged || now.begun_again(node, &transaction.stream, Table::Receiver) > 0
 }
 
 /// What is wrong with an answer to a delivery out of the inbox.
@@ -125,10 +136,13 @@ impl Monitor for Mail {
                 (*node, transaction, saw)
             }
             Event::Seen(Seen::Mail { node, transaction, step, .. }) => {
-                (*node, transaction, self.stepped(*node, transaction, *step, now).map(str::to_owned))
+                (*node, transaction, self.stepped(*node, transaction, *step, now, found).map(str::to_owned))
             }
             _ => return,
         };
+        if !matches!(event, Event::Seen(Seen::Mail { step: MailStep::Held { .. }, .. })) {
+            found.checked();
+        }
         let named = |saw| format!("mail {} for {node} {saw}", now.names.transaction(transaction));
         found.broken(node, saw.map(named));
     }
@@ -136,6 +150,7 @@ impl Monitor for Mail {
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         for (number, held) in &self.held {
             let (name, node) = (now.names.transaction(&held.transaction), held.node);
+            found.checked();
             let why = held.lost(*number, now);
             found.broken(node, why.map(|why| format!("mail {name} for {node}: {why}")));
         }

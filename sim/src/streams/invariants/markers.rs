@@ -25,18 +25,34 @@ pub struct Node {
     /// The epoch of the last error of the disk.
     error_at: Option<u64>,
     told: FxHashSet<RecordName>,
+    /// Records that were damaged before they were marked.
+    damaged: FxHashSet<RecordName>,
 }
 
 /// See the module.
 pub type Markers = PerNode<Node>;
 
 impl Markers {
+    /// An open marks a damaged record but must not rewrite it, so it cannot make the record's name durable.
+    fn booted(&mut self, node: NodeId, now: &Now<'_>) {
+        let state = self.at(node);
+        state.error_at = None;
+        for (record, marked) in now.view.visible_records(node) {
+            if !marked && !is_in_place(record, &now.view.visible_image(node, record)) {
+                state.damaged.insert(record);
+            }
+        }
+    }
+
     /// An open has marked every record and flushed the directory before it is ready.
     fn opened(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         let state = self.at(node);
         let had_errors = state.error_at.is_some();
-        *state = Node { told: std::mem::take(&mut state.told), epoch: EPOCHS_TO_MARK, ..Node::default() };
+        let damaged = std::mem::take(&mut state.damaged);
+        *state =
+            Node { damaged, told: std::mem::take(&mut state.told), epoch: EPOCHS_TO_MARK, ..Node::default() };
         for (record, marked) in now.view.visible_records(node) {
+            found.checked_if(marked || !had_errors);
             if marked {
                 state.durable_by.insert(record, 0);
             } else if !had_errors && is_whole(now, node, record) && state.told.insert(record) {
@@ -50,7 +66,7 @@ impl Markers {
         let state = self.at(node);
         let after = format!("after a power failure {node} has");
         for record in now.view.visible_orphan_markers(node) {
-            if state.told.insert(record) {
+            if found.checked_if(!state.damaged.contains(&record)) && state.told.insert(record) {
                 found.broken(node, format!("{after} the marker of record {record} but not the record"));
             }
         }
@@ -58,6 +74,7 @@ impl Markers {
         let may_be_retired = |record| now.lifespans.may_be_retired(node, now.numbers.of_name(node, record));
         for (record, marked) in now.view.visible_records(node) {
             let durable_by = state.durable_by.get(&record);
+            found.checked_if(marked || is_repaired && !state.told.contains(&record));
             if !marked
                 && is_repaired
                 && durable_by.is_some_and(|durable_by| state.epoch >= durable_by + EPOCHS_TO_MARK)
@@ -108,7 +125,7 @@ impl Monitor for Markers {
                 }
             }
             // From here to readiness errors are those of the open.
-            Event::World(World::Booted { node, .. }) => self.at(*node).error_at = None,
+            Event::World(World::Booted { node, .. }) => self.booted(*node, now),
             Event::World(World::Ready { node, .. }) => self.opened(*node, now, found),
             Event::World(World::PowerLost { node, .. }) => self.lost_power(*node, now, found),
             _ => {}

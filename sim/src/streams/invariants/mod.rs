@@ -42,6 +42,7 @@ pub mod slots;
 pub mod stall_ends;
 pub mod stalled_class;
 pub mod store_acts;
+pub(super) mod store_budget;
 pub mod store_limits;
 pub mod two_batches;
 pub mod undo_digest;

@@ -14,6 +14,9 @@ impl Monitor for NamespaceOnce {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let Event::Seen(Seen::Link { node, event, .. }) = event else { return };
+        if let LinkEvent::Acted { .. } = event {
+            found.checked();
+        }
         if let LinkEvent::Acted { payload, refused: None, .. } = event
             && let Some(before) = self.acted.insert((*node, *payload), now.at)
         {

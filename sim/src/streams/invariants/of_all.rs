@@ -8,9 +8,12 @@ use crate::invariants::Invariant;
 pub struct OfAll<I>(pub I);
 
 impl<I: Invariant> Monitor for OfAll<I> {
-    reads!(World { Panicked ThreadStarted });
+    reads!(World { Booted Panicked ThreadStarted });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        if let Event::World(World::Booted { .. }) = event {
+            found.checked();
+        }
         let mut broken = Vec::new();
         if let Event::World(event) = event {
             self.0.event(now.at, event, now.view, &mut broken);

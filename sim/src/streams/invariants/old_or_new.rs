@@ -82,18 +82,20 @@ impl OldOrNew {
     }
 
     /// Somebody laid hands on records: what was told of them is owed by nobody any more.
-    fn touched(&mut self, fault: FaultId, now: &Now<'_>) {
+    fn touched(&mut self, fault: FaultId, now: &Now<'_>, found: &mut Found) {
         let Some(touch) = now.acts.get(&fault).filter(|touch| touch.changes_records()) else { return };
         let told = self.told.at(touch.node);
         if touch.is_of_all() {
             self.unowed_of.insert(touch.node);
-            told.clear();
+            told.drain(..).for_each(|_| found.skipped());
             if touch.while_it_runs {
                 self.rootless.insert(touch.node);
             }
         }
         for (name, _, table) in &touch.records {
-            now.numbers.of_name(touch.node, *name).map(|record| told.swap_remove(&record));
+            if now.numbers.of_name(touch.node, *name).and_then(|record| told.swap_remove(&record)).is_some() {
+                found.skipped();
+            }
             if *table == Table::Sender {
                 self.unowed.insert(*name);
             }
@@ -118,6 +120,7 @@ impl OldOrNew {
         self.told.at(node).retain(|record, (stream, told)| {
             let image = now.view.visible_image(node, now.numbers.name(*record));
             let read = read_record(&image);
+            found.checked();
             let wrong = told.wrong(image == RecordImage::Absent, read.as_ref(), latest, now);
             if let Some(wrong) = &wrong {
                 let role = if matches!(told, Told::Sender(_)) { "sender" } else { "receiver" };
@@ -139,7 +142,7 @@ impl Monitor for OldOrNew {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::World(World::FaultBegan { fault }) => self.touched(*fault, now),
+            Event::World(World::FaultBegan { fault }) => self.touched(*fault, now, found),
             Event::Seen(Seen::Exposed { node, transaction, .. }) => {
                 self.exposed(*node, transaction.sequence.0, now);
             }

@@ -17,6 +17,7 @@ impl Monitor for OneDigest {
         let (digest, at) = (DigestKey::of(&transaction.digest), now.at);
         let exposed = self.exposed.at(now.numbers.stream()).entry(transaction.sequence.0);
         let (first, before) = *exposed.or_insert((digest, at));
+        found.checked();
         if first != digest {
             let name = now.names.transaction(transaction);
             let saw = format!("{node} signed two different transactions as {name} (t={before}, t={at})");

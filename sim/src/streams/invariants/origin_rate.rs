@@ -93,10 +93,19 @@ impl Monitor for OriginRate {
                 seen.arrivals += 1;
             }
             Event::Seen(Seen::Dispatched { node, transaction, .. }) => {
+                if now.plan.config.quota.is_some() {
+                    found.checked();
+                }
                 found.broken(*node, self.dispatched(*node, &transaction.stream, now));
             }
             Event::Seen(Seen::Answered { node, transaction, answer, .. }) if !answer.dispatches() => {
                 if let Answer::Refused(reason) = answer {
+                    match *reason {
+                        "message-rate-exhausted" | "quota-table-capacity-exhausted" => found.checked(),
+                        // Sizes are not observed here; `streams/quota` judges the byte bucket.
+                        "byte-rate-exhausted" => found.skipped(),
+                        _ => {}
+                    }
                     found.broken(*node, self.refused(*node, &transaction.stream, reason, now));
                 }
                 // A replay, a fork, what is stale and what is refused pays nothing, and a failed batch gives back what it was

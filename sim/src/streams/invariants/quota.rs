@@ -15,6 +15,7 @@ impl Monitor for Quota {
         let Event::Engine { node, event: Report::Own(event), .. } = event else { return };
         let EngineEvent::Quota { stream, charge, .. } = event else { return };
         let (stream, told) = (now.names.stream(stream), charge.refused);
+        found.checked_if(now.quota_answer.is_some());
         if now.plan.config.quota.is_none() {
             found.broken(*node, format!("{node} used a quota, but the plan sets none"));
         } else if told == Some("quota-clock-regressed") {

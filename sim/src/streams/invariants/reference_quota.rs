@@ -6,10 +6,11 @@
 use super::prelude::*;
 use crate::streams::Quota;
 use groundhog_engine::host::observe::TransitionNumber;
-use groundhog_engine::streams::quota::{
-    DELEGATED_MIN_CHARGE_BYTES, MessageLimit, QuotaCharge, encode_record,
-};
+use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge, encode_record};
 use groundhog_engine::units::MonotonicNs;
+
+/// The specified minimum charge of a message whose message limit is delegated.
+const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 
 /// Parts of a token, which a rate of one a second gains in a nanosecond each.
 const PARTS: u128 = 1_000_000_000;

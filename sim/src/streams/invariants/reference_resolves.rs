@@ -6,7 +6,12 @@
 use super::lifespan::drifts;
 use super::prelude::*;
 use crate::world::network::REPLAYED;
-use groundhog_engine::streams::references::{LEASE_NS, RETENTION_NS};
+
+/// How long a sender may refer to a delegation: the specified delivery bound.
+const LEASE_NS: u64 = 25_000_000_000;
+
+/// How long a receiver must keep it: two delivery bounds longer.
+const RETENTION_NS: u64 = 3 * LEASE_NS;
 
 struct Frame {
     to: NodeId,
@@ -45,6 +50,7 @@ impl Monitor for ReferenceResolves {
             Event::World(World::FrameDelivered { frame, duplicate: false, .. }) => {
                 if let Some(frame) = self.frames.get_mut(&frame) {
                     frame.delivered = Some(now.at);
+                    found.checked();
                 }
             }
             Event::World(World::FrameLost { frame: number, cause, .. }) => {

@@ -153,6 +153,11 @@ impl ReferenceSlots {
         None
     }
 
+    /// An admission read this clock, so streams that are spent by it may be gone.
+    pub(in crate::streams) fn saw_clock(&mut self, wall: WallMs) {
+        self.latest = self.latest.max(wall);
+    }
+
     /// Takes in the connections that came and went.
     fn connections(&mut self, limits: &SlotLimits) -> Option<Told> {
         let mut told = None;

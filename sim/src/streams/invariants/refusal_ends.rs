@@ -1,6 +1,7 @@
 //! `streams/refusal-ends`: a refusal for lack of room ends with the first admission at which the edge has less than its
 //! floor, or its share, of streams that are not spent.
 
+use super::fair_claim::sum_of_shares;
 use super::prelude::*;
 use super::reference_slots::RefusedNew;
 
@@ -15,15 +16,15 @@ impl Monitor for RefusalEnds {
         let Event::Seen(Seen::Answered { node, .. }) = event else { return };
         let Some(Told::Refused(refused)) = now.told else { return };
         let SlotLimits { floor, inbox, self_share, .. } = now.limits;
-        let RefusedNew { introducer, most_unspent: Some(most), .. } = refused else { return };
+        let RefusedNew { introducer, most_unspent: Some(most), .. } = refused else { return found.skipped() };
         let (share, what) = match introducer {
             Introducer::Slot(_) => (floor, "floor"),
             Introducer::Inbox => (inbox, "share"),
             Introducer::Own => (self_share, "share"),
             Introducer::Slotless => return,
         };
-        if most < u64::from(share) && u64::from(now.plan.config.stream_capacity) >= now.limits.most_streams()
-        {
+        let shares_fit = u64::from(now.plan.config.stream_capacity) >= sum_of_shares(&now.limits);
+        if found.checked_if(shares_fit) && most < u64::from(share) {
             let saw = format!(
                 "{node} refused a new stream through {introducer}, which had at most {most} unexpired streams; its {what} is {share}"
             );

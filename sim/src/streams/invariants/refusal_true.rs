@@ -26,12 +26,12 @@ impl Monitor for RefusalTrue {
         }
         let images = now.view.surviving_images(*node, *record);
         if !images.is_empty() && images.iter().all(|image| refuses(image, transaction, *verdict)) {
-            return;
+            return found.checked();
         }
         // The record may have been retired since; a transaction that is a replay is among what it accepted.
         let replayed = (*verdict == VerdictKind::Replay).then(|| spent(transaction));
         let accepted = now.lifespans.of(now.record()).max(replayed);
-        if !accepted.is_some_and(|spent| now.lifespans.is_past(*node, spent)) {
+        if found.checked_if(!accepted.is_some_and(|spent| now.lifespans.is_past(*node, spent))) {
             let (name, verdict) = (now.names.transaction(transaction), verdict.id());
             let saw = "before the record behind that was durable: a power failure now could undo it";
             found.broken(*node, format!("{node} refused {name} as {verdict} {saw}"));

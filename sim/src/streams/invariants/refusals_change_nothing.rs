@@ -12,21 +12,30 @@ pub struct RefusalsChangeNothing {
 }
 
 impl RefusalsChangeNothing {
-    fn trace(&mut self, node: NodeId, transaction: &Transaction, now: &Now<'_>) -> Option<&'static str> {
+    fn trace(
+        &mut self,
+        node: NodeId,
+        transaction: &Transaction,
+        now: &Now<'_>,
+        found: &mut Found,
+    ) -> Option<&'static str> {
         let name = now.numbers.name(now.record());
         let image = now.view.visible_image(node, name);
         // Whatever else lies there, it is not the stream's.
         if image == RecordImage::Absent || !is_in_place(name, &image) {
+            found.checked_if(image == RecordImage::Absent);
             return None;
         }
         let word = DigestKey::word(&transaction.digest);
+        let only_refused = *self.others.at(now.numbers.stream()) == 0;
+        found.checked_if(only_refused || now.arrivals(word) == 1);
         if let Some(window) = window_in(&image)
             && now.arrivals(word) == 1
             && window.at(transaction.sequence.0) == Some(word)
         {
             return Some("the window of its stream contains it");
         }
-        let only_refused = *self.others.at(now.numbers.stream()) == 0;
+
         only_refused.then_some("its stream has a record, though nothing of it was accepted")
     }
 }
@@ -44,7 +53,7 @@ impl Monitor for RefusalsChangeNothing {
                 } else if !matches!(answer, Answer::Verdict(VerdictKind::Fork | VerdictKind::Stale)) {
                     return;
                 }
-                if let Some(trace) = self.trace(*node, transaction, now) {
+                if let Some(trace) = self.trace(*node, transaction, now, found) {
                     let saw = format!("{node} refused {}, but {trace}", now.names.transaction(transaction));
                     found.broken(*node, saw);
                 }

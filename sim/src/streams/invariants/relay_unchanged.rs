@@ -18,7 +18,11 @@ pub struct RelayUnchanged {
 impl RelayUnchanged {
     fn look(&self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         for (record, _) in now.view.visible_records(node) {
-            let Some(read) = read_record(&now.view.visible_image(node, record)) else { continue };
+            let Some(read) = read_record(&now.view.visible_image(node, record)) else {
+                found.skipped();
+                continue;
+            };
+            found.checked();
             let owner = match &read {
                 Stored::Sender { key, .. } => &key.origin,
                 Stored::Receiver { key, .. } => &key.destination,
@@ -57,6 +61,7 @@ impl Monitor for RelayUnchanged {
         if let Event::Seen(Seen::Dispatched { node, transaction, .. }) = event
             && let request = self.requests.get(&DigestKey::of(&transaction.digest)).copied()
             && let end = request.or_else(|| now.names.node(&transaction.stream.destination))
+            && found.checked_if(end.is_some())
             && end.is_some_and(|end| end != self.accounts.of(*node))
         {
             let sent = now.names.transaction(transaction);

@@ -40,6 +40,7 @@ impl Monitor for Release {
         match event {
             Report::Commit(CommitEvent::Released { transition, depends }) => {
                 for (record, batch) in *depends {
+                    found.checked();
                     let Some(could) = self.uncertain(node, *record, batch.0, now) else { continue };
                     let saw = format!(
                         "transition {} before batch {} of record {record} was durable: a power failure now could {could}",

@@ -5,7 +5,8 @@
 //! slot than a free one: each is seen from arrivals, answers and connections alone. Below its floor nobody is refused where
 //! the table's hard limit cannot be met first.
 
-use super::fair_claim::floor_of;
+use super::available::CAPACITY;
+use super::fair_claim::{floor_of, sum_of_shares};
 use super::prelude::*;
 use super::reference_slots::ReferenceSlots;
 
@@ -24,7 +25,7 @@ fn beyond(slots: &ReferenceSlots, limits: &SlotLimits, capacity: u64) -> Option<
     let above = |(by, charged): (&Introducer, &u64)| Some(charged.saturating_sub(floor_of(*by, limits)?));
     let pooled: u64 = surely.iter().filter_map(above).sum();
     let limits = [
-        ("the table", surely.values().sum(), limits.most_streams().min(capacity)),
+        ("the table", surely.values().sum(), sum_of_shares(limits).min(capacity)),
         ("the pool", pooled, pool.into()),
         ("the inbox", of(Introducer::Inbox), inbox.into()),
         ("the node itself", of(Introducer::Own), self_share.into()),
@@ -42,6 +43,18 @@ impl Monitor for Slots {
         let Event::Seen(Seen::Answered { node, .. } | Seen::Arrived { node, .. }) = event else { return };
         let (limits, capacity) = (&now.limits, u64::from(now.plan.config.stream_capacity));
         let Some(slots) = now.slots.get(*node) else { return };
+        match (now.told, event) {
+            // A smaller table may refuse first, and a stream that moved makes the charges uncertain.
+            (Some(Told::Refused(refused)), _) => {
+                found.checked_if(capacity >= sum_of_shares(limits) && refused.moved == 0);
+            }
+            (Some(_), _)
+            | (_, Event::Seen(Seen::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
+                found.checked()
+            }
+            (None, Event::Seen(Seen::Answered { answer: Answer::Refused(CAPACITY), .. })) => found.skipped(),
+            _ => {}
+        }
         let wrong = match (now.told, event) {
             (Some(Told::OnDirtySlot { slot, charged, cleaner }), _) => {
                 let other = match cleaner {
@@ -58,7 +71,7 @@ impl Monitor for Slots {
                     found.tolerated(NEWCOMER);
                 }
                 let is_slot = matches!(introducer, Introducer::Slot(_));
-                if is_slot && most < floor && capacity >= limits.most_streams() {
+                if is_slot && most < floor && capacity >= sum_of_shares(limits) {
                     Some(format!(
                         "refused a new stream through {introducer}, which had at most {most} streams; its floor guarantees {floor}"
                     ))

@@ -5,6 +5,7 @@
 //! arrival, and a new one must not find 64 that are certain to be.
 
 use super::custody_book::CUSTODY_MAX;
+use super::custody_book::Memory;
 use super::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
 use super::prelude::*;
 
@@ -50,11 +51,13 @@ impl Monitor for StallEnds {
         }
         let named = || now.names.transaction(transaction);
         if *answer == Answer::Refused(CUSTODY_FULL) {
+            found.checked();
             let wrong = refused(*node, *life, now);
             let saw = |wrong| format!("{node} refused {} because custody was full, but {wrong}", named());
             found.broken(*node, wrong.map(saw));
         } else if answer.admits() {
             let Some(own) = now.custody.get(*node, now.transaction()) else { return };
+            found.checked_if(now.custody.of_node(*node).all(|delivery| delivery.memory != Memory::Unsure));
             let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(own.wall)).count();
             if !own.is_held(own.wall) && held >= now.plan.tuning.custody_entries.get() {
                 let saw = format!("from its relay inbox, but custody was full with {held} mails");

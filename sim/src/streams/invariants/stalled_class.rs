@@ -77,12 +77,13 @@ pub struct StalledClass {
 }
 
 impl StalledClass {
-    fn disturbed(&mut self, at: SimTime) {
+    fn disturbed(&mut self, at: SimTime, found: &mut Found) {
         self.quiet_since = at;
-        self.sent.clear();
+        self.sent.drain(..).for_each(|_| found.skipped());
     }
 
     fn late(&self, at: SimTime, message: MessageId, (sent, ends): (SimTime, Ends), found: &mut Found) {
+        found.checked();
         let waited_ns = at.0 - sent.0;
         if waited_ns > self.bound_ns {
             let (from, to, class) = ends;
@@ -94,7 +95,7 @@ impl StalledClass {
         }
     }
 
-    fn began(&mut self, id: FaultId, now: &Now<'_>) {
+    fn began(&mut self, id: FaultId, now: &Now<'_>, found: &mut Found) {
         if now.stalls.iter().any(|(stall, _)| *stall == id) {
             // One that holds a message under way is no stall beside it.
             self.sent.retain(|_, (_, ends)| is_beside_a_stall(now, *ends));
@@ -111,7 +112,7 @@ impl StalledClass {
         if !now.fault(id).is_none_or(is_over) {
             self.others.insert(id);
         }
-        self.disturbed(now.at);
+        self.disturbed(now.at, found);
     }
 }
 
@@ -134,23 +135,28 @@ impl Monitor for StalledClass {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::World(World::FaultBegan { fault }) => self.began(*fault, now),
+            Event::World(World::FaultBegan { fault }) => self.began(*fault, now, found),
             Event::World(World::FaultEnded { fault }) => {
                 if self.others.remove(fault) {
-                    self.disturbed(now.at);
+                    self.disturbed(now.at, found);
                 }
                 if now.fault(*fault).is_some_and(|fault| Stall::of(&now.plan, fault).is_some()) {
                     self.end(now, found);
                 }
             }
-            Event::World(World::Died { .. }) | Event::World(World::Ready { .. }) => self.disturbed(now.at),
+            Event::World(World::Died { .. }) | Event::World(World::Ready { .. }) => {
+                self.disturbed(now.at, found)
+            }
             Event::World(World::FrameSent { message: Some(message), copy: 0, from, to, lane, .. })
                 if !now.stalls.is_empty() =>
             {
                 let ends = (*from, *to, (*lane).into());
                 let is_quiet = self.others.is_empty() && now.at >= self.quiet_since.plus_ns(self.bound_ns);
                 let is_relayed = now.burst(*message).is_some_and(|(_, burst)| burst.is_relayed());
-                if is_quiet && !is_relayed && is_beside_a_stall(now, ends) {
+                if is_beside_a_stall(now, ends) {
+                    if !is_quiet || is_relayed {
+                        return found.skipped();
+                    }
                     self.sent.insert(*message, (now.at, ends));
                 }
             }

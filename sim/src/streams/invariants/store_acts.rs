@@ -36,8 +36,12 @@ impl Touch {
 
     /// Whether this stream begins again in a table of the node.
     pub fn forgets(&self, node: NodeId, stream: &StreamKey, table: Table) -> bool {
-        let is_named = || self.records.iter().any(|(_, of, in_table)| (of, *in_table) == (stream, table));
-        self.node == node && self.act.forgets() && (self.is_of_all() || is_named())
+        self.node == node && self.act.forgets() && (self.is_of_all() || self.names(stream, table))
+    }
+
+    /// Whether the act names this stream's record in a table.
+    pub(super) fn names(&self, stream: &StreamKey, table: Table) -> bool {
+        self.records.iter().any(|(_, of, in_table)| (of, *in_table) == (stream, table))
     }
 }
 
@@ -46,8 +50,9 @@ pub type StoreActs = BTreeMap<FaultId, Touch>;
 
 /// Those of a run that has not begun.
 pub fn of_run(plan: &Plan, names: &Names) -> StoreActs {
+    let accounts = plan.accounts();
     let key = |of: &RecordOf| -> Option<(RecordName, StreamKey, Table)> {
-        let stream = names.key(plan, (of.origin, of.destination, of.class))?;
+        let stream = names.key(plan, (accounts.of(of.origin), accounts.of(of.destination), of.class))?;
         Some((record_name_of(of.table, &stream), stream, of.table))
     };
     let touches = plan.store_acts().map(|(fault, node, act, stopped_us)| {

@@ -15,6 +15,7 @@ pub struct StoreLimits {
 
 impl StoreLimits {
     fn look(&self, node: NodeId, now: &Now<'_>, found: &mut Found) {
+        found.checked();
         let config = &now.plan.config;
         let most_records = MOST_RECORDS.min(2 * u64::from(config.stream_capacity));
         let (StoreUse { records, bytes }, budget) = (now.view.store_use(node), config.store_budget_bytes);
@@ -50,7 +51,12 @@ impl Monitor for StoreLimits {
             Event::World(World::Ready { node, .. }) => {
                 *self.at_ready.at(*node) = None;
                 self.look(*node, now, found);
-                let ages = |name| window_in(&now.view.visible_image(*node, name)).is_some();
+                // A receiver's record may have been damaged after the open read it.
+                let has_accepted = |name| {
+                    now.numbers.of_name(*node, name).and_then(|record| now.lifespans.of(record)).is_some()
+                };
+                let ages =
+                    |name| has_accepted(name) || window_in(&now.view.visible_image(*node, name)).is_some();
                 let names = now.view.visible_records(*node).into_iter();
                 *self.at_ready.at(*node) = Some(names.map(|(name, _)| (name, ages(name))).collect());
             }

@@ -51,6 +51,9 @@ impl Monitor for TwoBatches {
         match event {
             Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
             Event::Engine { node, event, .. } => {
+                if !matches!(event, Report::Own(EngineEvent::Transition { staged: None, .. })) {
+                    found.checked();
+                }
                 let wrong = self.at(*node).wrong(event);
                 found.broken(*node, wrong.map(|wrong| format!("{node} {wrong}")));
             }

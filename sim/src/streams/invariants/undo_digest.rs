@@ -85,10 +85,10 @@ impl Monitor for UndoDigest {
             Report::Own(EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. }) => {
                 state.custody_expired = true;
             }
-            Report::Commit(CommitEvent::BatchFailed { batch, state_digest, .. })
-                if !state.custody_expired =>
-            {
+            Report::Commit(CommitEvent::BatchFailed { .. }) if state.custody_expired => found.skipped(),
+            Report::Commit(CommitEvent::BatchFailed { batch, state_digest, .. }) => {
                 let rebuilt = digest(*node, &state.durable, now.quotas.get(*node), now.view);
+                found.checked_if(rebuilt.is_some());
                 if rebuilt.is_some_and(|rebuilt| rebuilt != *state_digest) {
                     let saw = "but its tables do not match what was durable before it";
                     found.broken(*node, format!("{node} undid batch {}, {saw}", batch.0));

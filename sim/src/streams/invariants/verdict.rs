@@ -112,8 +112,14 @@ impl Stream {
         }
     }
 
+    /// Counts the verdicts that still wait for the result of an earlier arrival, which will never come.
+    pub(super) fn skip_waiting(&self, found: &mut Found) {
+        let waiting = self.queue.iter().filter(|arrival| matches!(arrival.answer, Some(Answer::Verdict(_))));
+        waiting.for_each(|_| found.skipped());
+    }
+
     /// Judges every arrival whose ending, and whose predecessors' endings, are known.
-    pub(super) fn judge(&mut self, errors: u32) -> Option<Mismatch> {
+    pub(super) fn judge(&mut self, errors: u32, found: &mut Found) -> Option<Mismatch> {
         while let Some(front) = self.queue.front() {
             let (sequence, word) = (front.sequence, front.word);
             match front.answer? {
@@ -131,6 +137,7 @@ impl Stream {
                     if !self.explains(sequence, word, told) && self.twins_may_explain(sequence, word)? {
                         continue;
                     }
+                    found.checked_if(!self.candidates.is_empty() || self.torn);
                     if let Some(mismatch) = self.take(told) {
                         self.queue.pop_front();
                         return Some(mismatch);
@@ -226,8 +233,7 @@ impl Stream {
 pub struct Verdict {
     streams: Each<RecordNumber, Option<Stream>>,
     errors: PerNode<u32>,
-    /// The latest reading at an admission, of each node's life.
-    latest: PerNode<(Life, WallMs)>,
+
     /// What the records of a node's life were before somebody laid hands on them: what its open read.
     read: PerNode<FxHashMap<RecordName, RecordImage>>,
 }
@@ -248,6 +254,15 @@ impl Verdict {
     }
 }
 
+/// Whether a batch of the node may fail for lack of budget, which no disk error shows.
+fn may_exhaust_budget(node: NodeId, now: &Now<'_>) -> bool {
+    let lowered = now.acts.values().filter_map(|touch| match touch.act {
+        StoreAct::LowerBudget { to_bytes } if touch.node == node && touch.has_begun => Some(to_bytes),
+        _ => None,
+    });
+    now.budget.may_exceed(node, lowered.fold(now.plan.config.store_budget_bytes, u64::min), now.view)
+}
+
 /// The node of which any record may change while this fault is on: its disk puts sectors into files that nobody names.
 fn overwrites(fault: &Fault) -> Option<NodeId> {
     match fault.kind {
@@ -262,13 +277,13 @@ impl Monitor for Verdict {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let (node, life, transaction, passage, answer) = match event {
             Event::Seen(Seen::Arrived { node, life, wall, transaction, passage, .. }) => {
-                let (of, latest) = self.latest.at(*node);
-                *latest = if *of == *life { (*wall).max(*latest) } else { *wall };
-                *of = *life;
                 let state = self.streams.at(now.record());
                 let state = match state {
                     Some(state) if state.life == *life => state,
                     _ => {
+                        if let Some(earlier) = state {
+                            earlier.skip_waiting(found);
+                        }
                         let name = now.numbers.name(now.record());
                         let read = self.read.at(*node).get(&name).cloned();
                         let image = read.unwrap_or_else(|| now.view.visible_image(*node, name));
@@ -280,7 +295,7 @@ impl Monitor for Verdict {
                     word: DigestKey::word(&transaction.digest),
                     spent: spent(transaction),
                     wall: *wall,
-                    latest: *latest,
+                    latest: now.lifespans.latest_since_boot(*node).max(*wall),
                     passage: *passage,
                     errors: *self.errors.at(*node),
                     answer: None,
@@ -295,6 +310,7 @@ impl Monitor for Verdict {
                 (*node, *life, transaction, Some(*passage), answer)
             }
             Event::Seen(Seen::AdmissionAbandoned { node, life, transaction, .. }) => {
+                *self.errors.at(*node) += u32::from(may_exhaust_budget(*node, now));
                 (*node, *life, transaction, None, Answer::Unscheduled)
             }
             Event::World(World::DiskAnswered { node, error: Some(_), .. }) => {
@@ -314,11 +330,18 @@ impl Monitor for Verdict {
         let state = self.streams.at(now.record()).as_mut().filter(|state| state.life == life);
         let Some(state) = state else { return };
         state.ended(transaction.sequence.0, DigestKey::word(&transaction.digest), passage, answer);
-        let Some(Mismatch { sequence, told, expected }) = state.judge(*self.errors.at(node)) else { return };
+        let Some(Mismatch { sequence, told, expected }) = state.judge(*self.errors.at(node), found) else {
+            return;
+        };
         let (stream, told) = (now.names.stream(&transaction.stream), told.id());
         let expected = expected.map_or("unavailable, because its record is damaged", |kind| kind.id());
         let saw = format!("as {told}, but by what had arrived before it is {expected}");
         found.broken(node, format!("{node} judged {stream}#{sequence} {saw}"));
+    }
+
+    fn end(&mut self, _: &Now<'_>, found: &mut Found) {
+        let streams = self.streams.numbers().filter_map(|record| self.streams.get(record)?.as_ref());
+        streams.for_each(|stream| stream.skip_waiting(found));
     }
 }
 

@@ -18,6 +18,8 @@ mod traffic;
 pub mod transport;
 mod workload;
 
+pub(super) use node::SET_UP_BEFORE_MS;
+
 use self::adversary::Recorder;
 use self::mail::Letter;
 use self::node::Identity;
