@@ -12,6 +12,10 @@ use serde::Serialize;
 
 /// Honest nodes that are linked to the one that is flooded, each with a stream in every class.
 const HONEST: u64 = 4;
+const STREAMS_PER_EDGE: u64 = 4;
+
+/// The hard capacity of a table.
+const MAX_STREAMS: u64 = 16_384;
 
 /// Nodes of the flooder at most: beyond them the plan would hold more than a small run needs.
 const MOST_SLOTS: u64 = 256;
@@ -114,10 +118,22 @@ fn formula(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
     charged(limits, slots, rotations) * u64::from(limits.floor) + u64::from(limits.pool)
 }
 
+/// The formula is an upper bound. Honest edges with more streams than their floor take some of the pool, and each of them
+/// lowers the fair claim of the flooder's slots. The table's hard capacity may also be reached first.
+fn least_taken(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
+    let floor = u64::from(limits.floor);
+    let mut pooled = u64::from(limits.pool);
+    if floor < STREAMS_PER_EDGE {
+        let claims = slots * pooled.div_ceil(slots + HONEST);
+        pooled = claims.min(pooled.saturating_sub(HONEST * (STREAMS_PER_EDGE - floor)));
+    }
+    (charged(limits, slots, rotations) * floor + pooled).min(MAX_STREAMS - HONEST * STREAMS_PER_EDGE)
+}
+
 fn point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<Point> {
     let SlotLimits { slots: of, floor, pool, inbox, self_share, .. } = limits;
     let keys = u64::from(*floor) + u64::from(*pool).div_ceil(slots) + 20;
-    let (capacity, waves) = ((limits.most_streams() + 100).min(16_384), rotations + 1);
+    let (capacity, waves) = ((limits.most_streams() + 100).min(MAX_STREAMS), rotations + 1);
     let settings = format!(
         "{FLOOD} nodes={} links.spokes={HONEST} config.slots={of} config.slot_floor={floor} config.slot_pool={pool} \
          config.inbox_share={inbox} config.self_share={self_share} config.stream_capacity={capacity} \
@@ -130,6 +146,7 @@ fn point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<P
     let outcome = run(&target::find("origin-flood", &settings)?[0].plan(seed, &[]), RunOptions::default())?;
     let flood = |column| outcome.counted("attackers", column);
     let (taken, formula) = (flood("streams opened"), formula(limits, slots, rotations));
+    let expected = least_taken(limits, slots, rotations)..=formula;
     let differs =
         || format!("the flooder took {} streams, and {} by the formula", count(taken), count(formula));
     let load = format!("{slots} slots, {rotations} rotations");
@@ -141,7 +158,7 @@ fn point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<P
         most_streams: flood("fullest table and its limit"),
         honest_refused_below_floor: flood("honest refused below floor"),
         honest_refused_above_floor: flood("honest refused above floor"),
-        trouble: trouble(&outcome, "size slot-floor", &load, (taken != formula).then(differs)),
+        trouble: trouble(&outcome, "size slot-floor", &load, (!expected.contains(&taken)).then(differs)),
     })
 }
 
