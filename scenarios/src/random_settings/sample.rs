@@ -16,6 +16,9 @@ const MAX_NODES: u64 = 10;
 /// The estimated work that settings may add to a plan, in small messages.
 const MAX_ADDED_WORK: u64 = 1_500;
 
+/// Generating a fault takes time even if the plan has no room for it, so the plan does not show that work.
+const MAX_REQUESTED_FAULTS: i64 = 400;
+
 /// Payload bytes that cost about as much as one more message.
 const BYTES_PER_MESSAGE: u64 = 8_192;
 
@@ -36,6 +39,9 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
         let target = value(key, original, &mut dice);
         let mut accepted = None;
         for step in steps(key, original, target) {
+            if counts_faults(key) && step > MAX_REQUESTED_FAULTS {
+                break;
+            }
             let mut changed = scenario.clone();
             changed.draws.insert(key.path, Draw::Fixed(step));
             settings.push(setting(key.path, key.format(step)));
@@ -49,6 +55,10 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
         }
         settings.extend(accepted);
     }
+}
+
+fn counts_faults(key: &Key) -> bool {
+    key.kind.is_some() && key.range == (0..=1_000_000)
 }
 
 fn setting(key: &str, value: impl ToString) -> Setting {
