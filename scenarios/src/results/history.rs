@@ -5,7 +5,7 @@ use super::{Results, State, Told};
 use crate::command::{Result, Unwritten, is_within};
 use crate::shrinking::folder_of;
 use groundhog_reports::history::Night;
-use groundhog_reports::{exit, nights_page, write_files};
+use groundhog_reports::{exit, write_nights};
 use std::path::{Path, PathBuf};
 
 /// The page, in the folder of the night that wrote it.
@@ -51,8 +51,7 @@ impl Results<'_> {
             if let Some(entry) = new_entry(unwritten) {
                 history.push(entry);
             }
-            unwritten
-                .take(write_files(folder.path(), &[(PAGE.to_owned(), nights_page(&history.into_nights()))]));
+            unwritten.take(write_nights(folder.path(), &history.into_nights()));
         }
         let Some(entry) = new_entry(unwritten) else { return };
         if unwritten.take(writer.append(&entry)).is_none()
