@@ -12,6 +12,11 @@ impl Program for Idle {
     const ID: &'static str = "idle";
     const BUGS: &'static [(Bug, &'static str)] = &[(Bug::NoDirectoryFlush, "program/acted-once")];
 
+    fn work_ms(&self, plan: &groundhog_sim::plan::Plan, _messages: u64) -> u64 {
+        assert!(plan.seed != 13, "unlucky seed");
+        1_000
+    }
+
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             peer.ready();
@@ -35,6 +40,8 @@ const CALLED: &str = "GROUNDHOG_STRANGER";
 /// What the command prints, and its exit code.
 fn call(arguments: &[&str]) -> (String, Option<i32>) {
     let mut command = Command::new(std::env::current_exe().expect("it runs"));
+    let folder = tempfile::tempdir().expect("a folder");
+    command.current_dir(folder.path());
     let output = command.args(arguments).env(CALLED, "").env("COLUMNS", "200").output().expect("it runs");
     (String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(), output.status.code())
 }
@@ -56,6 +63,13 @@ fn main() -> ExitCode {
             "numbered entry",
         ),
         (&["self-test"], 2, "error: no scenario detects no-directory-flush: add", "defect"),
+        // A panic during plan generation fails that seed, and the violations of the other seeds are still reported.
+        (
+            &["run", "quiet", "--from", "12", "--seeds", "3"],
+            1,
+            "seed 13 of quiet panicked outside the simulation: unlucky seed",
+            "Poison",
+        ),
         // A scenario has no file that the command knows.
         (&["run", "mistyped"], 2, "error: scenario mistyped:5: load.burst: no such key", "toml"),
         // Their words are theirs, and no others are.

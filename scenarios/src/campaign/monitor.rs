@@ -82,8 +82,8 @@ impl Limits {
     pub const NONE: Self = Self { run_time: Duration::MAX, memory_bytes: u64::MAX };
 
     /// If memory use cannot be measured, rejects a limit that the user chose, and warns that the default limit is off.
-    fn check_enforceable(self) -> std::io::Result<()> {
-        if self.memory_bytes == Self::NONE.memory_bytes || resident_bytes().is_some() {
+    fn check_enforceable(self, can_measure: bool) -> std::io::Result<()> {
+        if self.memory_bytes == Self::NONE.memory_bytes || can_measure {
             return Ok(());
         }
         let cause = "this system does not report memory use (on Linux, mount /proc)";
@@ -159,7 +159,7 @@ impl Monitor {
     /// # Errors
     /// When the system gives no thread or no signal handler, or cannot enforce the memory limit.
     pub fn listen(limits: Limits) -> std::io::Result<Self> {
-        limits.check_enforceable()?;
+        limits.check_enforceable(resident_bytes().is_some())?;
         signals::listen().map(|()| Self::new(limits))
     }
 
@@ -250,6 +250,15 @@ mod tests {
         monitor.run(0, 0, 1, || ());
         monitor.during(&|| unreachable!("all is well"), || ());
         assert!(!monitor.tells() && !monitor.is_stopped());
+    }
+
+    #[test]
+    fn a_chosen_memory_limit_is_rejected_if_memory_cannot_be_measured() {
+        let limit = |mib: u64| Limits { memory_bytes: mib << 20, ..Limits::NONE };
+        assert!(limit(100).check_enforceable(true).is_ok());
+        assert!(limit(100).check_enforceable(false).is_err());
+        assert!(limit(DEFAULT_MEMORY_MIB).check_enforceable(false).is_ok());
+        assert!(Limits::NONE.check_enforceable(false).is_ok());
     }
 
     #[test]
