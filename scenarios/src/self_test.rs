@@ -179,7 +179,7 @@ pub fn examine(bug: Bug, terms: &Terms<'_>) -> Result<Option<Case>> {
         }
     }
     if let Some((plan, fingerprint)) = failing.as_ref().filter(|_| terms.shrinks) {
-        let budget = Budget { time: shrinking::TIME, jobs: 1, max_polls: POLL_BUDGET, shown: false };
+        let budget = Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shown: false };
         match shrinking::shrink(plan, case.outcome.invariant, Some(*fingerprint), &budget, terms.give_up) {
             Ok(small) => {
                 let (size, one_minimal, words) = (small.shrunk.to, small.shrunk.one_minimal, small.line());

@@ -18,12 +18,24 @@ use groundhog_sim::outcome::Cut;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunError, RunOptions, run};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 /// How long one failure is shrunk unless something else is asked for.
-pub const TIME: Duration = Duration::from_secs(60);
+const DEFAULT_TIME: Duration = Duration::from_secs(60);
+
+static TIME_OVERRIDE: OnceLock<Duration> = OnceLock::new();
+
+/// Replaces the default time limit for this process. Only the first call has an effect.
+pub fn set_time_limit(limit: Duration) {
+    TIME_OVERRIDE.get_or_init(|| limit);
+}
+
+/// The time limit for shrinking one failure.
+pub fn time_limit() -> Duration {
+    TIME_OVERRIDE.get().copied().unwrap_or(DEFAULT_TIME)
+}
 
 /// How long a candidate that was told to stop, and the runs that a shrinker ends with, may take.
 const GRACE: Duration = Duration::from_secs(300);

@@ -147,6 +147,10 @@ pub fn main() -> ExitCode {
     let cli = Cli::command().mut_subcommands(|command| command.allow_negative_numbers(true));
     let called = cli.term_width(text::width().min(100)).get_matches();
     let command = Cli::from_arg_matches(&called).unwrap_or_else(|error| error.exit()).command;
+    if let Err(error) = options::apply_environment() {
+        text::err(format_args!("error: {error}\n"));
+        return Exit::Wrong.code().into();
+    }
     let done = std::panic::catch_unwind(|| match command {
         Some(Command::Run(arguments)) => run::main(&arguments),
         Some(Command::Replay(arguments)) => replay::main(&arguments),

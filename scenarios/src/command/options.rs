@@ -27,8 +27,18 @@ impl Jobs {
 
     /// What shrinking one failure may use.
     pub fn budget(self) -> Budget {
-        Budget { time: shrinking::TIME, jobs: self.threads(), max_polls: POLL_BUDGET, shown: true }
+        Budget { time: shrinking::time_limit(), jobs: self.threads(), max_polls: POLL_BUDGET, shown: true }
     }
+}
+
+/// Applies the settings that come from environment variables.
+pub fn apply_environment() -> Result<()> {
+    const SHRINK_TIME: &str = "GROUNDHOG_SHRINK_TIME";
+    if let Some(value) = std::env::var_os(SHRINK_TIME) {
+        let limit = time(&value.to_string_lossy()).map_err(|error| format!("{SHRINK_TIME}: {error}"))?;
+        shrinking::set_time_limit(limit);
+    }
+    Ok(())
 }
 
 /// Polls.

@@ -30,9 +30,9 @@ pub struct Arguments {
     /// else the first that the plan breaks.
     #[arg(long, value_name = "ID", value_parser = target::invariant)]
     invariant: Option<String>,
-    /// Real time that it may take; then the smallest plan so far is written.
-    #[arg(long = "for", value_name = "TIME", default_value = "60s", value_parser = time)]
-    for_time: Duration,
+    /// Real time that it may take; then the smallest plan so far is written [default: GROUNDHOG_SHRINK_TIME, or 60s]
+    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    for_time: Option<Duration>,
     /// Write the smaller plan here; beside the plan, as PLAN-shrunk.json, where it is left out. Its timeline is
     /// written beside it, as .txt.
     #[arg(long, value_name = "FILE")]
@@ -69,7 +69,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         return stopped(cut);
     }
     let invariant = invariant(arguments, &plan, &outcome)?;
-    let budget = Budget { time: arguments.for_time, max_polls: *max_polls, ..arguments.jobs.budget() };
+    let time = arguments.for_time.unwrap_or_else(shrinking::time_limit);
+    let budget = Budget { time, max_polls: *max_polls, ..arguments.jobs.budget() };
     let give_up = || {
         text::err("error: a candidate's run does not end, and cannot be stopped: nothing is written\n");
         Exit::Incomplete

@@ -1,7 +1,7 @@
 //! Shrinking as a process: what a failure is cut down to, by which invariant it fails, and what is written where.
 
 use crate::common::{
-    INTERRUPT, block, command, err, groundhog_in, json, labelled, out, pasted_in, repeat, send,
+    INTERRUPT, assert_exit, block, command, err, groundhog_in, json, labelled, out, pasted_in, repeat, send,
     wait_until_it_listens,
 };
 use serde_json::Value;
@@ -153,6 +153,19 @@ fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
     assert_eq!(output.status.code(), Some(1), "{}", out(&output));
     let again = groundhog_in(folder.path(), &["run", "interrupted.json", "--no-shrink"]);
     assert!(out(&again).contains("FAILED   streams/old-or-new "), "{}", out(&again));
+}
+
+#[test]
+fn the_environment_sets_the_default_time_limit() {
+    let folder = tempfile::tempdir().expect("a folder");
+    failing_plan(folder.path(), &[]);
+    for (limit, code, expected) in
+        [("1ns", 1, "The time was over"), ("soon", 2, "GROUNDHOG_SHRINK_TIME: expected")]
+    {
+        let mut shrink = command(&["shrink", "plan.json"]);
+        shrink.current_dir(folder.path()).env("GROUNDHOG_SHRINK_TIME", limit);
+        assert_exit(&shrink.output().expect("it runs"), code, expected);
+    }
 }
 
 #[test]

@@ -9,6 +9,8 @@ pub fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_groundhog"));
     // What cargo says to tests it says to whoever runs the command too, which then believes to be run by cargo.
     command.args(arguments).env_remove("CARGO_PKG_NAME");
+    // Shrinking must reach the same minimal case on a slow machine.
+    command.env("GROUNDHOG_SHRINK_TIME", "1h");
     command
 }
 

@@ -23,6 +23,8 @@ fn mocked(program: impl AsRef<OsStr>, folder: &Path) -> Command {
     let mut command = Command::new(program);
     command.current_dir(folder).env_clear().env("PATH", path).env("HOME", folder);
     command.envs([("REAL_GROUNDHOG", env!("CARGO_BIN_EXE_groundhog")), PASSING]);
+    // No test here looks at a minimal case.
+    command.env("GROUNDHOG_SHRINK_TIME", "1ms");
     command
 }
 
