@@ -5,6 +5,7 @@
 
 pub mod bugs;
 pub mod commit;
+mod compat;
 pub mod guard;
 pub mod host;
 pub mod identity;
@@ -16,6 +17,9 @@ pub mod store;
 pub mod streams;
 pub mod units;
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "this exports the deprecated name")]
+pub use compat::flaws;
 pub(crate) use named::named;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -3,6 +3,7 @@
 //! Promise: it holds the newest run, and nothing else beside `earlier/`, to which what an earlier run left is moved whole. Nothing
 //! is deleted. A folder that Groundhog did not make is left alone. A file is whole or absent.
 
+use crate::compat::output_folder::holds_only_released_output;
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
@@ -49,7 +50,8 @@ impl RunFolder {
         let failed = |error| ReportError::Folder(path.to_owned(), error);
         fs::create_dir_all(path).map_err(failed)?;
         let marker = path.join(MARKER);
-        if !left_in(path).map_err(failed)?.is_empty() && !marker.exists() {
+        if !left_in(path).map_err(failed)?.is_empty() && !marker.exists() && !holds_only_released_output(path)
+        {
             return Err(ReportError::Foreign(path.to_owned()));
         }
         let marker = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(marker);

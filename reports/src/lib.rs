@@ -6,6 +6,7 @@
 
 mod cases;
 mod compare;
+mod compat;
 mod csv;
 mod failure;
 mod folder;
@@ -28,6 +29,7 @@ mod trace;
 mod write;
 
 pub use compare::{CompareError, Comparison, Measured, compare, measured};
+pub use compat::*;
 pub use csv::csv;
 pub use failure::{Exit, Failure, block, exit, worst_first};
 pub use folder::{EARLIER, ReportError, RunFolder, moved, write_files};

@@ -36,6 +36,8 @@ enum Of<'a> {
     Run {
         seed: u64,
         schedule_seed: u64,
+        /// For readers that store numbers as doubles.
+        schedule_seed_exact: String,
         repeat: &'a str,
         /// What the seed had of each kind of fault, under swarm.
         #[serde(skip_serializing_if = "Levels::is_empty")]
@@ -73,6 +75,7 @@ pub fn summary(report: &Report<'_>) -> String {
         Some((plan, outcome)) => Of::Run {
             seed: plan.seed,
             schedule_seed: plan.schedule_seed,
+            schedule_seed_exact: plan.schedule_seed.to_string(),
             repeat: command,
             swarm: &plan.swarm,
             fingerprint: hex(&outcome.fingerprint),

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const UNEXPLAINED: &str = "unexplained";
 
 /// Seeds of which the fingerprint is kept, at most.
-const MOST_FINGERPRINTS: usize = 100;
+pub(crate) const MOST_FINGERPRINTS: usize = 100;
 
 /// How one invariant was broken over many seeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

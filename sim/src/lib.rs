@@ -4,6 +4,7 @@
 
 pub mod accounts;
 pub mod cases;
+mod compat;
 pub mod draw;
 pub mod executor;
 pub mod explore;
@@ -31,3 +32,7 @@ pub mod traffic;
 pub mod units;
 pub mod words;
 pub mod world;
+
+#[cfg(feature = "streams")]
+#[doc(hidden)]
+pub use crate::compat::paths::root::*;

@@ -3,6 +3,10 @@
 //! Promise: each run has a plain thread of its own, which no other run's state reaches; whatever happens in it, the caller
 //! gets an outcome or a typed error.
 
+#[cfg(feature = "streams")]
+#[doc(hidden)]
+pub use crate::compat::paths::run::*;
+
 use crate::executor::Runtime;
 use crate::ledger::LedgerOptions;
 use crate::outcome::Outcome;

@@ -29,6 +29,8 @@ mod waits;
 pub mod window;
 pub mod wire;
 
+pub use crate::compat::streams::*;
+
 pub use engine::{Arrival, SEQUENCE_LEASE, STREAM_CAPACITY, Storage, Streams, StreamsConfig};
 pub use error::{AdmitError, OpenError, Refusal, ReserveError, TakeError};
 pub use tables::{BadStream, Counters, RefusedByLimit, SWEPT_AT_A_TIME, StateDigest, TableUse, Unrestorable};

@@ -3,6 +3,7 @@
 //! Promise: every figure of a summary is there, but for real time and what follows from others. A baseline has those that tell how
 //! well a scenario does.
 
+use crate::compat::summary_format_1;
 use crate::summary::FORMAT;
 use crate::write::{CHECKPOINTS, PLAN, SUMMARY};
 use serde::{Deserialize, Serialize};
@@ -51,7 +52,7 @@ fn unread(path: &Path) -> impl Fn(io::Error) -> CompareError {
 /// What a summary says beside figures, or says again: of itself, of a run, of a scenario and of its coverage.
 const BESIDE: [&[&str]; 4] = [
     &["format", "kind", "groundhog", "real_ms", "failures", "verdict", "exit_code"],
-    &["seed", "schedule_seed", "repeat", "swarm", "fingerprint", "violations_listed"],
+    &["seed", "schedule_seed", "schedule_seed_exact", "repeat", "swarm", "fingerprint", "violations_listed"],
     &["scenario", "fingerprints", "may_rise_percent", "figures"],
     &["point_rates", "coverage_not_judged", "coverage_missed"],
 ];
@@ -86,7 +87,8 @@ fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     let path = folder.join(SUMMARY);
     let text = fs::read_to_string(&path).map_err(unread(&path))?;
     let malformed = |what: String| CompareError(path.clone(), what);
-    let summary: Value = serde_json::from_str(&text).map_err(|error| malformed(error.to_string()))?;
+    let mut summary: Value = serde_json::from_str(&text).map_err(|error| malformed(error.to_string()))?;
+    summary_format_1::migrate(&mut summary).map_err(|error| malformed(error.to_string()))?;
     if summary["format"] != FORMAT {
         let what = format!("expected format {FORMAT}, which this version reads, found {}", summary["format"]);
         return Err(malformed(what));

@@ -8,10 +8,12 @@ mod told;
 
 pub use measured::{CompareError, Measured, measured};
 
+use crate::compat::summary_format_1::UNKNOWN_FINGERPRINT;
 use crate::failure::{Exit, Failure};
 use crate::format::share;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::ledger::compare::first_unlike_interval;
+use groundhog_sim::plan::Plan;
 use measured::is_in_baselines;
 use serde::Serialize;
 use serde_json::Value;
@@ -45,6 +47,8 @@ pub struct ScenarioPair<'a> {
     other_seeds: Option<&'a str>,
     /// Whether there is a seed that both ran.
     in_common: bool,
+    /// Whether both sides recorded fingerprints.
+    has_fingerprints: bool,
     /// Whether a single run has another plan: then the scenario has changed, or what draws plans from it.
     other_plan: bool,
     /// The lowest seed that both ran and that gave other events.
@@ -71,6 +75,15 @@ pub struct Comparison<'a> {
 /// Whether a summary omits this metric when it is zero. Its appearance is then a change, not a new metric.
 fn is_omitted_when_zero(metric: &str) -> bool {
     matches!(metric.split_once(' '), Some(("bugs" | "invariants_broken" | "losses", _)))
+}
+
+/// Whether two single runs had different plans. Releases write the same plan as different text.
+fn plans_differ(before: &Measured, after: &Measured) -> bool {
+    let (Some(before), Some(after)) = (&before.plan, &after.plan) else { return false };
+    match (Plan::from_json(before), Plan::from_json(after)) {
+        (Ok(before), Ok(after)) => Plan { groundhog: after.groundhog.clone(), ..before } != after,
+        _ => before != after,
+    }
 }
 
 impl Pair<'_> {
@@ -104,7 +117,9 @@ impl<'a> ScenarioPair<'a> {
             count(before) == count(after) && before.fingerprints.keys().eq(after.fingerprints.keys());
         let has_more = count(after) > Some(after.fingerprints.len() as u64);
         let both_have_checkpoints = !before.checkpoints.is_empty() && !after.checkpoints.is_empty();
-        let same_events = same_seeds && before.fingerprints == after.fingerprints;
+        let mut fingerprints = before.fingerprints.values().chain(after.fingerprints.values());
+        let has_fingerprints = fingerprints.all(|fingerprint| fingerprint != UNKNOWN_FINGERPRINT);
+        let same_events = same_seeds && has_fingerprints && before.fingerprints == after.fingerprints;
         let (new_metrics, figures): (Vec<_>, Vec<_>) = figures.map(pair).partition(|pair| {
             let is_added = !before.figures.contains_key(pair.figure) && !pair.after.is_null();
             same_events && is_added && !is_omitted_when_zero(pair.figure)
@@ -113,11 +128,9 @@ impl<'a> ScenarioPair<'a> {
             scenario: &after.scenario,
             other_seeds: (!same_seeds).then_some(&before.command),
             in_common: after.fingerprints.keys().any(|seed| before.fingerprints.contains_key(seed)),
-            other_plan: same_seeds
-                && before.plan != after.plan
-                && before.plan.is_some()
-                && after.plan.is_some(),
-            first_seed: after.fingerprints.iter().find_map(differs),
+            has_fingerprints,
+            other_plan: same_seeds && plans_differ(before, after),
+            first_seed: if has_fingerprints { after.fingerprints.iter().find_map(differs) } else { None },
             last_known: after.fingerprints.keys().next_back().copied().filter(|_| has_more),
             among: (same_seeds && both_have_checkpoints)
                 .then(|| first_unlike_interval(&before.checkpoints, &after.checkpoints))

@@ -77,6 +77,9 @@ impl ScenarioPair<'_> {
             }
             (Some(seed), _) => format!("seed {seed} is the first that differs{among}"),
             (None, _) if !self.in_common => "no seed is known that both ran".to_owned(),
+            (None, _) if !self.has_fingerprints => {
+                "a format 1 summary has no fingerprints, so only metrics are compared".to_owned()
+            }
             (None, _) if self.other_seeds.is_some() => "the seeds that both ran are the same".to_owned(),
             (None, Some(last)) => format!("the first seed that differs comes after {last}"),
             (None, _) => "all events are the same, and figures are counted in another way".to_owned(),

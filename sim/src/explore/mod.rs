@@ -6,6 +6,10 @@
 pub mod shrink;
 pub mod sweep;
 
+#[cfg(feature = "streams")]
+#[doc(hidden)]
+pub use crate::compat::paths::explore::*;
+
 /// Schedule seeds under which a plan is tried, its own included (design section 4): inputs and faults outlive a change of
 /// the code, schedules do not.
 pub const SCHEDULE_SEEDS: usize = 16;

@@ -2,6 +2,10 @@
 //!
 //! Promise: an event holds no address, no hash order and no number of the process: equal runs give equal events.
 
+#[cfg(feature = "streams")]
+#[doc(hidden)]
+pub use crate::compat::paths::event::*;
+
 use super::doer::Task;
 use super::loss::LossCause;
 use super::names::Names;

@@ -13,6 +13,10 @@ pub mod names;
 pub mod onlooker;
 pub mod spans;
 
+#[cfg(feature = "streams")]
+#[doc(hidden)]
+pub use crate::compat::paths::ledger::*;
+
 use crate::invariants::View;
 use crate::outcome::{Outcome, Violation};
 use crate::units::SimTime;

@@ -76,7 +76,8 @@ impl Plan {
     /// # Errors
     /// As [`Plan::from_json`].
     pub fn from_json_of(text: &str, protections: &[Protected]) -> Result<Self, PlanError> {
-        let value: serde_json::Value = serde_json::from_str(text)?;
+        let mut value: serde_json::Value = serde_json::from_str(text)?;
+        let is_migrated = crate::compat::plan_format_1::migrate(&mut value);
         // A summary has a format, too, and says what kind it is.
         let Some(found) = value["format"].as_u64().filter(|_| value["kind"].is_null()) else {
             let why = "this is not a plan; `groundhog run --out DIR` writes one, as plan.json";
@@ -85,11 +86,16 @@ impl Plan {
         if found != u64::from(FORMAT) {
             let by = value["groundhog"].as_str().unwrap_or("unknown");
             return Err(PlanError(format!(
-                "the plan has format {found}, but this build reads format {FORMAT}: draw it again with `groundhog plan SCENARIO --seed N`, or run it with groundhog {by}"
+                "the plan has format {found}, but this build reads format {FORMAT} and format 1; the plan was written by groundhog {by}"
             )));
         }
-        // Read again from the text, so that errors carry line and column.
-        let mut plan: Self = serde_json::from_str(text)?;
+        let was_rounded = super::exact_seeds::restore(&mut value)?;
+        let mut plan: Self = if is_migrated || was_rounded {
+            serde_json::from_value(value)?
+        } else {
+            // Read again from the text, so that errors carry line and column.
+            serde_json::from_str(text)?
+        };
         let known = protections.iter().find(|of| **of == plan.protection);
         plan.protection = known.copied().unwrap_or(plan.protection);
         plan.check()?;

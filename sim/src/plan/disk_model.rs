@@ -138,7 +138,8 @@ pub(super) mod beside_own_fields {
     }
 
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Entry, D::Error> {
-        let fields = Fields::deserialize(deserializer)?;
+        let mut fields = Fields::deserialize(deserializer)?;
+        fields.own.change(crate::plan::exact_seeds::remove);
         Ok(Entry { disk_model: fields.groundhog_disk_model.map(Arc::new), ..fields.own })
     }
 }

@@ -7,6 +7,7 @@ pub(crate) mod check;
 mod dice;
 pub(crate) mod disk_model;
 pub mod draw;
+mod exact_seeds;
 pub(crate) mod fault;
 mod notation;
 mod options;
@@ -15,6 +16,10 @@ pub(crate) mod scenario;
 pub mod swarm;
 mod text;
 mod told;
+
+#[cfg(feature = "streams")]
+#[doc(hidden)]
+pub use crate::compat::paths::plan::*;
 
 pub use check::PlanError;
 pub use dice::{Dice, Draw};

@@ -15,7 +15,9 @@ impl Plan {
     /// Never: every part of a plan has a form in JSON.
     pub fn to_json(&self) -> String {
         let mut text = String::new();
-        write(&mut text, &serde_json::to_value(self).expect("a plan has a form in JSON"), 1);
+        let mut value = serde_json::to_value(self).expect("a plan has a form in JSON");
+        super::exact_seeds::add(value.as_object_mut().expect("a plan is an object"));
+        write(&mut text, &value, 1);
         text + "\n"
     }
 }

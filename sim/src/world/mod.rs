@@ -25,6 +25,10 @@ pub(crate) mod timeline;
 mod timers;
 pub(crate) mod view;
 
+#[cfg(feature = "streams")]
+#[doc(hidden)]
+pub use crate::compat::paths::world::*;
+
 pub use driver::{bury, drive};
 pub use links::Direction;
 pub use lives::{Asked, Node, Status};

@@ -6,6 +6,8 @@
 mod commit;
 mod encode;
 
+pub use crate::compat::observe::*;
+
 pub use commit::{CommitEvent, CommitKind};
 pub use encode::{Encode, Event, number};
 

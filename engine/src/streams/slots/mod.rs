@@ -9,6 +9,8 @@ mod limits;
 mod occupancy;
 mod spent_index;
 
+pub use crate::compat::slots::*;
+
 pub use charges::Charges;
 pub use limits::{CapacityLimit, DEFAULT_SUCCESSORS, SlotIndex, SlotLimits};
 pub(super) use occupancy::Occupancy;

@@ -20,7 +20,8 @@ mod values;
 
 pub use values::Size;
 
-use super::{SCHEDULE_SEEDS, schedule_seeds};
+#[doc(hidden)]
+pub use super::{SCHEDULE_SEEDS, schedule_seeds};
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::Plan;
 use crate::run::RunError;

@@ -20,7 +20,7 @@ use std::ops::Range;
 const JOBS_AT_ONCE: usize = 1_024;
 
 /// How long a node that a sweep ends is down, in microseconds.
-const DOWN_US: u64 = 20_000;
+pub const DOWN_US: u64 = 20_000;
 
 /// One death that a sweep adds to a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

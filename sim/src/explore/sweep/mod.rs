@@ -22,7 +22,7 @@ mod explore;
 mod survey;
 
 pub use crate::world::probe::{Point, Probe, ProbedLife};
-pub use explore::{SweptDeath, explore, struck};
+pub use explore::{DOWN_US, SweptDeath, explore, struck};
 pub use survey::{Survey, SweptNode};
 
 use crate::outcome::{Cut, Outcome, Violation};

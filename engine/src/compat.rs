@@ -1,0 +1,66 @@
+//! Names from release 84f2efc. Each module here is re-exported at the path that the release had.
+
+use crate::bugs::Bug;
+
+/// The former name of [`crate::bugs`].
+#[deprecated(note = "use `bugs`, `Bug` and `Bugs`")]
+pub mod flaws {
+    /// The former name of [`crate::bugs::Bug`].
+    pub type Flaw = crate::bugs::Bug;
+    /// The former name of [`crate::bugs::Bugs`].
+    pub type Flaws = crate::bugs::Bugs;
+}
+
+pub mod observe {
+    #[doc(hidden)]
+    pub use crate::streams::events::{CustodyChange, CustodyStall, Decision};
+}
+
+pub mod streams {
+    #[doc(hidden)]
+    #[deprecated(note = "use `RefusedByLimit`")]
+    pub type RefusedByBound = crate::streams::RefusedByLimit;
+}
+
+pub mod slots {
+    #[doc(hidden)]
+    pub use crate::streams::slots::CapacityLimit as CapacityBound;
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `SlotLimits`")]
+    pub type SlotBounds = crate::streams::slots::SlotLimits;
+}
+
+const STORE_BUGS: &[Bug] = crate::store::bugs::ALL;
+const STREAMS_BUGS: &[Bug] = crate::streams::bugs::ALL;
+
+#[doc(hidden)]
+impl Bug {
+    #[deprecated(note = "use `Bug::LimitPerTableOnly`")]
+    #[expect(non_upper_case_globals, reason = "it was an enum variant")]
+    pub const BoundPerTableOnly: Self = Self::LimitPerTableOnly;
+
+    #[deprecated(note = "use `store::bugs::ALL` and `streams::bugs::ALL`")]
+    pub const ALL: &'static [Self] = &{
+        let mut all = [STORE_BUGS[0]; STORE_BUGS.len() + STREAMS_BUGS.len()];
+        let (store, streams) = all.split_at_mut(STORE_BUGS.len());
+        store.copy_from_slice(STORE_BUGS);
+        streams.copy_from_slice(STREAMS_BUGS);
+        all
+    };
+
+    #[deprecated(note = "use `groundhog_sim::protection::bug`")]
+    pub fn from_id(id: &str) -> Option<Self> {
+        STORE_BUGS.iter().chain(STREAMS_BUGS).copied().find(|bug| bug.id() == id)
+    }
+
+    #[deprecated(note = "use the field `entry`")]
+    pub const fn entry(self) -> &'static str {
+        self.entry
+    }
+
+    #[deprecated(note = "use the field `summary`")]
+    pub const fn summary(self) -> &'static str {
+        self.summary
+    }
+}

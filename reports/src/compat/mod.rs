@@ -1,0 +1,51 @@
+//! Compatibility with release 84f2efc.
+
+pub(crate) mod output_folder;
+pub(crate) mod summary_format_1;
+
+use crate::{PointRate, ScenarioFacts, Totals};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+
+#[doc(hidden)]
+pub use groundhog_sim::latency::{Percentile, SAMPLES_ABOVE};
+
+#[doc(hidden)]
+#[deprecated(note = "use `PointRate`")]
+pub type MarkRate<'a> = PointRate<'a>;
+
+#[doc(hidden)]
+impl ScenarioFacts {
+    #[deprecated(note = "use `point_rates`")]
+    pub fn mark_rates(&self) -> Vec<PointRate<'_>> {
+        self.point_rates()
+    }
+}
+
+#[doc(hidden)]
+impl Totals {
+    #[deprecated(note = "use `add`")]
+    pub fn merge(&mut self, other: Self) {
+        self.add(other);
+    }
+
+    #[deprecated(note = "use `add` with `Totals::of_run`")]
+    pub fn absorb(&mut self, plan: &Plan, outcome: &Outcome) {
+        self.add(Self::of_run(plan, outcome, false));
+    }
+
+    #[deprecated(note = "compare the fields `passed` and `seeds`")]
+    pub fn all_held(&self) -> bool {
+        self.passed == self.seeds
+    }
+
+    #[deprecated(note = "use the field `lost`")]
+    pub fn lost(&self) -> u64 {
+        self.lost
+    }
+
+    #[deprecated(note = "use the field `unexplained`")]
+    pub fn unexplained(&self) -> u64 {
+        self.unexplained
+    }
+}

@@ -1,0 +1,134 @@
+//! Converts a format 1 summary to the field names and layout of format 3, so that it can be compared.
+
+use crate::totals::MOST_FINGERPRINTS;
+use serde_json::{Map, Value, json};
+use std::ops::Range;
+
+type Object = Map<String, Value>;
+
+/// Stands in for the fingerprints of a campaign, which format 1 did not record.
+pub const UNKNOWN_FINGERPRINT: &str = "unknown";
+
+const FINGERPRINT_DIGITS: usize = 16;
+
+const RENAMED_FIELDS: [(&str, &str); 8] = [
+    ("seeds_held", "seeds_passed"),
+    ("flaws", "bugs"),
+    ("laws_broken", "invariants_broken"),
+    ("limits", "deviations"),
+    ("marks", "coverage"),
+    ("mark_rates", "point_rates"),
+    ("marks_not_judged", "coverage_not_judged"),
+    ("marks_missed", "coverage_missed"),
+];
+
+/// The name of each entry of `bounds`, and the id of its metric.
+const LIMITS: [(&str, &str); 10] = [
+    ("batches in hand at one node", "busiest-store"),
+    ("deliveries in one table's custody", "mail-in-custody"),
+    ("frames of one lane in flight", "busiest-lane"),
+    ("store bytes at the fullest node", "largest-store"),
+    ("store records at the fullest node", "fullest-store"),
+    ("streams of one table's inbox share", "relay-inbox"),
+    ("streams of one table's own share", "own-signalling"),
+    ("streams of one table's pool", "shared-pool"),
+    ("streams of the fullest slot", "busiest-connection"),
+    ("streams of the fullest table", "fullest-table"),
+];
+
+/// Fields of an entry of `floods`, and their columns in the metric `attackers`.
+const FLOOD_COLUMNS: [(&str, &str); 8] = [
+    ("streams_taken", "streams opened"),
+    ("streams_refused", "streams refused"),
+    ("honest_refused_below_floor", "honest refused below floor"),
+    ("honest_refused_above_floor", "honest refused above floor"),
+    ("longest_refusal_ns", "longest time refused ns"),
+    ("edges_still_refused", "refused at the end"),
+    ("most_streams", "fullest table and its limit most"),
+    ("bound", "fullest table and its limit limit"),
+];
+
+/// Converts a summary in place if it has format 1.
+pub fn migrate(summary: &mut Value) -> serde_json::Result<()> {
+    if summary["format"] != 1 {
+        return Ok(());
+    }
+    summary["format"] = 3.into();
+    let command = summary["command"].as_str().unwrap_or_default().to_owned();
+    let Some(Value::Array(scenarios)) = summary.get_mut("scenarios") else {
+        let fingerprint = summary["fingerprint"].as_str().and_then(|digits| digits.get(..FINGERPRINT_DIGITS));
+        let fingerprints = json!({ summary["seed"].to_string(): fingerprint });
+        return migrate_totals(summary, fingerprints);
+    };
+    for scenario in scenarios {
+        let seeds = campaign_seeds(&command, scenario["seeds"].as_u64()).unwrap_or_default();
+        let fingerprints = seeds.take(MOST_FINGERPRINTS).map(|seed| (seed.to_string(), UNKNOWN_FINGERPRINT));
+        migrate_totals(scenario, fingerprints.collect())?;
+    }
+    Ok(())
+}
+
+/// Format 1 records a campaign's seeds only in its command line. They are unknown if a scenario ran only some of them.
+fn campaign_seeds(command: &str, seeds_run: Option<u64>) -> Option<Range<u64>> {
+    let option = |name| command.split(' ').skip_while(|word| *word != name).nth(1)?.parse::<u64>().ok();
+    let count = option("--seeds").filter(|count| Some(*count) == seeds_run)?;
+    let first = option("--from").unwrap_or(0);
+    Some(first..first.saturating_add(count))
+}
+
+fn renamed<'a>(names: &[(&str, &'a str)], name: &'a str) -> &'a str {
+    names.iter().find(|(old, _)| *old == name).map_or(name, |(_, new)| new)
+}
+
+/// Removes the field that identifies a list entry, and returns it as a key.
+fn take_key(entry: &mut Object, field: &'static str) -> serde_json::Result<String> {
+    match entry.shift_remove(field) {
+        Some(Value::String(key)) => Ok(key),
+        Some(number) => Ok(number.to_string()),
+        None => Err(serde::de::Error::missing_field(field)),
+    }
+}
+
+fn migrate_totals(totals: &mut Value, fingerprints: Value) -> serde_json::Result<()> {
+    let mut old: Object = serde_json::from_value(totals.take())?;
+    let mut take_list =
+        |field| old.shift_remove(field).map_or(Ok(Vec::<Object>::new()), serde_json::from_value);
+    let mut figures = json!({});
+    for mut latency in take_list("latency")? {
+        let class = take_key(&mut latency, "class")?;
+        let clock = format!("from_{}", take_key(&mut latency, "from")?);
+        figures["latency"]["latency"][class][clock] = latency.into();
+    }
+    for mut bound in take_list("bounds")? {
+        let name = take_key(&mut bound, "bounded")?;
+        figures[renamed(&LIMITS, &name)]["limit"] =
+            json!({ "most": bound.get("most"), "limit": bound.get("bound") });
+    }
+    for mut size in take_list("batch_sizes")? {
+        let records = take_key(&mut size, "records")?;
+        figures["batches"]["sizes"][records] = json!(size.get("batches"));
+    }
+    for mut flood in take_list("floods")? {
+        let row = take_key(&mut flood, "slots")?;
+        let table = &mut figures["attackers"]["table"];
+        table["columns"] = flood.keys().map(|field| renamed(&FLOOD_COLUMNS, field)).collect();
+        table["rows"][row] = flood.values().cloned().collect();
+    }
+    for id in ["verdicts", "refusals", "mail", "deaths"] {
+        if let Some(counts) = old.shift_remove(id) {
+            figures[id]["counts"] = counts;
+        }
+    }
+    for list in ["laws_broken", "cut"] {
+        // A command line is not a metric.
+        let entries = old.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        for entry in entries.filter_map(Value::as_object_mut) {
+            entry.shift_remove("repeat");
+        }
+    }
+    *totals =
+        old.into_iter().map(|(field, value)| (renamed(&RENAMED_FIELDS, &field).to_owned(), value)).collect();
+    totals["figures"] = figures;
+    totals["fingerprints"] = fingerprints;
+    Ok(())
+}

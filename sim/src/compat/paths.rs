@@ -1,0 +1,95 @@
+//! Former paths of items that were moved or renamed. The contents of each module here are re-exported from the module
+//! of the same name.
+//!
+//! An item that kept its name is re-exported. A type alias would be ambiguous for a client that glob-imports both
+//! paths, and does not allow importing an enum's variants.
+
+pub mod root {
+    #[deprecated(note = "use `invariants` and `streams::invariants`")]
+    pub mod laws {
+        pub use crate::invariants::{InvariantKind as LawKind, RecordImage, StoreUse, View};
+        pub use crate::streams::invariants::deviations as excuses;
+        pub use crate::streams::invariants::*;
+
+        pub mod catalogue {
+            pub use crate::streams::invariants::catalogue::{
+                Entry, INVARIANTS as LAWS, detected_by as convicted_by,
+            };
+        }
+        pub mod no_panic {
+            pub use crate::invariants::NoPanic;
+        }
+        pub mod no_thread {
+            pub use crate::invariants::NoThread;
+        }
+        pub mod store_bounds {
+            pub use crate::streams::invariants::store_limits::{MOST_RECORDS, StoreLimits as StoreBounds};
+        }
+    }
+}
+
+pub mod explore {
+    #[deprecated(note = "import these from `explore`")]
+    pub mod schedules {
+        pub use crate::explore::{SCHEDULE_SEEDS, schedule_seeds};
+    }
+}
+
+pub mod ledger {
+    pub use crate::invariants::InvariantSelection as LawSelection;
+    pub use crate::streams::{batches, collector, fates, lanes, link_event};
+    pub use crate::words;
+
+    #[deprecated(note = "use `invariants::MOST_VIOLATIONS_PER_INVARIANT`")]
+    pub const MOST_VIOLATIONS_PER_LAW: usize = crate::invariants::MOST_VIOLATIONS_PER_INVARIANT;
+
+    #[deprecated(note = "use `ledger::mask`")]
+    pub mod kind {
+        pub use crate::ledger::mask::{EventMask, KIND_NUMBERS};
+    }
+
+    #[deprecated(note = "use `streams::coverage`")]
+    pub mod marks {
+        pub use crate::streams::coverage::{
+            COVERAGE_POINTS as MARKS, CoveragePoint as Mark, DELEGATION_EXPIRED,
+        };
+
+        pub type MarkText = crate::invariants::Point;
+    }
+
+    #[deprecated(note = "use `ledger::names`")]
+    pub mod timeline {
+        pub use crate::ledger::names::{AccountOf, HEAD_COLUMNS, without_time_and_place};
+    }
+}
+
+pub mod event {
+    pub use crate::streams::passing::{Answer, MailGone, MailStep, Passage, Transaction};
+}
+
+pub mod plan {
+    pub use crate::streams::{
+        Accounts, Act, Burst, ChunksPlan, Flood, Forgery, FrameName, HOP_BUDGET, LinkTemplate, LinksPlan,
+        MailAct, MailPlan, NamespacePlan, Quota, RecordOf, ReferencesPlan, RingPlan, Route, StoreAct,
+        yardstick,
+    };
+
+    #[deprecated(note = "use `streams::Config`")]
+    pub type Engines = crate::streams::Config;
+
+    #[deprecated(note = "use `groundhog_engine::streams::slots::SlotLimits`")]
+    pub type Slots = groundhog_engine::streams::slots::SlotLimits;
+
+    #[deprecated(note = "import these from `streams`")]
+    pub mod mail {
+        pub use crate::streams::{MailAct, MailPlan};
+    }
+}
+
+pub mod run {
+    pub use crate::streams::run_transport_alone;
+}
+
+pub mod world {
+    pub use crate::accounts::account;
+}
