@@ -6,6 +6,7 @@
 
 use crate::campaign::pool;
 use crate::command::{Result, command};
+use crate::compat::side_files::parse_plan;
 use crate::simulate::{self, Manner};
 use crate::target::{read_text, unusable};
 use crate::{BROUGHT, own_folder};
@@ -96,7 +97,7 @@ pub fn all(folders: &[PathBuf]) -> Result<Corpus> {
 }
 
 fn case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<RegressionCase> {
-    let plan = Plan::from_json(text).map_err(|error| format!("{}: {error}", path.display()))?;
+    let plan = parse_plan(path, text)?;
     let lacks = |what: &str| {
         Err(format!("{}: {what}; `groundhog corpus add` writes regression cases", path.display()).into())
     };
@@ -119,7 +120,7 @@ fn case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<RegressionCa
 pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<PathBuf> {
     let path = folder.join(format!("{name}.json"));
     if path.exists() && !replace {
-        let there = read_text(&path).ok().and_then(|text| Plan::from_json(&text).ok());
+        let there = read_text(&path).ok().and_then(|text| parse_plan(&path, &text).ok());
         let reason = |plan: &Plan| plan.regression.as_ref().map(|regression| regression.reason.clone());
         let why = there.as_ref().and_then(reason);
         let is_same = |there: &Plan| *there == Plan { regression: there.regression.clone(), ..plan.clone() };

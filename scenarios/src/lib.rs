@@ -16,6 +16,7 @@ mod calibration;
 mod campaign;
 mod catalogue;
 mod command;
+mod compat;
 mod corpus;
 mod file_names;
 mod incidents;

@@ -18,6 +18,7 @@ use groundhog_sim::protection::detected_by;
 use groundhog_sim::run::{POLL_BUDGET, RunError, RunOptions, run};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -116,6 +117,10 @@ pub struct Terms<'a> {
     pub starts: u64,
     /// Whether the first failing plan of each is cut down.
     pub shrinks: bool,
+    /// The folder to write minimal cases to, if any.
+    pub out: Option<&'a Path>,
+    /// Whether seeds are generated with swarm testing.
+    pub swarm: bool,
     /// Injected bugs that are examined at the same time.
     pub jobs: usize,
     /// Set to stop.
@@ -137,7 +142,7 @@ impl Terms<'_> {
 /// When a run cannot be made.
 pub fn examine(bug: Bug, terms: &Terms<'_>) -> Result<Option<Case>> {
     let (begun, scenario) = (Instant::now(), scenario_of(bug)?);
-    let target = target::find(scenario, &[])?.remove(0);
+    let target = target::swarmed(target::find(scenario, &[])?, terms.swarm)?.remove(0);
     let run = |seed, bugs: &[Bug]| -> Result<(Plan, Outcome), RunError> {
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, bugs) };
         let outcome = run(&plan, RunOptions { stop: Arc::clone(&terms.stop), ..RunOptions::default() })?;
@@ -182,6 +187,9 @@ pub fn examine(bug: Bug, terms: &Terms<'_>) -> Result<Option<Case>> {
         let budget = Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shown: false };
         match shrinking::shrink(plan, case.outcome.invariant, Some(*fingerprint), &budget, terms.give_up) {
             Ok(small) => {
+                if let Some(folder) = terms.out {
+                    small.write(&folder.join(format!("{}.json", groundhog_reports::file_stem(bug.id()))))?;
+                }
                 let (size, one_minimal, words) = (small.shrunk.to, small.shrunk.one_minimal, small.line());
                 case.shrunk = Some(Shrunk { seed: plan.seed, size, one_minimal, words });
             }

@@ -1,6 +1,7 @@
 //! What a person asks to run: a scenario of the catalogue, all of them, a scenario file, or a plan; and other names of the call.
 
 use crate::catalogue::{CATALOGUE, plans};
+use crate::compat;
 use crate::print::text;
 use crate::scenario_file::{self, Setting, nearest};
 use groundhog_engine::bugs::Bug;
@@ -112,6 +113,7 @@ pub fn unusable(path: &Path) -> impl Fn(std::io::Error) -> String {
 
 /// Reads the id of an invariant.
 pub fn invariant(id: &str) -> Result<String, String> {
+    let id = compat::invariant(id);
     let ids = || protection::invariants().into_iter().map(|invariant| invariant.id);
     ids().find(|known| *known == id).map(str::to_owned).ok_or_else(|| unknown("invariant", id, ids()))
 }
@@ -155,7 +157,7 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
         Ok(Source::Scenario(Box::new(scenario)))
     };
     let plan = |text: &str| -> Result<Target, String> {
-        let plan = Plan::from_json(text).map_err(|error| format!("{name}: {error}"))?;
+        let plan = compat::side_files::parse_plan(Path::new(name), text)?;
         let plan = target(name.to_owned(), Source::Plan(Box::new(plan)), false);
         plan.draws("--profile", settings.iter().any(|setting| setting.key == scenario_file::profile::KEY))?;
         plan.draws("--set", !settings.is_empty()).map(|()| plan)

@@ -22,7 +22,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let find = |asked: &str| -> Vec<&Named> {
         known.iter().filter(|named| plain(named.name) == plain(asked)).collect()
     };
-    let mut found = find(&asked);
+    let mut found = find(crate::compat::invariant(&asked));
     if found.is_empty() {
         // A figure of a night is several words, such as "latency control p99".
         let words: Vec<_> = asked.split(' ').map(find).collect();

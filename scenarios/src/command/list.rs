@@ -103,7 +103,9 @@ fn json(kinds: &[Kind]) -> String {
     };
     let of_kind =
         |kind: &Kind| (text::id(kind), names::all(*kind).iter().map(|named| one(*kind, named)).collect());
-    text::as_json(&kinds.iter().map(of_kind).collect::<serde_json::Map<_, _>>())
+    let mut topics = kinds.iter().map(of_kind).collect();
+    crate::compat::command_line::add_old_topics(&mut topics);
+    text::as_json(&topics)
 }
 
 #[cfg(test)]

@@ -30,6 +30,7 @@ pub use pasted::{command, given, this_call};
 
 use crate::campaign::check;
 use crate::catalogue::CATALOGUE;
+use crate::compat::command_line;
 use crate::print::text;
 use crate::target::unusable;
 use bench::Bench;
@@ -138,14 +139,22 @@ pub static COMMANDS: LazyLock<Vec<clap::Command>> = LazyLock::new(|| {
     Cli::command().get_subcommands().filter(|command| !command.is_hide_set()).cloned().collect()
 });
 
+/// Parses the arguments of this process. Exits if they are invalid or ask for help.
+fn parse_arguments() -> clap::ArgMatches {
+    // A negative number is a wrong value, and no option that nobody knows.
+    let cli = Cli::command().mut_subcommands(|command| command.allow_negative_numbers(true));
+    command_line::parse(cli.term_width(text::width().min(100)), time)
+}
+
 /// Does what the command line says.
 pub fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
         text::err(format_args!("error: groundhog has a defect, please report it: {panic}\n"));
     }));
-    // A negative number is a wrong value, and no option that nobody knows.
-    let cli = Cli::command().mut_subcommands(|command| command.allow_negative_numbers(true));
-    let called = cli.term_width(text::width().min(100)).get_matches();
+    let called = parse_arguments();
+    if let Some(limit) = command_line::shrink_time(&called) {
+        crate::shrinking::set_time_limit(limit);
+    }
     let command = Cli::from_arg_matches(&called).unwrap_or_else(|error| error.exit()).command;
     if let Err(error) = options::apply_environment() {
         text::err(format_args!("error: {error}\n"));
@@ -163,6 +172,8 @@ pub fn main() -> ExitCode {
         Some(Command::Size(Question::SlotFloor(arguments))) => size::slot_floor::main(&arguments),
         Some(Command::Size(Question::Custody(arguments))) => size::custody::main(&arguments),
         Some(Command::Bench(Bench::Admissions(arguments))) => bench::admissions::main(&arguments),
+        Some(Command::Bench(Bench::Retained(arguments))) => bench::retained::main(&arguments),
+        Some(Command::Bench(Bench::Swarm(arguments))) => bench::swarm::main(&arguments),
         Some(Command::Bench(Bench::World(arguments))) => bench::world::main(&arguments),
         Some(Command::Calibrate(arguments)) => calibrate::main(&arguments),
         Some(Command::SelfTest(arguments)) => self_test::main(&arguments),

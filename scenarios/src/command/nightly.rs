@@ -304,7 +304,17 @@ impl Worker<'_> {
         }
         let (from, stop) = (self.night.first_seed, Arc::default());
         let give_up = || self.results.give_up(self.monitor);
-        let terms = Terms { seeds: SEEDS, from, starts: 1, shrinks: false, jobs, stop, give_up: &give_up };
+        let terms = Terms {
+            seeds: SEEDS,
+            from,
+            starts: 1,
+            swarm: false,
+            shrinks: false,
+            out: None,
+            jobs,
+            stop,
+            give_up: &give_up,
+        };
         let examine = || self_test::examine_all(bugs, &terms, |_| {});
         let examined = self.until(self.part(SELF_TEST_PER_MILLE), &terms.stop, examine);
         let error = examined.as_ref().err().map(ToString::to_string);

@@ -36,7 +36,8 @@ pub fn this_call() -> String {
 
 /// Those of these options that this call was given, each after a blank.
 pub fn given(options: &[&str]) -> String {
-    let (mut command, mut called) = (Cli::command(), Cli::command().get_matches());
+    let mut command = Cli::command();
+    let mut called = super::parse_arguments();
     while let Some((name, inner)) = called.remove_subcommand() {
         command = command.find_subcommand(&name).expect("it was called").clone();
         called = inner;

@@ -1,7 +1,7 @@
 //! `groundhog self-test`: is every injected bug detected, how soon, by the invariant that is named for it, in how
 //! small a case?
 
-use super::{Jobs, Result, command, enough_seeds, given, interrupted, print_failures};
+use super::{Jobs, Result, command, enough_seeds, given, interrupted, print_failures, taken};
 use crate::campaign::monitor::watched;
 use crate::campaign::{pool, signals};
 use crate::catalogue::scenario_of;
@@ -14,6 +14,7 @@ use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, counted, exit};
 use groundhog_sim::protection;
 use std::fmt::Write;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -38,6 +39,12 @@ pub struct Arguments {
     /// Do not shrink the first failing seed of each injected bug.
     #[arg(long)]
     no_shrink: bool,
+    /// Generate each seed with fault kinds off, light or heavy.
+    #[arg(long, hide = true)]
+    swarm: bool,
+    /// Write each minimal case to this folder.
+    #[arg(long, value_name = "DIR", hide = true, conflicts_with_all = ["quick", "no_shrink"])]
+    out: Option<PathBuf>,
     #[command(flatten)]
     jobs: Jobs,
     /// Print how each injected bug fared, and not only those that are not detected.
@@ -56,7 +63,7 @@ const GRACE: Duration = Duration::from_secs(20);
 
 /// Examines them.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let Arguments { seeds, from, json, .. } = *arguments;
+    let Arguments { seeds, from, swarm, json, .. } = *arguments;
     let every = protection::bugs();
     let bugs = if arguments.bugs.is_empty() { &every } else { &arguments.bugs };
     let starts = if arguments.quick { 1 } else { arguments.starts };
@@ -66,14 +73,16 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let (began, width) = (Instant::now(), text::width());
     let give_up = || print_failures(&[interrupted("before it was done")], json);
     let (jobs, stop) = (arguments.jobs.threads(), Arc::default());
-    let terms = Terms { seeds, from, starts, shrinks, jobs, stop, give_up: &give_up };
+    let folder = arguments.out.as_deref().map(|out| taken(out, None)).transpose()?;
+    let out = folder.as_ref().map(|folder| folder.path());
+    let terms = Terms { seeds, from, starts, swarm, shrinks, out, jobs, stop, give_up: &give_up };
     let cases = examine_all(bugs, &terms, |case| {
         let is_wanted = arguments.verbose || !arguments.bugs.is_empty() || !case.is_well();
         if is_wanted && !json {
             text::out(&told(case, width));
         }
     })?;
-    let options = given(&["seeds", "from", "starts", "quick", "no-shrink"]);
+    let options = given(&["seeds", "from", "starts", "quick", "no-shrink", "swarm"]);
     let mut failures = failures(&cases, &|case| command(["self-test", case.bug]) + &options);
     if cases.len() < bugs.len() {
         failures.push(interrupted(format!("{} injected bugs were not examined", bugs.len() - cases.len())));

@@ -1,6 +1,7 @@
 //! What a scenario file gives, with `--set` on top, and of every error where it is, what was expected and what was probably
 //! meant.
 
+use crate::compat;
 use groundhog_sim::plan::{Draw, Key, Notation};
 use groundhog_sim::protection;
 use std::ops::RangeInclusive;
@@ -62,11 +63,12 @@ impl<'a> Reader<'a> {
             ScenarioError { place: reader.line(at), what: error.message().to_owned() }
         })?;
         for (name, value) in table.into_inner() {
-            let (at, name) = (name.span().start, name.into_inner());
+            let at = name.span().start;
+            let name = compat::scenario_key(name.get_ref(), reader.sections());
             let is_section = reader.sections().any(|section| section == name);
             let given = |key, at, value| Given { key, at, value, is_setting: false };
             match (is_section, value.get_ref()) {
-                (false, _) => reader.given.push(given(name.into_owned(), at, value)),
+                (false, _) => reader.given.push(given(name, at, value)),
                 (true, DeValue::Table(section)) => {
                     let keys = section.iter().map(|(key, value)| {
                         given(format!("{name}.{}", key.get_ref()), key.span().start, value.clone())
@@ -75,20 +77,32 @@ impl<'a> Reader<'a> {
                 }
                 (true, other) => {
                     let what = format!("expected a table [{name}], found {}", other.type_str());
-                    return Err(reader.error(&given(name.into_owned(), at, value.clone()), at, what));
+                    return Err(reader.error(&given(name, at, value.clone()), at, what));
                 }
             }
         }
+        reader.reject_repeated_keys()?;
         Ok(reader)
+    }
+
+    /// TOML forbids repeating a key, but a file can set one under both the old and the new name of its section.
+    fn reject_repeated_keys(&self) -> Result<()> {
+        let mut seen = std::collections::BTreeSet::new();
+        let mut known = self.given.iter().filter(|given| self.known.contains(&given.key.as_str()));
+        match known.find(|given| !seen.insert(given.key.clone())) {
+            Some(given) => Err(self.error(given, given.at, "this key is set twice".to_owned())),
+            None => Ok(()),
+        }
     }
 
     /// Puts settings on top.
     pub fn set(&mut self, settings: &'a [Setting]) {
+        let sections: Vec<&str> = self.sections().collect();
         self.given.extend(settings.iter().map(|Setting { key, value: text }| {
             // What is no TOML value is a bare word.
             let word = || Spanned::new(0..text.len(), DeValue::String(text.into()));
             let value = DeValue::parse(text).unwrap_or_else(|_| word());
-            Given { key: key.clone(), at: 0, value, is_setting: true }
+            Given { key: compat::scenario_key(key, sections.iter().copied()), at: 0, value, is_setting: true }
         }));
     }
 

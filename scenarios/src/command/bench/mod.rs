@@ -1,6 +1,8 @@
 //! `groundhog bench`: how fast it is here, in this machine's real time.
 
 pub mod admissions;
+pub mod retained;
+pub mod swarm;
 pub mod world;
 
 use clap::Subcommand;
@@ -11,6 +13,10 @@ use std::time::Duration;
 pub enum Bench {
     Admissions(admissions::Arguments),
     World(world::Arguments),
+    #[command(hide = true)]
+    Retained(retained::Arguments),
+    #[command(hide = true)]
+    Swarm(swarm::Arguments),
 }
 
 /// `things` a second, rounded down.

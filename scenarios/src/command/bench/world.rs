@@ -128,7 +128,7 @@ impl Arguments {
 }
 
 /// Runs a plan, alone in this process. Gives how long the run had a core; that of one that went wrong says nothing.
-fn timed(plan: &Plan, run: Run) -> Result<(Outcome, Duration), Box<Failure>> {
+pub(super) fn timed(plan: &Plan, run: Run) -> Result<(Outcome, Duration), Box<Failure>> {
     let processor_time = || {
         let time = clock_gettime(ClockId::ProcessCPUTime);
         Duration::new(time.tv_sec.cast_unsigned(), time.tv_nsec as u32)

@@ -133,6 +133,9 @@ pub struct Clear {
     /// The table.
     #[arg(value_name = "TABLE", value_parser = named::<Table>)]
     table: Option<Table>,
+    /// The stream's network id. Needed only if the store's records do not determine it.
+    #[arg(long, value_name = "ID", requires = "destination", hide = true)]
+    network_id: Option<u32>,
     /// Do it.
     #[arg(long)]
     yes: bool,
@@ -183,8 +186,11 @@ fn record(arguments: &Clear, records: &[Inspected]) -> Result<(RecordName, Optio
     let (origin, destination) = (did(first)?, did(destination)?);
     let told = records.iter().filter_map(|record| record.spells.map(|(_, stream)| stream.network_id));
     let told = told.collect::<BTreeSet<NetworkId>>();
-    let untold = "the store does not tell which overlay the stream is of; name it by its record's file";
-    let network_id = told.first().copied().filter(|_| told.len() == 1).ok_or(untold)?;
+    let network_id = match (arguments.network_id, told.first()) {
+        (Some(id), _) => NetworkId(id),
+        (None, Some(id)) if told.len() == 1 => *id,
+        _ => return Err("the store's records do not determine the network id; pass --network-id".into()),
+    };
     let stream = StreamKey { network_id, origin, destination, class };
     Ok((record_name(&storage_key(table, &stream)), Some(table)))
 }

@@ -17,7 +17,7 @@ use clap::Args;
 use groundhog_reports::{Exit, RunFolder, count, moved};
 use groundhog_sim::explore::sweep::{self, Done, Job, MOST_DEPTH, Runner, Settings, Stopped, Survey, Tally};
 use groundhog_sim::ledger::LedgerOptions;
-use groundhog_sim::plan::{Crypto, Plan};
+use groundhog_sim::plan::{Crypto, FaultKind, Plan};
 use groundhog_sim::run::{RunError, RunOptions};
 use groundhog_sim::units::{NodeId, SimTime};
 use serde::{Deserialize, Serialize};
@@ -61,6 +61,12 @@ pub struct Arguments {
     /// First deaths before this simulated time, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     until: Option<u64>,
+    /// Downtime after each crash, in simulated microseconds.
+    #[arg(long, value_name = "US", hide = true, default_value_t = sweep::DOWN_US, value_parser = clap::value_parser!(u64).range(..=3_600_000_000))]
+    down_us: u64,
+    /// Maximum number of disk images to run for one crash.
+    #[arg(long, value_name = "N", hide = true, default_value_t = sweep::MOST_IMAGES as u32, value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
+    most_images: u32,
     /// Stop at the first run that breaks an invariant, instead of counting on.
     #[arg(long)]
     first: bool,
@@ -141,11 +147,11 @@ impl<'a> Sweep<'a> {
             nodes: nodes.into_iter().collect(),
             depth: arguments.depth,
             within: at(arguments.from, 0)..at(arguments.until, u64::MAX),
-            ..Settings::default()
+            most_images: arguments.most_images as usize,
         };
         // An interrupted sweep goes on in its folder.
         let usual = || PathBuf::from("out").join(format!("sweep-{}-{}", plan.scenario, plan.seed));
-        let name = journal_name(&plan, &settings, arguments.invariants);
+        let name = journal_name(&plan, &settings, arguments);
         let folder = taken(&arguments.out.clone().unwrap_or_else(usual), Some(&name))?;
         let journal = folder.path().join(name);
         if let (false, Some(earlier)) = (journal.exists(), moved(&journal)) {
@@ -154,6 +160,17 @@ impl<'a> Sweep<'a> {
         let (began, monitor) = (Instant::now(), Monitor::listen(LIMITS)?);
         let (progress, known) = (Progress::new(None, "runs"), Mutex::default());
         Ok(Self { arguments, target, plan, settings, folder, journal, began, monitor, progress, known })
+    }
+
+    /// Applies `--down-us` to the crashes that the sweep added to `struck`. They have the highest fault ids.
+    fn with_downtime(&self, mut struck: Plan) -> Plan {
+        let last_planned = self.plan.faults.iter().map(|fault| fault.id).max();
+        for fault in struck.faults.iter_mut().filter(|fault| Some(fault.id) > last_planned) {
+            if let FaultKind::Crash { down_us, .. } = &mut fault.kind {
+                *down_us = self.arguments.down_us;
+            }
+        }
+        struck
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -258,6 +275,7 @@ impl Runner for &Sweep<'_> {
         };
         let mut all = Vec::with_capacity(jobs.len());
         let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
+        let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
         pool::run(self.arguments.jobs.threads(), jobs, work, |_, done| all.push(done));
         if self.monitor.is_stopped() {
             return None;
@@ -282,10 +300,10 @@ pub struct Part {
 }
 
 /// The file of the journal of a sweep: it names the plan, what of it is swept, which invariants are asked, and the program.
-fn journal_name(plan: &Plan, settings: &Settings, invariants: Invariants) -> String {
+fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> String {
     let mut hash = Sha256::new_with_prefix(b"groundhog sweep\0");
     hash.update(plan.to_json());
-    hash.update(format!("{settings:?} {invariants:?}"));
+    hash.update(format!("{settings:?} {:?} {}", arguments.invariants, arguments.down_us));
     // Another build may do other things; where the system does not say what the program is, its version has to do.
     let program = crate::campaign::executable::path().and_then(fs::metadata);
     let built = program.and_then(|program| Ok((program.len(), program.modified()?)));

@@ -52,10 +52,15 @@ impl Sweep<'_> {
         unwritten.tell(&mut failures);
         let exit = exit(&failures);
         if self.arguments.json {
+            let ran_every_image = known.tally.levels.iter().all(|level| level.beyond == 0);
+            let is_complete =
+                ran_every_image && known.stopped.is_none() && known.points == known.survey.points();
             text::json(&serde_json::json!({
                 "scenario": self.target.scenario(),
                 "seed": self.plan.seed,
                 "bugs": self.plan.bugs,
+                "flaws": self.plan.bugs,
+                "complete": is_complete,
                 "verdict": exit,
                 "exit_code": exit.code(),
                 "failures": failures,
@@ -131,7 +136,7 @@ impl Sweep<'_> {
     ) -> Vec<Failure> {
         // The first failing point of an invariant, as a plan of its own.
         let (invariant, folder) = (point.invariant, self.folder.path());
-        let struck = struck(&self.plan, &point.broken.deaths);
+        let struck = self.with_downtime(struck(&self.plan, &point.broken.deaths));
         let plan = Plan { shows: Some(invariant.to_owned()), ..struck };
         let file = (format!("sweep-{}.json", point.number), plan.to_json());
         let written = unwritten.take(write_files(folder, &[file]));

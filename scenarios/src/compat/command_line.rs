@@ -1,0 +1,78 @@
+//! Old command and flag names. They are added only for parsing, so help, manual pages and completions omit them.
+
+use clap::{Arg, ArgMatches, Command};
+use serde_json::{Map, Value};
+use std::ffi::OsString;
+use std::time::Duration;
+
+const RENAMED_FLAGS: [(&str, &str); 3] = [("flaw", "bug"), ("law", "invariant"), ("laws", "invariants")];
+
+const RENAMED_TOPICS: [(&str, &str); 4] =
+    [("laws", "invariants"), ("flaws", "bugs"), ("marks", "coverage"), ("limits", "deviations")];
+
+const SHRINK_FOR: &str = "shrink-for";
+
+/// Parses the arguments of this process, in their current or old spelling.
+pub fn parse(command: Command, parse_time: fn(&str) -> Result<Duration, String>) -> ArgMatches {
+    let shrink_for =
+        Arg::new(SHRINK_FOR).long(SHRINK_FOR).value_name("TIME").value_parser(parse_time).hide(true);
+    let command = with_flag_aliases(command).mut_subcommands(|command| match command.get_name() {
+        "run" | "sweep" => command.arg(&shrink_for),
+        "self-test" => command.arg(&shrink_for).alias("convict"),
+        _ => command,
+    });
+    command.get_matches_from(rewritten(std::env::args_os().collect()))
+}
+
+/// The value of `--shrink-for`.
+pub fn shrink_time(matches: &ArgMatches) -> Option<Duration> {
+    matches.subcommand()?.1.try_get_one(SHRINK_FOR).ok()?.copied()
+}
+
+fn with_flag_aliases(command: Command) -> Command {
+    command.mut_subcommands(with_flag_aliases).mut_args(|argument| {
+        match RENAMED_FLAGS.iter().find(|(_, new)| argument.get_long() == Some(*new)) {
+            Some((old, _)) => argument.alias(*old),
+            None => argument,
+        }
+    })
+}
+
+/// Rewrites the forms that a clap alias cannot express.
+fn rewritten(mut words: Vec<OsString>) -> Vec<OsString> {
+    match words.get(1).and_then(|word| word.to_str()) {
+        Some("keep") => {
+            let mut replacement = vec!["corpus", "add"];
+            if !words.iter().any(|word| word.to_string_lossy().starts_with("--corpus")) {
+                replacement.push("--corpus=scenarios/corpus");
+            }
+            words.splice(1..2, replacement.into_iter().map(OsString::from));
+        }
+        Some("corpus") => {
+            if let Some(index) = words.iter().position(|word| word == "--list") {
+                words.remove(index);
+                words.insert(2, "list".into());
+            }
+        }
+        Some("list") => {
+            for word in &mut words[2..] {
+                if let Some((_, new)) = RENAMED_TOPICS.iter().find(|(old, _)| *word == *old) {
+                    *word = (*new).into();
+                }
+            }
+        }
+        _ => {}
+    }
+    words
+}
+
+/// Repeats the topics of `list --json` under their old keys, unless the caller used the new name.
+pub fn add_old_topics(topics: &mut Map<String, Value>) {
+    for (old, new) in RENAMED_TOPICS {
+        if let Some(topic) = topics.get(new).cloned()
+            && !std::env::args_os().any(|word| word == new)
+        {
+            topics.insert(old.to_owned(), topic);
+        }
+    }
+}

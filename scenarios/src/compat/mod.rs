@@ -1,0 +1,38 @@
+//! Compatibility with release 84f2efc. `docs/compatibility.md` lists what is supported.
+
+pub mod command_line;
+pub mod side_files;
+
+use crate::print::text;
+
+const RENAMED_SECTIONS: [(&str, &str); 2] = [("engines", "config"), ("limits", "deviations")];
+
+/// Invariants that were removed, each with the one that checks the same code.
+const REPLACED_INVARIANTS: [(&str, &str); 5] = [
+    ("commit/order", "commit/release"),
+    ("commit/fail-closed", "commit/undo-digest"),
+    ("commit/undo", "commit/undo-digest"),
+    ("streams/bad-records-told", "streams/bad-records"),
+    ("streams/counters-told", "streams/counters"),
+];
+
+/// The current spelling of a scenario key or section. A third-party protection may define a section with an old name,
+/// so nothing in `known_sections` is renamed.
+pub fn scenario_key<'a>(key: &str, mut known_sections: impl Iterator<Item = &'a str>) -> String {
+    let (section, rest) = key.split_at(key.find('.').unwrap_or(key.len()));
+    match RENAMED_SECTIONS.iter().find(|(old, _)| *old == section) {
+        Some((_, new)) if !known_sections.any(|known| known == section) => format!("{new}{rest}"),
+        _ => key.to_owned(),
+    }
+}
+
+/// The current id of an invariant. Prints a note if it replaces a removed one.
+pub fn invariant(id: &str) -> &str {
+    match REPLACED_INVARIANTS.iter().find(|(old, _)| *old == id) {
+        Some((_, new)) if crate::BROUGHT.get().is_none() => {
+            text::err(format_args!("note: the invariant {id} was removed; using {new} instead\n"));
+            new
+        }
+        _ => id,
+    }
+}

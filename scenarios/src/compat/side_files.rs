@@ -1,0 +1,52 @@
+//! Format 1 kept a plan's invariant in a side file: `NAME.toml` for a regression case, `NAME.txt` for a minimal case.
+
+use crate::target::{self, read_text, unusable};
+use groundhog_sim::plan::{Plan, Regression};
+use serde::Deserialize;
+use std::path::Path;
+
+#[derive(Deserialize)]
+struct PlanHeader {
+    format: u32,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct CorpusSideFile {
+    format: u32,
+    law: String,
+    kept: String,
+    reason: String,
+}
+
+/// Parses `text`, the plan stored at `path`. If it has format 1, also reads its side file.
+pub fn parse_plan(path: &Path, text: &str) -> Result<Plan, String> {
+    let mut plan = Plan::from_json(text).map_err(|error| format!("{}: {error}", path.display()))?;
+    if !serde_json::from_str(text).is_ok_and(|header: PlanHeader| header.format == 1) {
+        return Ok(plan);
+    }
+    if let Ok(description) = read_text(&path.with_extension("txt")) {
+        let first_line = description.lines().next().unwrap_or_default();
+        plan.shows = plan.shows.or_else(|| target::invariant(first_line).ok());
+    }
+    let side_file = path.with_extension("toml");
+    if side_file.exists() {
+        let text = read_text(&side_file).map_err(unusable(&side_file))?;
+        apply(&text, &mut plan).map_err(|error| format!("{}: {error}", side_file.display()))?;
+    }
+    Ok(plan)
+}
+
+fn apply(side_file: &str, plan: &mut Plan) -> Result<(), Box<dyn std::error::Error>> {
+    // A plan may share its name with the scenario that it was generated from.
+    if side_file.parse::<toml::Table>()?.contains_key("nodes") {
+        return Ok(());
+    }
+    let CorpusSideFile { format, law, kept, reason } = toml::from_str(side_file)?;
+    if format != 1 {
+        return Err(format!("expected format 1, found {format}").into());
+    }
+    plan.shows = Some(target::invariant(&law)?);
+    plan.regression = Some(Regression { added: kept, reason });
+    Ok(())
+}
