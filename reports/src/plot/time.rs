@@ -2,7 +2,7 @@
 
 use super::theme::{Colour, FAILED, FAULT};
 use super::{Axis, Band, Line, Plot, place};
-use crate::format::{count, counted, round_duration};
+use crate::format::{counted, decimal, round_duration};
 use crate::sections::span_words;
 use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
 use groundhog_sim::outcome::{FaultSpan, Outcome};
@@ -42,13 +42,14 @@ fn rates(figure: &Figure, outcome: &Outcome) -> Option<Plot> {
     // A week with a message a minute is told by the hour.
     let is_frequent = u128::from(most) * u128::from(NS_PER_S) >= u128::from(outcome.slice_ns);
     let (unit_ns, unit) = if is_frequent { (NS_PER_S, "second") } else { (3_600 * NS_PER_S, "hour") };
+    // In thousandths, so that a few events a day do not round to zero.
     let rate = |count: &u64| {
-        let rate = u128::from(*count) * u128::from(unit_ns) / u128::from(outcome.slice_ns.max(1));
+        let rate = 1_000 * u128::from(*count) * u128::from(unit_ns) / u128::from(outcome.slice_ns.max(1));
         u64::try_from(rate).unwrap_or(u64::MAX)
     };
     let lines = counts.iter().map(|(name, counts)| (*name, counts.iter().map(rate).collect())).collect();
     let about = format!("{} per {unit}", figure.title);
-    Some(plot(about, &lines, Axis::linear(rate(&most), 6, count), outcome))
+    Some(plot(about, &lines, Axis::linear(rate(&most), 6, |rate| decimal(place(rate) / 1_000.0)), outcome))
 }
 
 /// The share of each limit that was in use, and along the top the spans that were counted; `None` where nothing was in use.
