@@ -58,5 +58,7 @@ fn trials(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Markup {
         }
         cells
     };
-    table(&head, &search.trials.iter().map(row).collect::<Vec<_>>())
+    let mut sorted: Vec<&Trial> = search.trials.iter().collect();
+    sorted.sort_by(|one, other| one.value.total_cmp(&other.value));
+    table(&head, &sorted.into_iter().map(row).collect::<Vec<_>>())
 }

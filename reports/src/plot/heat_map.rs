@@ -65,9 +65,10 @@ fn shade(coordinate: f64, thresholds: &[(f64, String)]) -> (String, Colour, f64)
         return ("infinite (undelivered)".to_owned(), FAILED, STRONGEST + 0.01);
     }
     let level = thresholds.partition_point(|(threshold, _)| *threshold < coordinate);
-    let name = match (thresholds.get(level), thresholds.last()) {
-        (Some((_, upper)), _) => format!("\u{2264} {upper}"),
-        (None, Some((_, highest))) => format!("> {highest}"),
+    let name = match (thresholds[..level].last(), thresholds.get(level)) {
+        (Some((_, lower)), Some((_, upper))) => format!("{lower} to {upper}"),
+        (None, Some((_, upper))) => format!("up to {upper}"),
+        (Some((_, lower)), None) => format!("over {lower}"),
         (None, None) => String::new(),
     };
     let share = place(level as u64) / place(thresholds.len().max(1) as u64);

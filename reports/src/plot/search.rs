@@ -43,8 +43,13 @@ fn chart(report: &SearchReport, series: &[Series<'_>]) -> Plot {
     metrics.dedup_by(|one, other| one.name == other.name);
     let bounds = || metrics.iter().flat_map(|metric| &metric.bounds);
     let values = series.iter().flat_map(|one| one.search.measurements(one.metric)).map(|(_, value)| value);
-    let y_scale = Scale::covering(values.chain(bounds().map(|(_, bound)| *bound))).including_zero();
-    let y = y_scale.axis(8, |value| metrics[0].unit.format(value));
+    let y_scale = Scale::covering(values.clone().chain(bounds().map(|(_, bound)| *bound))).including_zero();
+    let mut y = y_scale.axis(8, |value| metrics[0].unit.format(value));
+    if values.clone().any(f64::is_infinite) {
+        // Infinite values are drawn at the top edge, which must not read as a finite tick.
+        y.until += (y.until - y.from) / 10.0;
+        y.labels.push((y.until, "infinite".to_owned()));
+    }
     let names: Vec<&str> = metrics.iter().map(|metric| metric.name.as_str()).collect();
     let title = format!("{} by {}", names.join(", "), report.varied_key);
     let (mut plot, x_scale) = against_varied_key(report, &title, y);
