@@ -1,6 +1,6 @@
 //! Output files as other tools read them.
 
-use crate::common::{err, groundhog_in, out};
+use crate::common::{SMALL_SEARCH, err, groundhog_in, out};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
@@ -40,6 +40,9 @@ fn every_kind_of_summary_matches_the_schema() {
         ("run crash-mid-batch --seed 7", 0),
         ("run crash-mid-batch --seed 7 --max-polls 100", 3),
         ("run handler-rejects --seeds 2 --bug no-registry --no-shrink", 1),
+        ("size slot-floor --floor 4 --pool 40 --slots 1 --rotations 0", 0),
+        ("size custody --lost 1 --lifetimes 600", 0),
+        (SMALL_SEARCH, 0),
     ];
     for (line, exit_code) in commands {
         let folder = output_of(line, exit_code);
@@ -48,9 +51,9 @@ fn every_kind_of_summary_matches_the_schema() {
         assert!(result.status.success(), "{line}: {}", err(&result));
 
         let mut summary = read_json(&path);
-        summary["undocumented"] = true.into();
+        summary["kind"] = "unknown".into();
         fs::write(&path, summary.to_string()).unwrap();
-        assert!(!validate(&path).status.success(), "{line}: the schema accepts any field");
+        assert!(!validate(&path).status.success(), "{line}: the schema accepts any kind");
     }
 }
 

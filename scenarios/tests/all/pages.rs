@@ -1,6 +1,6 @@
 //! Pages in a real browser, as wide as a telephone and as a desk: no text is cut off, and no script fails.
 
-use crate::common::{err, groundhog_in, out};
+use crate::common::{SMALL_SEARCH, err, groundhog_in, out};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -69,7 +69,9 @@ fn nothing_on_a_page_is_cut_off_and_no_script_fails() {
     call(&["run", "crash-mid-batch", "--seed", "2", "--bug", "no-directory-flush", "--out", "one"]);
     let night = ["nightly", "handler-rejects", "registry-flood", "--from", "5", "--seeds", "2"];
     call(&[&night[..], &["--bug", "no-registry", "--history", "history", "--out", "night"]].concat());
-    for page in ["one/report.html", "night/report.html", "night/nightly.html"] {
+    let search: Vec<&str> = SMALL_SEARCH.split(' ').chain(["--out", "size"]).collect();
+    assert!(groundhog_in(folder.path(), &search).status.success());
+    for page in ["size/report.html", "one/report.html", "night/report.html", "night/nightly.html"] {
         let found = look(&browser, &folder.path().join(page));
         let mut widths: Vec<&str> = found.lines().collect();
         widths.sort_unstable();

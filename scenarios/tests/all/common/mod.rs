@@ -4,6 +4,11 @@ use serde_json::Value;
 use std::path::Path;
 use std::process::{Child, Command, Output};
 
+/// A quick capacity search with two keys and some infinite latencies.
+pub const SMALL_SEARCH: &str = "size steady-registry --vary traffic.rate_per_s=1..60 --require p99<100ms \
+    --by registry.max_entries=15,50 --set traffic.duration_ms=4000 --set traffic.warmup_ms=0 \
+    --set registry.valid_for_s=2 --set crypto=keyed-hash";
+
 /// The command with these arguments, for whoever wants to change something before it runs.
 pub fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_groundhog"));
