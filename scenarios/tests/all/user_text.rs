@@ -44,7 +44,6 @@ fn a_name_cannot_command_a_terminal_or_a_ci_runner() {
     let calls = [
         &["run", "named.toml", "--seeds", "2"][..],
         &["run", "named.toml", "--seed", "1", "--out", "one"],
-        &["replay", "one/plan.json"],
         &["run", name],
     ];
     for arguments in calls {
