@@ -1,5 +1,6 @@
 //! Steady traffic over streams: each sender has one application stream to the receiver, directly or through a relay.
 
+use super::adversaries::retire;
 use super::draft::prelude::*;
 use crate::traffic::{Sender, Traffic};
 
@@ -8,6 +9,8 @@ section! {
     RELAYS RelayKeys traffic {
         /// Relays that the senders share, each with one connection to the receiver. 0 uses relays only if slots run out.
         relays = 0, 0..=10_000;
+        /// 1 if the connections to the receiver open only just before the traffic starts, and get the slots that are left.
+        newcomers = 0, 0..=1;
     }
 }
 
@@ -19,6 +22,9 @@ pub(super) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
     let relays = if route == Route::Links { relay_count(draft, receiver, senders.len()) } else { 0 };
     let relays: Vec<NodeId> = (0..relays).map(|_| draft.add_node()).collect();
     relays.iter().for_each(|relay| draft.add_spoke(*relay, receiver));
+    if draft.roll::<u8>(&RELAYS.newcomers, &mut draft.dice(RELAYS.newcomers.path, 0)) == 1 {
+        connect_late(draft, &senders, &relays);
+    }
     let mut relays = relays.into_iter().cycle();
     for &Sender { node, at_us, count, every_us, bytes, .. } in &senders {
         let via = relays.next();
@@ -31,6 +37,17 @@ pub(super) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
         draft.act(at_us, node, Act::Send(burst));
     }
     senders
+}
+
+/// Every link connects at boot, so a newcomer gives up its slot early and reconnects when it is about to send.
+fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
+    let Some(first) = senders.iter().min_by_key(|sender| sender.at_us) else { return };
+    let margin_us = first.at_us / 20;
+    let away_us = first.at_us - 2 * margin_us;
+    let direct: Vec<NodeId> = senders.iter().map(|sender| sender.node).collect();
+    for node in if relays.is_empty() { &direct } else { relays } {
+        retire(draft, (margin_us, away_us), *node, first.to);
+    }
 }
 
 fn relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> usize {
