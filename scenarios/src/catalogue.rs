@@ -89,6 +89,17 @@ const PLANS: &[Entry] = catalogue! { "plans" ".json"
     "A published incident: a node restarts, and refuses its neighbour's new messages for an hour.",
 };
 
+/// The shipped sizing questions: scenarios with a `[question]` section, which `run all` and nightly runs leave out.
+pub fn questions() -> &'static [Entry] {
+    BROUGHT.get().map_or(QUESTIONS, |_| &[])
+}
+
+const QUESTIONS: &[Entry] = catalogue! { "questions" ".toml"
+    "registry-entries", "registry-rate", "lane-rate", "admission-rate", "guard-peers", "receipts-rate", "handler-time",
+    "honest-floor", "honest-pool", "newcomer-floor", "custody-entries", "custody-loss-rate", "lease-length", "sender-quota",
+    "stream-footprint",
+};
+
 #[cfg(test)]
 mod tests {
     use super::*;

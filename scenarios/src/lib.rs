@@ -29,6 +29,7 @@ mod scenario_file;
 mod self_test;
 mod shrinking;
 mod simulate;
+mod sizing;
 mod target;
 
 use groundhog_sim::protection::{self, Protected};

@@ -1,7 +1,7 @@
 //! Everything that has a name: scenarios, invariants, injected bugs, coverage points, tolerated deviations.
 
 use crate::BROUGHT;
-use crate::catalogue::{CATALOGUE, Entry, plans, scenario_of};
+use crate::catalogue::{CATALOGUE, Entry, plans, questions, scenario_of};
 use crate::command::self_test::SEEDS;
 use crate::command::{COMMANDS, command};
 use crate::scenario_file;
@@ -22,6 +22,8 @@ use std::sync::LazyLock;
 pub enum Kind {
     /// What can be run.
     Scenarios,
+    /// Sizing questions that `groundhog size` answers.
+    Questions,
     /// What is checked.
     Invariants,
     /// What can be made wrong on purpose.
@@ -51,6 +53,7 @@ impl Kind {
     pub const fn one(self) -> &'static str {
         match self {
             Self::Scenarios => "scenario",
+            Self::Questions => "sizing question",
             Self::Invariants => "invariant",
             Self::Bugs => "injected bug",
             Self::Behaviours => "recorded behaviour",
@@ -156,6 +159,10 @@ pub fn all(kind: Kind) -> Vec<Named> {
         Kind::Scenarios => {
             let scenario = |entry: &Entry| named(entry.name, entry.about(), scenario_coverage(entry.name));
             CATALOGUE.iter().chain(plans()).map(scenario).collect()
+        }
+        Kind::Questions => {
+            let answered_by = |entry: &Entry| vec![("answered by", command(["size", entry.name]))];
+            questions().iter().map(|entry| named(entry.name, entry.about(), answered_by(entry))).collect()
         }
         Kind::Invariants => {
             let invariants = protection::invariants();

@@ -1,6 +1,6 @@
 //! What a person asks to run: a scenario of the catalogue, all of them, a scenario file, or a plan; and other names of the call.
 
-use crate::catalogue::{CATALOGUE, plans};
+use crate::catalogue::{CATALOGUE, plans, questions};
 use crate::compat;
 use crate::print::text;
 use crate::scenario_file::{self, Setting, nearest};
@@ -162,7 +162,8 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
         plan.draws("--profile", settings.iter().any(|setting| setting.key == scenario_file::profile::KEY))?;
         plan.draws("--set", !settings.is_empty()).map(|()| plan)
     };
-    let known = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name).map(|entry| {
+    let known = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name);
+    let known = known.chain(questions().iter().filter(|entry| entry.name == name)).map(|entry| {
         let source = scenario(&format!("scenario {}", entry.name), entry.text)?;
         Ok(target(entry.name.to_owned(), source, settings.is_empty()))
     });
@@ -178,7 +179,8 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
         Some("toml") => target(name.to_owned(), scenario(name, &text_of(path)?)?, false),
         Some("json") => plan(&text_of(path)?)?,
         None if !path.exists() => {
-            let names = CATALOGUE.iter().chain(plans()).map(|entry| entry.name).chain(["all"]);
+            let names =
+                CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| entry.name).chain(["all"]);
             return Err(unknown("scenario or file", name, names));
         }
         _ => return Err(format!("{name} is neither a scenario (.toml) nor a plan (.json)")),
@@ -208,7 +210,7 @@ pub fn read_text(path: &Path) -> std::io::Result<String> {
 }
 
 /// The same, wherever a later run moved the file.
-fn text_of(path: &Path) -> Result<String, String> {
+pub fn text_of(path: &Path) -> Result<String, String> {
     let text = read_text(path).or_else(|error| {
         let moved = groundhog_reports::moved(path).ok_or(error)?;
         let (was, is) = (path.display(), moved.display());

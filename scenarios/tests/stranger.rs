@@ -72,6 +72,21 @@ fn main() -> ExitCode {
         ),
         // A scenario has no file that the command knows.
         (&["run", "mistyped"], 2, "error: scenario mistyped:5: load.burst: no such key", "toml"),
+        // Their refusal reasons are metrics.
+        (
+            &[
+                "size",
+                "quiet",
+                "--vary",
+                "traffic.rate_per_s=1..40",
+                "--set=load.bursts=0",
+                "--require",
+                "refused-messages.idle<=100",
+            ],
+            0,
+            "The highest traffic.rate_per_s that meets refused-messages.idle<=100 is",
+            "not bracket",
+        ),
         // Their words are theirs, and no others are.
         (&["explain", "idle"], 0, "idle   replay protection", "streams"),
         (&["explain", "replay"], 0, "replay   command", "verdict"),

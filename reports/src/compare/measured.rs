@@ -93,6 +93,9 @@ fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
         let what = format!("expected format {FORMAT}, which this version reads, found {}", summary["format"]);
         return Err(malformed(what));
     }
+    if summary["kind"] == "size" || summary["kind"] == "size-ramp" {
+        return Err(malformed("expected the summary of `run`, found that of `size`".to_owned()));
+    }
     if let Some(scenarios) = summary["scenarios"].as_array() {
         return Ok(scenarios.iter().map(|scenario| of_scenario(scenario, &summary["command"])).collect());
     }

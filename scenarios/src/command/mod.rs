@@ -37,7 +37,6 @@ use bench::Bench;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::Shell;
 use groundhog_reports::Exit;
-use size::Question;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::LazyLock;
@@ -91,9 +90,8 @@ enum Command {
     /// Keep what scenarios come to, to compare later versions with it.
     #[command(subcommand)]
     Baseline(baseline::What),
-    /// How much load does a limit take?
-    #[command(subcommand)]
-    Size(Question),
+    /// Find the load that a limit sustains, or the limit that a load needs.
+    Size(size::Arguments),
     /// How fast are the engine and the simulator on this machine?
     #[command(subcommand)]
     Bench(Bench),
@@ -169,8 +167,7 @@ pub fn main() -> ExitCode {
         Some(Command::Sweep(arguments)) => sweep::main(&arguments),
         Some(Command::Compare(arguments)) => compare::main(&arguments),
         Some(Command::Baseline(what)) => baseline::main(&what),
-        Some(Command::Size(Question::SlotFloor(arguments))) => size::slot_floor::main(&arguments),
-        Some(Command::Size(Question::Custody(arguments))) => size::custody::main(&arguments),
+        Some(Command::Size(arguments)) => size::main(&arguments),
         Some(Command::Bench(Bench::Admissions(arguments))) => bench::admissions::main(&arguments),
         Some(Command::Bench(Bench::Retained(arguments))) => bench::retained::main(&arguments),
         Some(Command::Bench(Bench::Swarm(arguments))) => bench::swarm::main(&arguments),

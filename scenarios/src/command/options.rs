@@ -50,7 +50,7 @@ pub struct Polls {
 }
 
 /// How plans are drawn from a scenario.
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub struct Drawing {
     /// Change one key of the scenario, such as nodes=1000 or links.channels=2.
     #[arg(long, value_name = "KEY=VALUE", value_parser = target::setting)]

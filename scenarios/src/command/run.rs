@@ -14,6 +14,7 @@ use crate::print::text;
 use crate::results::{Results, Shown, causes, failures};
 use crate::shrinking::Budget;
 use crate::simulate::{Invariants, Manner};
+use crate::sizing::requirement::Requirement;
 use crate::target::{self, Source, Target};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
@@ -46,6 +47,9 @@ pub struct Arguments {
     pub jobs: Jobs,
     #[command(flatten)]
     pub drawing: Drawing,
+    /// Exit with 5 unless a metric, over all seeds, meets a requirement such as 'p99<100ms'; repeatable
+    #[arg(long, value_name = "EXPR", value_parser = Requirement::parse)]
+    require: Vec<Requirement>,
     /// Check only invariants of one kind.
     #[arg(long, value_enum, default_value_t)]
     pub invariants: Invariants,
@@ -182,6 +186,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let reason = monitor.during(&give_up, || monitor.until(end, stop, &give_up, runs));
     results.runs_are_done();
+    let met = results.check_requirements(&arguments.require);
     // A plan that was cut down already is not again.
     let is_whole = arguments.plant.is_none() && !campaign.targets.iter().any(is_small);
     if reason.is_none() && is_whole && !arguments.no_shrink {
@@ -194,6 +199,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     monitor.during(&give_up, || results.write_failing(&manner, &monitor));
     let exit = results.finish(reason.as_ref());
     if !shown.json && exit == Exit::Passed {
+        for requirement in met {
+            text::out(&format!("met {}\n", text::wrapped(&requirement, text::width() - 4, 4)));
+        }
         text::out(&hints(&campaign));
     }
     Ok(exit)

@@ -70,6 +70,12 @@ impl Progress {
         self.bar.set_message(message.to_owned());
     }
 
+    /// Shows what is being worked on, and keeps the elapsed time ticking during a long step.
+    pub fn describe(&self, message: String) {
+        self.bar.set_message(message);
+        self.bar.enable_steady_tick(Duration::from_millis(200));
+    }
+
     /// Prints something where the bar stands, which goes on below.
     pub fn aside(&self, print: impl FnOnce()) {
         self.bar.suspend(print);

@@ -8,6 +8,7 @@ pub mod failures;
 pub mod history;
 pub mod history_file;
 mod random;
+mod requirements;
 pub mod saved;
 pub mod share;
 mod told;

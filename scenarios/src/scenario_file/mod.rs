@@ -3,6 +3,7 @@
 //! Promise: a file is read whole or refused with its file, line and key, what was expected and the nearest valid name.
 
 pub mod profile;
+pub mod question;
 mod reader;
 #[cfg(test)]
 mod tests;
@@ -99,7 +100,7 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
     let thresholds: Vec<String> = latencies().map(|label| format!("may_rise_percent.{label}")).collect();
     let named = ceilings.iter().chain(&thresholds).map(String::as_str);
     let known = keys.iter().map(|key| key.path).chain(head().map(|(name, ..)| name)).chain(named);
-    let mut reader = Reader::new(file, text, known.collect())?;
+    let mut reader = Reader::new(file, text, known.chain(question::KEYS).collect())?;
     let format = reader.needed("format", whole(i64::MIN..=i64::MAX))?;
     if format != FORMAT {
         let what = format!("expected {FORMAT}, the format that this build reads, found {format}");
@@ -109,6 +110,7 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
     let counts_for = reader.read("nodes", whole(NODES))?;
     reader.set(settings);
     reader.only_known()?;
+    question::Question::read(&reader)?;
     let nodes = reader.needed("nodes", whole(NODES))?;
     let crypto = |value: &Value<'_>| choice(value, |value| one_name(value, &CRYPTO));
     let disk = |value: &Value<'_>| choice(value, |value| one_name(value, &DISK));

@@ -24,6 +24,8 @@ mod released;
 mod replay;
 mod shrink;
 mod size;
+mod size_questions;
+mod size_search;
 mod slow_machines;
 mod store;
 mod store_looks;

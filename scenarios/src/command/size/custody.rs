@@ -4,7 +4,7 @@
 //! admitted, taken by nobody, and lost at every carrier; then a mail comes each day. The formula is reckoned from the plan's
 //! limits and shares no code with the engine's.
 
-use super::{Output, trouble};
+use super::ramp::{Output, trouble};
 use crate::command::Result;
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_engine::streams::key::Class;

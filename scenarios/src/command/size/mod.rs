@@ -1,100 +1,116 @@
-//! `groundhog size`: which limit holds which load.
+//! `groundhog size`: finds the load that a limit sustains, or the limit that a load needs.
 //!
-//! Promise: each question is answered in one sentence, with the closed-form figure beside the simulated one, and simulated
-//! figures are exact: the same command gives the same answer.
+//! Simulated metrics are exact, so the same command always gives the same answer.
 
-pub mod custody;
-pub mod slot_floor;
+mod answer;
+mod custody;
+mod experiment;
+mod output;
+mod ramp;
+mod slot_floor;
+mod summary;
+mod trials;
 
-use super::{Result, Unwritten, at_once, print_failures, taken, this_call};
-use crate::print::progress::Progress;
+use super::{Drawing, Jobs, Polls, Result, Unwritten, print_failures, taken};
+use crate::campaign::monitor::{Limits, Monitor};
 use crate::print::text;
+use crate::scenario_file::question::Question;
 use clap::{Args, Subcommand};
-use groundhog_reports::{Exit, Failure, RunFolder, Sizing, sizing_page, table, write_files};
-use groundhog_sim::outcome::Outcome;
-use std::collections::BTreeSet;
+use experiment::Experiment;
+use groundhog_reports::Exit;
+use output::Results;
 use std::path::PathBuf;
+use trials::{Runner, stopped};
 
-/// Colours that a plot has for curves.
-const MOST_CURVES: usize = 4;
+#[derive(Args)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    subcommand_negates_reqs = true,
+    arg_required_else_help = true
+)]
+pub struct Arguments {
+    #[command(subcommand)]
+    ramp: Option<Ramp>,
+    /// A question (`groundhog list questions`), a scenario, or a scenario file (.toml)
+    #[arg(required = true)]
+    scenario: Option<String>,
+    #[command(flatten)]
+    question: Question,
+    /// The first seed of each trial
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    from: u64,
+    #[command(flatten)]
+    drawing: Drawing,
+    /// Run the scenario once and list the metrics that a requirement can name
+    #[arg(long, conflicts_with_all = ["Question", "json", "csv", "out"])]
+    metrics: bool,
+    /// Print the answer and the trials as JSON
+    #[arg(long)]
+    json: bool,
+    /// Print the trials as CSV
+    #[arg(long, conflicts_with = "json")]
+    csv: bool,
+    /// Write report.html, its charts, summary.json and trials.csv into this folder
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    jobs: Jobs,
+    #[command(flatten)]
+    polls: Polls,
+    #[command(flatten)]
+    limits: Limits,
+}
 
-/// What is asked.
+/// Fixed series of runs that are compared with a formula.
 #[derive(Subcommand)]
-pub enum Question {
+enum Ramp {
     SlotFloor(slot_floor::Arguments),
     Custody(custody::Arguments),
 }
 
-/// What every question takes.
-#[derive(Args)]
-struct Output {
-    /// The seed of every run.
-    #[arg(long, value_name = "N", default_value_t = 0)]
-    seed: u64,
-    /// Write the answer as a page with a plot, and as JSON, into this folder.
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
-    /// As JSON.
-    #[arg(long)]
-    json: bool,
+/// Runs the command.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    match (&arguments.ramp, &arguments.scenario) {
+        (Some(Ramp::SlotFloor(arguments)), _) => slot_floor::main(arguments),
+        (Some(Ramp::Custody(arguments)), _) => custody::main(arguments),
+        (None, Some(name)) if arguments.metrics => list_metrics(name, arguments),
+        (None, Some(name)) => answer(name, arguments),
+        (None, None) => unreachable!("clap requires a scenario"),
+    }
 }
 
-/// The worst that went wrong at one load: a figure of a run that broke an invariant, or was cut, is none to hold against a
-/// formula. `differs` says where the formula says something else.
-fn trouble(outcome: &Outcome, question: &str, load: &str, differs: Option<String>) -> Option<Failure> {
-    let (exit, what, saw) = match (outcome.violations.first(), &outcome.cut, differs) {
-        (Some(broken), ..) => (Exit::Broken, broken.invariant, broken.saw.clone()),
-        (None, Some(cut), _) => (Exit::Incomplete, question, format!("the run was cut: {cut:?}")),
-        (None, None, differs) => (Exit::Slow, question, differs?),
-    };
-    Some(Failure::new(exit, what, format!("{load}: {saw}")).repeat(this_call()))
+fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
+    let experiment = Experiment::new(name, arguments)?;
+    let folder = arguments.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
+    let is_machine_readable = arguments.json || arguments.csv;
+    let monitor = Monitor::listen(arguments.limits)?;
+    let give_up = || print_failures(&[stopped(&monitor, name)], is_machine_readable);
+    let record = monitor.during(&give_up, || Runner::new(arguments, &monitor).conduct(&experiment))?;
+
+    let mut results = Results::new(&experiment, record);
+    let mut unwritten = Unwritten::default();
+    if let Some(folder) = &folder {
+        unwritten.take(results.write(folder.path()));
+    }
+    unwritten.tell(&mut results.failures);
+    if arguments.json {
+        text::json(&summary::of_search(&results));
+    } else if arguments.csv {
+        text::out(&results.csv());
+        // The trials alone would hide the warnings.
+        text::err(results.answers_text());
+    } else {
+        text::out(&results.terminal());
+    }
+    Ok(print_failures(&results.failures, is_machine_readable))
 }
 
-impl Output {
-    /// Runs each load of each curve, each once, the least first; `option` says which curves there are. The folder that the
-    /// answer is written into is taken before it is looked for.
-    fn ramp<L: Ord + Copy, P>(
-        &self,
-        option: &str,
-        curves: &[u64],
-        loads: &[L],
-        run: impl Fn(u64, L) -> Result<P>,
-    ) -> Result<(Option<RunFolder>, Vec<P>)> {
-        let (curves, loads) = (BTreeSet::from_iter(curves), BTreeSet::from_iter(loads));
-        if curves.len() > MOST_CURVES {
-            let told = format!("a plot tells {MOST_CURVES} curves apart; ask for fewer at once");
-            return Err(format!("{option}: {} different values, and {told}", curves.len()).into());
-        }
-        let folder = self.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
-        let progress = Progress::new(Some((curves.len() * loads.len()) as u64), "runs");
-        let all = curves.iter().flat_map(|curve| loads.iter().map(|load| (**curve, **load)));
-        let point = |(curve, load)| run(curve, load).inspect(|_| progress.step(|| 0));
-        let points = at_once(&this_call(), || all.map(point).collect::<Result<_>>())??;
-        Ok((folder, points))
-    }
-
-    /// Prints an answer, and writes it where it is asked for. `note` says what the columns mean.
-    fn hand_over(
-        &self,
-        sizing: &Sizing<'_>,
-        note: &str,
-        data: &serde_json::Value,
-        mut troubles: Vec<Failure>,
-    ) -> Result<Exit> {
-        if self.json {
-            text::json(data);
-        } else {
-            let width = text::width();
-            let [answer, note] = [sizing.answer, note].map(|words| text::wrapped(words, width, 0));
-            text::out(&format!("{answer}\n\n{}\n{note}\n", table(&sizing.head, &sizing.rows, width)));
-        }
-        let mut unwritten = Unwritten::default();
-        if let Some(folder) = &self.out {
-            let page = ("report.html".to_owned(), sizing_page(sizing, &this_call()));
-            let summary = ("summary.json".to_owned(), text::as_json(data));
-            unwritten.take(write_files(folder, &[page, summary]));
-        }
-        unwritten.tell(&mut troubles);
-        Ok(print_failures(&troubles, self.json))
-    }
+fn list_metrics(name: &str, arguments: &Arguments) -> Result<Exit> {
+    let target = arguments.drawing.target(name, arguments.from)?;
+    target.draws("--from", arguments.from > 0)?;
+    let monitor = Monitor::listen(arguments.limits)?;
+    let give_up = || print_failures(&[stopped(&monitor, name)], false);
+    let (metrics, failures) = monitor.during(&give_up, || Runner::new(arguments, &monitor).sample(target));
+    text::out(&output::metrics_table(&metrics));
+    Ok(print_failures(&failures, false))
 }

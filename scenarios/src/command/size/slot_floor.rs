@@ -2,7 +2,7 @@
 //!
 //! Promise: the seed's limits, unless others are asked for; one node is flooded as `origin-flood` floods it, without faults.
 
-use super::{Output, trouble};
+use super::ramp::{Output, trouble};
 use crate::command::Result;
 use crate::target;
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};

@@ -1,0 +1,91 @@
+//! The options, runs and output that `size slot-floor` and `size custody` share.
+
+use super::summary;
+use crate::command::{Result, Unwritten, at_once, print_failures, taken, this_call};
+use crate::print::progress::Progress;
+use crate::print::text;
+use clap::Args;
+use groundhog_reports::{Exit, Failure, RunFolder, Sizing, table, write_files, write_sizing};
+use groundhog_sim::outcome::Outcome;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+/// Colours that a plot has for curves.
+const MOST_CURVES: usize = 4;
+
+/// What every question takes.
+#[derive(Args)]
+pub struct Output {
+    /// The seed of every run.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    pub seed: u64,
+    /// Write the answer as a page with a plot, and as JSON, into this folder.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// As JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// The worst that went wrong at one load: a figure of a run that broke an invariant, or was cut, is none to hold against a
+/// formula. `differs` says where the formula says something else.
+pub fn trouble(outcome: &Outcome, question: &str, load: &str, differs: Option<String>) -> Option<Failure> {
+    let (exit, what, saw) = match (outcome.violations.first(), &outcome.cut, differs) {
+        (Some(broken), ..) => (Exit::Broken, broken.invariant, broken.saw.clone()),
+        (None, Some(cut), _) => (Exit::Incomplete, question, format!("the run was cut: {cut:?}")),
+        (None, None, differs) => (Exit::Slow, question, differs?),
+    };
+    Some(Failure::new(exit, what, format!("{load}: {saw}")).repeat(this_call()))
+}
+
+impl Output {
+    /// Runs each load of each curve, each once, the least first; `option` says which curves there are. The folder that the
+    /// answer is written into is taken before it is looked for.
+    pub fn ramp<L: Ord + Copy, P>(
+        &self,
+        option: &str,
+        curves: &[u64],
+        loads: &[L],
+        run: impl Fn(u64, L) -> Result<P>,
+    ) -> Result<(Option<RunFolder>, Vec<P>)> {
+        let (curves, loads) = (BTreeSet::from_iter(curves), BTreeSet::from_iter(loads));
+        if curves.len() > MOST_CURVES {
+            let told = format!("a plot tells {MOST_CURVES} curves apart; ask for fewer at once");
+            return Err(format!("{option}: {} different values, and {told}", curves.len()).into());
+        }
+        let folder = self.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
+        let progress = Progress::new(Some((curves.len() * loads.len()) as u64), "runs");
+        let all = curves.iter().flat_map(|curve| loads.iter().map(|load| (**curve, **load)));
+        let point = |(curve, load)| run(curve, load).inspect(|_| progress.step(|| 0));
+        let points = at_once(&this_call(), || all.map(point).collect::<Result<_>>())??;
+        Ok((folder, points))
+    }
+
+    /// Prints an answer, and writes it where it is asked for. `note` says what the columns mean.
+    pub fn hand_over(
+        &self,
+        sizing: &Sizing<'_>,
+        note: &str,
+        data: &serde_json::Value,
+        mut troubles: Vec<Failure>,
+    ) -> Result<Exit> {
+        let summary = |failures: &[Failure]| summary::with_verdict("size-ramp", data.clone(), failures);
+        let mut unwritten = Unwritten::default();
+        if let Some(folder) = &self.out {
+            unwritten.take(write_sizing(folder, sizing, &this_call()));
+            unwritten.take(write_files(
+                folder,
+                &[("summary.json".to_owned(), text::as_json(&summary(&troubles)))],
+            ));
+        }
+        unwritten.tell(&mut troubles);
+        if self.json {
+            text::json(&summary(&troubles));
+        } else {
+            let width = text::width();
+            let [answer, note] = [sizing.answer, note].map(|words| text::wrapped(words, width, 0));
+            text::out(&format!("{answer}\n\n{}\n{note}\n", table(&sizing.head, &sizing.rows, width)));
+        }
+        Ok(print_failures(&troubles, self.json))
+    }
+}

@@ -1,0 +1,169 @@
+//! `size SCENARIO` and `run --require` as processes, on a registry whose capacity is known exactly.
+
+use crate::common::{err, groundhog_in, json, out, pasted_in, repeat};
+use serde_json::Value;
+use std::process::Output;
+use tempfile::TempDir;
+
+/// Holds each id for up to 3 s, so 10 messages/s need 30 entries.
+const SCENARIO: &str = r#"format = 1
+name = "small"
+protection = "registry"
+nodes = 2
+crypto = "keyed-hash"
+question = { vary = "registry.max_entries=1..200", require = "refused==0" }
+traffic = { rate_per_s = 10, duration_ms = 6000 }
+registry = { valid_for_s = 2, tries = 1 }
+links = { hubs = 1, spokes = 1, chords = 0 }
+load = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }
+"#;
+
+fn folder_with(scenario: &str) -> TempDir {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("small.toml"), scenario).expect("it is written");
+    folder
+}
+
+#[track_caller]
+fn call_in(folder: &TempDir, line: &str, code: i32) -> Output {
+    let output = groundhog_in(folder.path(), &Vec::from_iter(line.split_whitespace()));
+    assert_eq!(output.status.code(), Some(code), "{line}: {}{}", out(&output), err(&output));
+    output
+}
+
+#[track_caller]
+fn call(line: &str, code: i32) -> Output {
+    call_in(&folder_with(SCENARIO), line, code)
+}
+
+#[track_caller]
+fn search(options: &str, code: i32) -> Value {
+    json(&call(&format!("size small.toml --json {options}"), code))["searches"][0].take()
+}
+
+fn warnings(search: &Value) -> Vec<&str> {
+    search["warnings"]
+        .as_array()
+        .expect("warnings")
+        .iter()
+        .filter_map(|warning| warning["kind"].as_str())
+        .collect()
+}
+
+#[test]
+fn a_file_answers_its_own_question_and_the_repeat_command_repeats_it() {
+    let folder = folder_with(SCENARIO);
+    let text = out(&call_in(&folder, "size small.toml --require undelivered<=0.1%", 0));
+    let words = Vec::from_iter(text.split_whitespace()).join(" ");
+    assert!(
+        words.starts_with("The lowest registry.max_entries that meets undelivered<=0.1% is 30; 29 fails."),
+        "{text}"
+    );
+    assert!(words.contains("Full: held-ids (29 of 29). Most refusals: full."), "{text}");
+    assert!(words.contains("with 2 seeds and traffic.duration_ms=12000"), "{text}");
+    assert!(!text.contains("warning"), "{text}");
+    assert_eq!(out(&pasted_in(folder.path(), repeat(&text))), text);
+}
+
+#[test]
+fn json_csv_and_the_report_agree_and_each_trial_can_be_repeated() {
+    let folder = folder_with(SCENARIO);
+    let csv = out(&call_in(&folder, "size small.toml --set traffic.rate_per_s=20 --csv --out sized", 0));
+    let read =
+        |name: &str| std::fs::read_to_string(folder.path().join("sized").join(name)).expect("it is written");
+    let summary: Value = serde_json::from_str(&read("summary.json")).expect("JSON");
+    assert_eq!(summary["last_good"], 60);
+    assert_eq!(summary["first_bad"], 59);
+    assert_eq!(read("trials.csv"), csv);
+    assert!(read("report.html").contains("is 60; 59 fails"));
+    assert!(err(&call_in(&folder, "compare sized sized", 2)).contains("found that of `size`"));
+    let trials = summary["searches"][0]["trials"].as_array().expect("trials");
+    assert_eq!(csv.lines().count(), trials.len() + 1);
+    for trial in trials {
+        let line = format!("{} --require refused==0", trial["repeat"].as_str().expect("a command"));
+        let code = if trial["passed"] == true { 0 } else { 5 };
+        assert_eq!(pasted_in(folder.path(), &line).status.code(), Some(code), "{line}");
+    }
+}
+
+#[test]
+fn the_answer_does_not_depend_on_the_number_of_jobs() {
+    let options = "--set traffic.arrivals=poisson --seeds 3 --jobs";
+    assert_eq!(search(&format!("{options} 1"), 0), search(&format!("{options} 3"), 0));
+}
+
+#[test]
+fn undelivered_messages_fail_a_latency_requirement() {
+    let found = search("--require p99<1h", 0);
+    assert_eq!(found["last_good"], 30);
+    assert_eq!(found["trials"][0]["metrics"]["p99"], "infinite");
+    assert_eq!(warnings(&found), ["few-samples"]);
+}
+
+#[test]
+fn a_range_that_does_not_bracket_the_answer_gives_none() {
+    for (range, code, status) in [("40..90", 0, "all-pass"), ("1..20", 5, "none-pass")] {
+        let found = search(&format!("--vary registry.max_entries={range}"), code);
+        assert_eq!(found["status"], status);
+        assert_eq!(found["last_good"], Value::Null);
+        assert!(found["answer"].as_str().is_some_and(|answer| answer.contains("does not bracket")));
+    }
+}
+
+#[test]
+fn doubtful_answers_carry_a_warning() {
+    for (options, kind) in [
+        ("--set registry.valid_for_s=1800", "not-steady"),
+        ("--set registry.valid_for_s=1800 --vary traffic.rate_per_s=1..20", "not-steady"),
+        ("--require refused==0 --require held-ids>=30%", "not-monotonic"),
+        ("--require losses.partition==0", "never-counted"),
+    ] {
+        assert_eq!(warnings(&search(options, 0)), [kind], "{options}");
+    }
+}
+
+#[test]
+fn a_bound_on_a_total_is_confirmed_without_a_longer_run() {
+    // Two lifetimes, each of which refuses 30 - 25 messages.
+    assert_eq!(search("--require refused<=10", 0)["last_good"], 25);
+}
+
+#[test]
+fn a_violated_invariant_or_an_unfinished_run_is_never_a_pass() {
+    let violated = search("--bug evicts-oldest", 1);
+    assert_eq!(violated["trials"][0]["passed"], false);
+    assert_eq!(search("--max-polls 10", 3)["status"], "stopped");
+}
+
+#[test]
+fn run_checks_requirements() {
+    let met = out(&call("run small.toml --require held-ids<=30 --require goodput>9/s", 0));
+    assert!(met.contains("met held-ids<=30: held-ids is 30"), "{met}");
+    let missed = json(&call("run small.toml --seeds 2 --require held-ids<30 --json", 5));
+    assert_eq!(missed["failures"][0]["what"], "held-ids<30");
+    let unknown = out(&call("run small.toml --require held-id<30", 2));
+    assert!(unknown.contains("`held-ids`") && !unknown.contains("PASSED"), "{unknown}");
+}
+
+#[test]
+fn an_invalid_question_exits_with_2_and_names_the_cause() {
+    for (options, cause) in [
+        ("--vary registry.max_entrys=1..9", "the nearest is `registry.max_entries`"),
+        ("--by trafic.senders=1,2", "the nearest is `traffic.senders`"),
+        ("--require undeliverd<1%", "the nearest is `undelivered`"),
+        ("--require losses.partiton==0", "the nearest is `losses.partition`"),
+        ("--show godput", "the nearest is `goodput`"),
+        ("--require p99<100", "expected a time"),
+        ("--require p99", "in quotes"),
+        ("--vary registry.max_entries=9..1", "LO must be less than HI"),
+        ("--vary registry.max_entries=1..1.5", "expected an integer"),
+        ("--vary traffic.arrivals=constant,poisson", "numeric key"),
+        ("--set registry.max_entries=5", "only one of"),
+    ] {
+        let output = call(&format!("size small.toml {options}"), 2);
+        assert!(err(&output).contains(cause), "{options}: {}", err(&output));
+    }
+    assert!(err(&call("size steady-guard", 2)).contains("add --vary"));
+    let malformed = folder_with(&SCENARIO.replace("refused==0", "refused"));
+    assert!(err(&call_in(&malformed, "size small.toml", 2)).contains("small.toml:6: question.require"));
+}
