@@ -4,6 +4,7 @@
 //! Promise: every figure comes from the outcome, every file is whole or absent, and equal outcomes give equal bytes, but for
 //! the real time that a [`Report`] brings, which is labelled wherever it stands.
 
+mod adjusted;
 mod cases;
 mod compare;
 mod compat;
@@ -28,6 +29,7 @@ mod totals;
 mod trace;
 mod write;
 
+pub use adjusted::adjustment_lines;
 pub use compare::{CompareError, Comparison, Measured, compare, measured};
 pub use compat::*;
 pub use csv::csv;

@@ -135,6 +135,7 @@ fn limit(FigureTotal { figure, seed }: &FigureTotal, seeds: u64) -> Option<Vec<S
 fn of_figure(id: &'static str, FigureTotal { figure, .. }: &FigureTotal) -> Option<Section> {
     let section = match &figure.shape {
         _ if cases::shows(id) || overview::shows(id, figure) => return None,
+        _ if id == crate::adjusted::ENTRY => return None,
         Shape::Limit { .. } | Shape::Rates(_) | Shape::Longest(_) => return None,
         Shape::Counts(all) => counts(figure.unit, all),
         Shape::Sizes(sizes) => Section::of(vec![figure.unit, "times", "share"], doublings(sizes)),

@@ -8,6 +8,7 @@ use crate::format::hex;
 use crate::report::{Part, PointRate, Report, ScenarioFacts};
 use crate::totals::Totals;
 use groundhog_sim::outcome::Violation;
+use groundhog_sim::plan::Adjustment;
 use groundhog_sim::plan::swarm::{Levels, PerKind};
 use serde::Serialize;
 
@@ -45,6 +46,8 @@ enum Of<'a> {
         fingerprint: String,
         #[serde(flatten)]
         totals: Box<Totals>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        adjusted: Vec<Adjustment>,
         violations_listed: &'a [Violation],
     },
     Campaign {
@@ -61,6 +64,8 @@ struct ScenarioSummary<'a> {
     exit_code: u8,
     #[serde(flatten)]
     totals: &'a Totals,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    adjusted: Vec<Adjustment>,
     point_rates: Vec<PointRate<'a>>,
     /// `null` where they are judged.
     coverage_not_judged: Option<&'a str>,
@@ -81,6 +86,7 @@ pub fn summary(report: &Report<'_>) -> String {
             fingerprint: hex(&outcome.fingerprint),
             // A run has its levels, and no number of seeds for each.
             totals: Box::new(Totals { swarm: PerKind::default(), ..scenarios[0].totals.clone() }),
+            adjusted: scenarios[0].totals.adjustments(),
             violations_listed: &outcome.violations[..outcome.violations.len().min(MOST_VIOLATIONS)],
         },
         None => Of::Campaign { command, parts, scenarios: scenarios.iter().map(of_scenario).collect() },
@@ -103,6 +109,7 @@ fn of_scenario(scenario: &ScenarioFacts) -> ScenarioSummary<'_> {
         verdict: scenario.exit(),
         exit_code: scenario.exit().code(),
         totals: &scenario.totals,
+        adjusted: scenario.totals.adjustments(),
         point_rates: scenario.point_rates(),
         coverage_not_judged: scenario.not_judged.as_deref(),
         coverage_missed: scenario.missed(),

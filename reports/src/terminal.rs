@@ -3,6 +3,7 @@
 //! Promise: no line is longer than the width, down to [`LEAST_WIDTH`], but for the fingerprint, which tools look for on a
 //! line of its own; nothing depends on the terminal.
 
+use crate::adjusted::adjustment_lines;
 use crate::cases;
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, hex, real, swarm_words};
@@ -67,6 +68,9 @@ impl Lines {
         self.item("messages", &message_words(totals));
         for (label, text) in overview::load(totals) {
             self.item(label, &text);
+        }
+        for line in adjustment_lines(&totals.adjustments()) {
+            self.item("adjusted", &line);
         }
         if let Some(cases) = cases::summary(totals) {
             self.item("cases", &cases);
@@ -155,7 +159,10 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
     for scenario in report.scenarios {
         let totals = &scenario.totals;
         let passed = if totals.passed < totals.seeds { " passed" } else { "" };
-        let seeds = format!("{} of {}{passed}", count(totals.passed), counted(totals.seeds, "seed"));
+        let mut seeds = format!("{} of {}{passed}", count(totals.passed), counted(totals.seeds, "seed"));
+        if let unchecked @ 1.. = totals.seeds_without_delivery() {
+            seeds += &format!(", but {} delivered nothing", count(unchecked));
+        }
         lines.row(&totals.scenario, scenario.exit(), &seeds);
         if totals.seeds > 0 && (look.verbose || report.scenarios.len() == 1) {
             lines.figures(totals, about, "");
@@ -167,6 +174,14 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
             }
             lines.text.push('\n');
         }
+    }
+    let adjusted =
+        report.scenarios.iter().filter(|scenario| !scenario.totals.adjustments().is_empty()).count();
+    if adjusted > 0 && !look.verbose && report.scenarios.len() > 1 {
+        lines.paragraph(&format!(
+            "Settings were adjusted in {}; -v lists them.",
+            counted(adjusted as u64, "scenario")
+        ));
     }
     let (seeds, passed) = report.seeds_and_passed();
     let run = report.scenarios.iter().filter(|scenario| scenario.totals.seeds > 0).count() as u64;

@@ -2,6 +2,7 @@
 //!
 //! Promise: what is kept does not grow with the number of seeds, and does not depend on the order in which they finish.
 
+use crate::adjusted;
 use crate::failure::Exit;
 use crate::format::hex;
 use groundhog_sim::figures::{ByName, Figure, Shape, Span, add_row};
@@ -15,6 +16,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Where losses without a known cause are counted among those with one.
 const UNEXPLAINED: &str = "unexplained";
+
+/// The id of the metric that counts seeds without a delivered message.
+const NOTHING_DELIVERED: &str = "nothing-delivered";
 
 /// Seeds of which the fingerprint is kept, at most.
 pub(crate) const MOST_FINGERPRINTS: usize = 100;
@@ -147,6 +151,7 @@ pub struct Totals {
     /// Faults that took effect, by kind.
     pub faults: BTreeMap<&'static str, u64>,
     /// What else was counted.
+    #[serde(serialize_with = "adjusted::serialize_figures")]
     pub figures: ByName<FigureTotal>,
 }
 
@@ -181,6 +186,9 @@ impl Totals {
         let lost = outcome.losses.values().sum::<u64>() - outcome.losses.get(UNEXPLAINED).unwrap_or(&0);
         let mut faults = BTreeMap::new();
         outcome.fault_spans.iter().for_each(|span| *faults.entry(span.kind).or_default() += 1);
+        for fault in plan.initial_clock_faults() {
+            *faults.entry(fault.kind).or_default() += 1;
+        }
         let deviation = |(id, times): (&&'static str, &u64)| {
             let ceiling = plan.deviations.get(*id).copied();
             (*id, DeviationUse { deviation: id, times: *times, seeds: 1, most: *times, ceiling })
@@ -201,7 +209,7 @@ impl Totals {
             (limit, CutTotal { limit, seeds: 1, first_seed: plan.seed, first: cut.clone() })
         });
         let figure = |(id, one): (&&'static str, &Figure)| Some((*id, FigureTotal::of(one, plan.seed)?));
-        Self {
+        let mut totals = Self {
             scenario: plan.scenario.clone(),
             seeds: 1,
             passed: u64::from(outcome.held() && !differs),
@@ -227,6 +235,21 @@ impl Totals {
             losses: outcome.losses.clone(),
             faults,
             figures: outcome.figures.iter().filter_map(figure).collect(),
+        };
+        totals.add_adjustments(adjusted::of_run(plan, outcome));
+        if outcome.held() && outcome.dispatched == 0 {
+            let counts = Shape::Counts([("seeds", 1)].into());
+            let figure = Figure::new("Seeds that delivered nothing", "seeds", counts);
+            totals.figures.insert(NOTHING_DELIVERED, FigureTotal { figure, seed: None });
+        }
+        totals
+    }
+
+    /// The number of seeds that violated no invariant but delivered no message, and so checked nothing.
+    pub(crate) fn seeds_without_delivery(&self) -> u64 {
+        match self.figures.get(NOTHING_DELIVERED).map(|total| &total.figure.shape) {
+            Some(Shape::Counts(counts)) => counts.values().sum(),
+            _ => 0,
         }
     }
 
@@ -238,7 +261,7 @@ impl Totals {
             Exit::Broken
         } else if !self.cuts.is_empty() {
             Exit::Incomplete
-        } else if self.seeds == 0 || self.dispatched + self.arrived == 0 {
+        } else if self.seeds == 0 || self.dispatched == 0 {
             Exit::NothingChecked
         } else {
             Exit::Passed
@@ -246,7 +269,9 @@ impl Totals {
     }
 
     /// Adds other seeds of the same scenario.
-    pub fn add(&mut self, more: Self) {
+    pub fn add(&mut self, mut more: Self) {
+        self.add_adjustments(more.adjustments());
+        more.figures.shift_remove(adjusted::ENTRY);
         self.seeds += more.seeds;
         self.passed += more.passed;
         self.differ += more.differ;

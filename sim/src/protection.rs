@@ -43,6 +43,11 @@ pub trait Protection: Send + Sync + 'static {
         scenario.clone()
     }
 
+    /// Tells users how to keep [`Protection::scenario`] from replacing a setting.
+    fn scenario_remedy(&self) -> &str {
+        "the protection replaces this setting for some seeds"
+    }
+
     /// Draws a plan: its limits, what is done, its own faults, and in the place that suits it the world's links and faults.
     fn draw(&self, draft: &mut Draft) {
         draft.draw_links();

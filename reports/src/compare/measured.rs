@@ -53,7 +53,7 @@ fn unread(path: &Path) -> impl Fn(io::Error) -> CompareError {
 const BESIDE: [&[&str]; 4] = [
     &["format", "kind", "groundhog", "real_ms", "failures", "verdict", "exit_code"],
     &["seed", "schedule_seed", "schedule_seed_exact", "repeat", "swarm", "fingerprint", "violations_listed"],
-    &["scenario", "fingerprints", "may_rise_percent", "figures"],
+    &["scenario", "fingerprints", "may_rise_percent", "figures", "adjusted"],
     &["point_rates", "coverage_not_judged", "coverage_missed"],
 ];
 

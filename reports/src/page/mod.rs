@@ -114,6 +114,8 @@ fn verdict_words(outcome: &Outcome, totals: &Totals) -> String {
         format!("{violations} of {}", counted(totals.broken.len() as u64, "invariant"))
     } else if outcome.cut.is_some() {
         "every invariant held as far as the run went".to_owned()
+    } else if outcome.dispatched == 0 {
+        "no message was delivered".to_owned()
     } else {
         "every invariant held".to_owned()
     }
@@ -182,6 +184,9 @@ fn of_scenario<'r>(
     let mut chapters = vec![("What was simulated", simulated(totals, run))];
     if !totals.broken.is_empty() {
         chapters.push(("Broken invariants", broken(totals, outcome)));
+    }
+    if let Some(table) = crate::adjusted::table(totals) {
+        chapters.push(("Adjusted settings", section(&table)));
     }
     chapters.extend(figures::figures(totals, outcome, charts));
     let coverage = if run.is_some() { coverage_of_run(totals) } else { coverage_of(scenario) };

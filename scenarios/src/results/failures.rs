@@ -55,9 +55,14 @@ fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
     failure.detail("node", format!("{}, life {}", node.0, life.0)).detail("task", task)
 }
 
-/// That runs which passed say nothing, since no message arrived anywhere.
+/// That runs which passed say nothing, since no message was delivered.
 pub fn unchecked(totals: &Totals) -> Option<Failure> {
-    let failure = || Failure::new(Exit::NothingChecked, &totals.scenario, "no message arrived at any node");
+    let saw = if totals.arrived == 0 {
+        "no message arrived at any node"
+    } else {
+        "messages arrived, but none was delivered; -v shows why"
+    };
+    let failure = || Failure::new(Exit::NothingChecked, &totals.scenario, saw);
     (totals.seeds > 0 && totals.exit() == Exit::NothingChecked).then(failure)
 }
 
@@ -143,11 +148,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runs_in_which_no_message_arrived_checked_nothing() {
+    fn runs_in_which_no_message_was_delivered_checked_nothing() {
         let sent = Totals { seeds: 1, intended: 3, ..Totals::new("x") };
         assert_eq!(unchecked(&sent).map(|failure| failure.exit), Some(Exit::NothingChecked));
         let refused = Totals { arrived: 1, ..sent.clone() };
         let delivered = Totals { dispatched: 1, ..sent };
-        assert_eq!((unchecked(&refused), unchecked(&delivered)), (None, None));
+        assert_eq!(unchecked(&refused).map(|failure| failure.exit), Some(Exit::NothingChecked));
+        assert_eq!(unchecked(&delivered), None);
     }
 }

@@ -9,6 +9,7 @@ pub use node::Observed;
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
+use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::program::prelude::*;
 use crate::program::rest::work_ms;
 use bytes::Bytes;
@@ -22,7 +23,7 @@ crate::section! {
         /// How long a node waits before it sends a message again, in milliseconds.
         again_ms = 2_000, 1..=604_800_000;
         /// By how much any two clocks may differ, in milliseconds.
-        clock_tolerance_ms = 1_000, 0..=3_600_000;
+        clock_tolerance_ms = 1_000, TOLERANCE_MS;
         /// In how many lives a node runs an earlier release at most, whose numbers begin anew with each of them.
         earlier_lives = 0, 0..=10;
         /// Whether nodes of this release ask each other where their numbers come from: 1 if they do.

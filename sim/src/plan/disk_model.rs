@@ -115,31 +115,3 @@ impl Plan {
         self.own.disk_model.as_deref()
     }
 }
-
-/// Serializes [`Plan::own`] together with the disk model that it carries.
-pub(super) mod beside_own_fields {
-    use super::DiskModel;
-    use crate::plan::Entry;
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-    use std::sync::Arc;
-
-    #[derive(Serialize, Deserialize)]
-    struct Fields {
-        /// The prefix avoids a collision with a field of a third-party protection.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        groundhog_disk_model: Option<DiskModel>,
-        #[serde(flatten)]
-        own: Entry,
-    }
-
-    pub fn serialize<S: Serializer>(own: &Entry, serializer: S) -> Result<S::Ok, S::Error> {
-        Fields { groundhog_disk_model: own.disk_model.as_deref().cloned(), own: own.clone() }
-            .serialize(serializer)
-    }
-
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Entry, D::Error> {
-        let mut fields = Fields::deserialize(deserializer)?;
-        fields.own.change(crate::plan::exact_seeds::remove);
-        Ok(Entry { disk_model: fields.groundhog_disk_model.map(Arc::new), ..fields.own })
-    }
-}

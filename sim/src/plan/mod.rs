@@ -3,11 +3,13 @@
 //! Promise: a plan alone fixes a run. What a plan does not name, the world does not do; unknown formats and fields are
 //! errors that say so.
 
+mod adjustment;
 pub(crate) mod check;
 mod dice;
 pub(crate) mod disk_model;
 pub mod draw;
 mod exact_seeds;
+mod extensions;
 pub(crate) mod fault;
 mod notation;
 mod options;
@@ -21,6 +23,7 @@ mod told;
 #[doc(hidden)]
 pub use crate::compat::paths::plan::*;
 
+pub use adjustment::Adjustment;
 pub use check::PlanError;
 pub use dice::{Dice, Draw};
 pub use draw::{Draft, Span, generate, generate_swarm};
@@ -96,7 +99,7 @@ pub struct Plan {
     pub swarm: swarm::Levels,
     /// What else the protection says of the whole run. Edit it with [`Entry::change`]: assigning a new entry also drops the
     /// plan's disk model.
-    #[serde(flatten, with = "disk_model::beside_own_fields")]
+    #[serde(flatten, with = "extensions")]
     pub own: Entry,
 }
 
@@ -122,6 +125,8 @@ pub struct Entry {
     text: Arc<str>,
     /// Set only in [`Plan::own`], and invisible to protections. It is stored here because [`Plan`] cannot gain a field.
     disk_model: Option<Arc<disk_model::DiskModel>>,
+    /// Stored here for the same reason.
+    adjustments: Arc<[Adjustment]>,
 }
 
 impl Entry {
@@ -132,7 +137,7 @@ impl Entry {
     pub fn of(said: &impl Serialize) -> Self {
         let text = serde_json::to_string(said).expect("it has a form in JSON");
         assert!(text.starts_with('{'), "an entry is an object, not {text}");
-        Self { text: text.into(), disk_model: None }
+        Self { text: text.into(), disk_model: None, adjustments: Arc::default() }
     }
 
     /// What it says, in a type of the protection.
@@ -178,7 +183,7 @@ impl Entry {
 /// It says nothing.
 impl Default for Entry {
     fn default() -> Self {
-        Self { text: "{}".into(), disk_model: None }
+        Self { text: "{}".into(), disk_model: None, adjustments: Arc::default() }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Promise: every number that decides what an action or fault does is in its sentence, exactly.
 
-use super::{Fault, Phase, Plan, Table, When};
+use super::{Fault, NodePlan, Phase, Plan, Table, When};
 use crate::units::NodeId;
 use crate::words::{nth, time};
 
@@ -36,14 +36,40 @@ impl Told {
 }
 
 impl Plan {
-    /// Its sentences: actions in order of time, then faults.
+    /// Its sentences: wrong clocks, then actions in order of time, then faults.
     pub fn sentences(&self) -> Vec<String> {
         let mut actions: Vec<_> = self.actions.iter().collect();
         actions.sort_by_key(|action| (action.at_us, action.id));
         let act = |action: &&super::Action| {
             format!("at {} {}", time(action.at_us), self.protection.told(action.node, &action.act))
         };
-        actions.iter().map(act).chain(self.faults.iter().map(|fault| self.sentence(fault))).collect()
+        let clocks = self.initial_clock_faults().into_iter().map(|fault| fault.what);
+        let faults = self.faults.iter().map(|fault| self.sentence(fault));
+        clocks.chain(actions.iter().map(act)).chain(faults).collect()
+    }
+
+    /// The clock faults that are properties of nodes, and therefore not in [`Plan::faults`].
+    pub fn initial_clock_faults(&self) -> Vec<Told> {
+        let mut faults = Vec::new();
+        for &NodePlan { id, clock, .. } in &self.nodes {
+            if clock.offset_ms != 0 {
+                let what = format!("the wall clock of {id} starts {:+} ms off", clock.offset_ms);
+                faults.push(Told::lasting("clock-offset", id, what));
+            }
+            if clock.drift_ppm != 0 {
+                let what = format!("the clocks of {id} always run {:+} ppm off", clock.drift_ppm);
+                faults.push(Told::lasting("clock-rate", id, what));
+            }
+            if clock.wrong_at_boot_ms != 0 && clock.corrected_after_us != 0 {
+                let lasts = time(clock.corrected_after_us);
+                let what = format!(
+                    "the wall clock of {id} is {:+} ms off for {lasts} after each boot",
+                    clock.wrong_at_boot_ms
+                );
+                faults.push(Told::lasting("clock-wrong-at-boot", id, what));
+            }
+        }
+        faults
     }
 
     fn sentence(&self, fault: &Fault) -> String {

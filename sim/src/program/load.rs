@@ -2,6 +2,7 @@
 //! were; and what happens to stores beside that: bits flip, and flushes lie.
 
 use crate::plan::check::ensure;
+use crate::plan::draw::adjust::{Dependency, LONGER_CHAOS};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::{
     Action, Death, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_usual,
@@ -51,6 +52,19 @@ crate::section! {
         put_back_ms = 1_000, TIME_MS;
     }
 }
+
+const DEPENDENCIES: &[Dependency] = &[
+    Dependency {
+        keys: &["load.messages", "load.every_us", "load.bytes"],
+        any_of: &["load.bursts", "load.after_quiesce_bursts"],
+    },
+    Dependency {
+        keys: &["load.replay_after_ms", "load.altered_per_mille", "load.returned_per_mille"],
+        any_of: &["load.replays"],
+    },
+    Dependency { keys: &["stores.lasts_ms"], any_of: &["stores.bit_rot", "stores.lying_flushes"] },
+    Dependency { keys: &["stores.put_back_ms"], any_of: &["stores.put_backs"] },
+];
 
 /// One thing that is done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,6 +193,7 @@ pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Act>, PlanError> {
 
 /// Draws what the nodes send, and what attackers send again.
 pub(super) fn draw(draft: &mut Draft, senders: &[Sender]) {
+    draft.check_dependencies(DEPENDENCIES);
     let settle_us = draft.end_us - draft.chaos_us;
     let mut sent: BTreeMap<(NodeId, NodeId), Vec<(u64, Burst)>> = BTreeMap::new();
     for sender in senders {
@@ -209,7 +224,9 @@ pub(super) fn draw(draft: &mut Draft, senders: &[Sender]) {
     }
     let sent: Vec<_> = sent.into_iter().collect();
     for mut dice in draft.each(draft.faults_of(&LOAD.replays, "replays"), "replay") {
-        let Some(((from, to), sent)) = dice.pick(&sent) else { return };
+        let Some(((from, to), sent)) = dice.pick(&sent) else {
+            return draft.unused(&[LOAD.replays.path], "set load.bursts");
+        };
         let (from, to) = (*from, *to);
         let mut node = dice.pick(&draft.neighbours(to)).copied().unwrap_or(from);
         let first_us = sent.iter().map(|(began_us, _)| *began_us).min().unwrap_or_default();
@@ -220,6 +237,8 @@ pub(super) fn draw(draft: &mut Draft, senders: &[Sender]) {
             let (began_us, burst) = dice.pick(sent).expect("something was sent");
             let sent_us = began_us + burst.every_us * dice.below(burst.count.into());
             at_us = (sent_us + after_us).min(draft.chaos_us - 1);
+            let applied_ms = at_us.saturating_sub(sent_us) / 1_000;
+            draft.adjusted(&LOAD.replay_after_ms, after_us / 1_000, applied_ms, LONGER_CHAOS);
             let before = |(began_us, burst): &(u64, Burst)| {
                 sent_us.saturating_sub(*began_us).div_ceil(burst.every_us.max(1)).min(burst.count.into())
             };
@@ -251,8 +270,8 @@ pub(super) fn draw_stores(draft: &mut Draft) {
     ];
     for (key, purpose, fault, operations, death) in periods {
         for mut dice in draft.each_fault(key, purpose) {
-            let (node, lasts_ms) = (draft.busy_node(&mut dice), draft.roll(&STORES.lasts_ms, &mut dice));
-            let span = draft.span(&mut dice, lasts_ms);
+            let node = draft.busy_node(&mut dice);
+            let span = draft.span_of(&STORES.lasts_ms, &mut dice);
             let operations = operations.clone();
             draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count: 0 });
             let at = When::Time { us: span.until_us.saturating_sub(1) };
@@ -262,7 +281,9 @@ pub(super) fn draw_stores(draft: &mut Draft) {
     for mut dice in draft.each_fault(&STORES.put_backs, "put-back") {
         let node = draft.busy_node(&mut dice);
         let at_us = dice.between(draft.chaos_us / 8, draft.chaos_us - 1);
-        let taken_us = at_us.saturating_sub(draft.roll::<u64>(&STORES.put_back_ms, &mut dice) * 1_000);
+        let age_ms: u64 = draft.roll(&STORES.put_back_ms, &mut dice);
+        let taken_us = at_us.saturating_sub(age_ms * 1_000);
+        draft.adjusted(&STORES.put_back_ms, age_ms, (at_us - taken_us) / 1_000, LONGER_CHAOS);
         act(draft, at_us, node, &Act::PutBack(PutBack { taken_us, down_us: 1_000 }));
     }
 }

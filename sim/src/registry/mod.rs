@@ -11,6 +11,7 @@ mod submission;
 pub use server::Observed;
 
 use crate::metrics::Instrument;
+use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::program::prelude::*;
 use client::Client;
 use groundhog_engine::registry::{USUAL_ENTRIES, USUAL_LIFETIME_S};
@@ -50,7 +51,7 @@ crate::section! {
         /// How many of 1,000 such handlers panic instead.
         panics_per_mille = 0, 0..=1_000;
         /// By how much any two clocks may differ, in milliseconds.
-        clock_tolerance_ms = 1_000, 0..=3_600_000;
+        clock_tolerance_ms = 1_000, TOLERANCE_MS;
     }
 }
 

@@ -63,7 +63,9 @@ section! {
 pub(super) fn replays(draft: &mut Draft<'_>) {
     let recorded = recorded(draft);
     for mut dice in draft.each(draft.faults_of(&ADVERSARIES.replays, "replays"), "replay") {
-        let Some((Sent { at_us, from, burst }, first)) = dice.pick(&recorded) else { return };
+        let Some((Sent { at_us, from, burst }, first)) = dice.pick(&recorded) else {
+            return draft.unused(&[ADVERSARIES.replays.path], "set load.bursts");
+        };
         let other_lane = draft.chance(&ADVERSARIES.other_lane_per_mille, &mut dice);
         let lane = other_lane.then(|| any_class(&mut dice));
         let frame = FrameName {
@@ -112,7 +114,7 @@ pub(super) fn reconnects(draft: &mut Draft<'_>) {
 /// A connection is retired, and back before the chaos ends.
 pub(super) fn retire(draft: &mut Draft<'_>, (at_us, after_us): (u64, u64), node: NodeId, peer: NodeId) {
     let at_us = at_us.min(draft.chaos_us - 1);
-    let after_us = after_us.min(draft.chaos_us - 1 - at_us);
+    let after_us = draft.at_most(&ADVERSARIES.away_us, after_us, draft.chaos_us - 1 - at_us, LONGER_CHAOS);
     draft.act(at_us, node, Act::Reconnect { peer, after_us });
 }
 
@@ -122,6 +124,9 @@ pub(super) fn put_backs(draft: &mut Draft<'_>) {
         let at_us = dice.between(draft.chaos_us / 4, draft.chaos_us - 1);
         let taken_us = dice.between(at_us / 8, at_us);
         let down_us = draft.roll(&CRASHES.down_us, &mut dice);
+        draft.uses_down_time = true;
+        // The end of the faults boots the node.
+        draft.at_most(&CRASHES.down_us, down_us, draft.chaos_us - at_us, LONGER_CHAOS);
         draft.act(at_us, node, Act::PutBack { taken_us, down_us });
     }
 }
@@ -149,10 +154,13 @@ fn second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
     let is_plain = |burst: &Burst| burst.via.is_none() && burst.route == Route::Links && burst.envelopes == 0;
     let sends: Vec<Sent> =
         draft.sent().filter(|sent| is_plain(&sent.burst) && sent.from.index() < nodes).collect();
-    let Some(Sent { from: of, burst: shared, .. }) = dice.pick(&sends).cloned() else { return };
+    let Some(Sent { from: of, burst: shared, .. }) = dice.pick(&sends).cloned() else {
+        let remedy = "it copies a direct sender; set load.bursts, without a ring";
+        return draft.unused(&[ADVERSARIES.second_runtimes.path], remedy);
+    };
     let place = nodes + draft.more.len();
     if place >= MAX_NODES {
-        return;
+        return draft.unused(&[ADVERSARIES.second_runtimes.path], "lower nodes");
     }
     let node = NodeId(place as u16);
     draft.more.push(of);

@@ -4,6 +4,7 @@ use super::acts::is_zero;
 use super::draft::prelude::*;
 use super::{LinksPlan, MailPlan, mail, peers};
 use crate::plan::check::within;
+use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::plan::{Entry, PlanError};
 use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
@@ -108,7 +109,7 @@ section! {
         /// Lifetime of a transaction in milliseconds.
         transaction_lifetime_ms = 600_000, 1..=6_000_000;
         /// How far two clocks may differ, in milliseconds.
-        clock_tolerance_ms = 3_000, 0..=3_600_000;
+        clock_tolerance_ms = 3_000, TOLERANCE_MS;
         /// Messages of each class that an origin may send per second; 0 for no quota at all.
         quota_messages_per_s = 0, COUNT;
         /// Messages that an origin may send at once after a pause.
@@ -182,6 +183,9 @@ fn slots(draft: &plan::Draft) -> Option<SlotLimits> {
     let mut dice = draft.dice("slots", 0);
     let of_successors = SlotLimits::for_successors(draft.roll(&CONFIG.successors, &mut dice));
     let slots = draft.roll(&CONFIG.slots, &mut dice);
+    if slots > 0 {
+        draft.unused(&[CONFIG.successors.path], "set config.slots to 0");
+    }
     let drawn = SlotLimits {
         slots: if slots == 0 { of_successors.slots } else { slots },
         floor: draft.roll(&CONFIG.slot_floor, &mut dice),

@@ -16,6 +16,7 @@ use std::ops::{Deref, DerefMut};
 /// What every file needs that draws a part of a plan.
 pub(super) mod prelude {
     pub(in crate::streams) use super::{Draft, Sent, any_class};
+    pub(in crate::streams) use crate::plan::draw::adjust::{LONGER_CHAOS, MORE_NODES};
     pub(in crate::streams) use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
     pub(in crate::streams) use crate::plan::{self, Death, Dice, FaultKind, Key, LinkFault, When};
     pub(in crate::streams) use crate::section;
@@ -81,7 +82,9 @@ impl Draft<'_> {
 
     /// Adds an act that comes before the chaos ends.
     pub fn act_in_chaos(&mut self, at_us: u64, node: NodeId, act: Act) {
-        self.act(at_us.min(self.chaos_us - 1), node, act);
+        let applied_us = at_us.min(self.chaos_us - 1);
+        self.changed("actions.at_us", at_us, applied_us, LONGER_CHAOS);
+        self.act(applied_us, node, act);
     }
 
     /// A node takes a fresh delegatee key.
@@ -93,6 +96,12 @@ impl Draft<'_> {
     pub fn greet(&mut self, at_us: u64, node: NodeId, other: NodeId) {
         let hello = Burst { route: Route::OutOfBand, ..Burst::one(other, Class::Control) };
         self.act(at_us, node, Act::Send(hello));
+    }
+
+    /// A single message, routed over the ring if there is one.
+    pub fn one_message(&self, to: NodeId, class: Class) -> Burst {
+        let route = if self.ring.is_some() { Route::Ring } else { Route::Links };
+        Burst { route, ..Burst::one(to, class) }
     }
 
     /// The bursts so far.
@@ -134,6 +143,7 @@ pub(super) fn draw(world: &mut plan::Draft) {
     fault::draw(draft);
     store::draw(draft);
     peers::draw_faults(draft);
+    super::dependencies::check(draft);
     let ring = draft.ring.take();
     draft.own = Entry::of(&Own { ring });
     let written = |Action { id, at_us, node, act }| plan::Action { id, at_us, node, act: act.into() };

@@ -85,6 +85,5 @@ pub(super) fn draw(draft: &mut Draft<'_>) {
 
 fn target(draft: &Draft<'_>, dice: &mut Dice) -> (NodeId, Span) {
     let node = draft.busy_node(dice);
-    let lasts_ms = draft.roll(&HANDLERS.lasts_ms, dice);
-    (node, draft.span(dice, lasts_ms))
+    (node, draft.span_of(&HANDLERS.lasts_ms, dice))
 }

@@ -58,11 +58,14 @@ fn parties(draft: &Draft<'_>) -> Vec<Party> {
             if draft.ring.is_some() { free.pop().map(|node| (node, Vec::new())) } else { hubs.next() };
         let Some((victim, relays)) = victim else { break };
         let nodes = free.split_off(free.len() - size.min(free.len()));
+        draft.changed(ADVERSARIES.party_slots.path, size, nodes.len(), MORE_NODES);
         size = size.saturating_mul(factor);
         if draft.ring.is_some() || !nodes.is_empty() {
             parties.push(Party { number, victim, nodes, relays });
         }
     }
+    let remedy = "each party needs its own victim and nodes; raise links.hubs and nodes";
+    draft.adjusted(&ADVERSARIES.parties, count as usize, parties.len(), remedy);
     parties
 }
 
@@ -75,7 +78,7 @@ fn floods(draft: &mut Draft<'_>, party: &Party) {
     for wave in 0..waves {
         let at_us = begin_us.saturating_add(wave_us.saturating_mul(wave.into()));
         if at_us >= draft.chaos_us {
-            return;
+            return draft.adjusted(&ADVERSARIES.flood_waves, waves, wave, LONGER_CHAOS);
         }
         for (node, place) in party.nodes.iter().zip(0u32..) {
             let dice = draft.dice("flood-of-node", u64::from(node.0) << 16 | u64::from(wave));

@@ -38,7 +38,7 @@ section! {
             => "cancelled-admissions" x 2 "Callers that stop waiting for an admission.";
         /// How long such a caller waits first, in microseconds.
         cancel_after_us = 300, TIME_US;
-        /// Bursts after all faults have ended.
+        /// Bursts after all faults have ended. Each has at most 4 messages, sent once and at most 1 ms apart.
         after_quiesce_bursts = 8, COUNT;
         /// Time after which each sender changes its delegated key, in milliseconds; 0 for never.
         rotate_every_ms = 0, TIME_MS;
@@ -49,19 +49,26 @@ section! {
 /// so that every life has work.
 pub(super) fn streams(draft: &mut plan::Draft) -> Vec<Vec<(NodeId, NodeId, Class)>> {
     let (scenario, chaos_us) = (&draft.scenario, draft.chaos_us);
+    let mut requested = Vec::new();
     let hubs = draft.hubs.iter_mut().map(|hub| {
         let waves: u64 = scenario.roll(&LOAD.waves, &mut hub.dice);
         let both_ways = hub.spokes.iter().flat_map(|spoke| [(hub.node, *spoke), (*spoke, hub.node)]);
         let of_classes = |(from, to)| Class::ALL.map(|class| (from, to, class));
         let mut streams: Vec<_> = both_ways.flat_map(of_classes).collect();
         hub.dice.shuffle(&mut streams);
-        streams.truncate(scenario.roll(&LOAD.streams, &mut hub.dice));
+        let count = scenario.roll(&LOAD.streams, &mut hub.dice);
+        requested.push(count);
+        streams.truncate(count);
         let part_us = (chaos_us / waves).max(1);
         let wave = |wave: u64| (wave * part_us + hub.dice.below(part_us * 3 / 4 + 1)).min(chaos_us - 1);
         hub.waves_us = (0..waves).map(wave).collect();
         streams
     });
-    hubs.collect()
+    let hubs: Vec<_> = hubs.collect();
+    for (count, streams) in requested.into_iter().zip(&hubs) {
+        draft.adjusted(&LOAD.streams, count, streams.len(), "raise links.spokes");
+    }
+    hubs
 }
 
 pub(super) fn draw(draft: &mut Draft<'_>) {
@@ -141,6 +148,9 @@ fn rotations(draft: &mut Draft<'_>, signers: &BTreeSet<NodeId>) {
             continue;
         }
         let mut at_us = dice.between(every_us / 2, every_us);
+        if every_us / 2 >= draft.chaos_us {
+            draft.unused(&[LOAD.rotate_every_ms.path], LONGER_CHAOS);
+        }
         while at_us < draft.chaos_us {
             draft.rotate(at_us, *node);
             at_us += dice.between(every_us * 3 / 4, every_us * 5 / 4).max(1_000);

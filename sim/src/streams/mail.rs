@@ -210,7 +210,14 @@ impl Scene<'_, '_> {
         let (draft, dice) = (&self.draft, &mut self.dice);
         let away_us = draft.roll::<u64>(&MAIL.away_ms, dice) * 1_000;
         let origins: u32 = draft.roll(&MAIL.origins, dice);
-        let mails = draft.roll::<u32>(&MAIL.mails, dice).min(CUSTODY / origins.max(1)).max(1);
+        let requested_mails: u32 = draft.roll(&MAIL.mails, dice);
+        let mails = requested_mails.min(CUSTODY / origins.max(1)).max(1);
+        draft.adjusted(
+            &MAIL.mails,
+            requested_mails,
+            mails,
+            "an absence must fit into custody; lower mail.origins",
+        );
         let overtaking = draft.roll(&MAIL.overtaking, dice);
         let chances = [
             &MAIL.dies_per_mille,
@@ -303,6 +310,9 @@ impl Scene<'_, '_> {
 
     /// The hub is away, and meanwhile each origin sends it so many mails, by its place.
     fn be_away(&mut self, at_us: u64, away_us: u64, origins: &[NodeId], mails: impl Fn(u32) -> u32) {
+        let left_ms = self.draft.chaos_us.saturating_sub(at_us) / 1_000;
+        // The end of the faults boots the hub.
+        self.draft.at_most(&MAIL.away_ms, away_us / 1_000, left_ms, LONGER_CHAOS);
         self.die(at_us, away_us);
         for (origin, place) in origins.iter().zip(0..) {
             let count = mails(place);
@@ -322,6 +332,7 @@ impl Scene<'_, '_> {
         let mut origins = self.neighbours.to_vec();
         self.dice.shuffle(&mut origins);
         origins.truncate(count.max(1) as usize);
+        self.draft.adjusted(&MAIL.origins, count as usize, origins.len(), "raise links.spokes");
         origins
     }
 

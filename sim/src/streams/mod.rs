@@ -8,6 +8,7 @@ mod check;
 pub mod collector;
 mod config;
 pub mod coverage;
+mod dependencies;
 mod draft;
 pub mod event;
 pub mod fates;

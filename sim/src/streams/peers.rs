@@ -152,7 +152,7 @@ pub(super) fn draw(draft: &mut Draft<'_>) {
             copies: draft.roll(&PEERS.namespace_copies, &mut dice),
             copy_every_us: draft.roll(&PEERS.namespace_copy_every_us, &mut dice),
             envelopes: draft.roll(&PEERS.envelopes, &mut dice),
-            ..Burst::one(to, Class::Application)
+            ..draft.one_message(to, Class::Application)
         };
         draft.act(dice.below(latest_us + 1), from, Act::Send(burst));
     }
@@ -164,7 +164,7 @@ pub(super) fn draw(draft: &mut Draft<'_>) {
             bytes: draft.roll(&PEERS.long_bytes, &mut dice),
             copies: draft.roll(&PEERS.long_copies, &mut dice),
             copy_every_us: draft.roll(&PEERS.long_copy_every_us, &mut dice),
-            ..Burst::one(to, any_class(&mut dice))
+            ..draft.one_message(to, any_class(&mut dice))
         };
         draft.act(dice.below(latest_us + 1), from, Act::Send(burst));
     }
@@ -174,8 +174,7 @@ pub(super) fn draw(draft: &mut Draft<'_>) {
 pub(super) fn draw_faults(draft: &mut Draft<'_>) {
     for mut dice in draft.each_fault(&PEERS.dropped_connections, "dropped-connection") {
         let ends = draft.busy_link(&mut dice);
-        let lasts_ms = draft.roll(&PEERS.dropped_ms, &mut dice);
-        let span = draft.span(&mut dice, lasts_ms);
+        let span = draft.span_of(&PEERS.dropped_ms, &mut dice);
         draft.link_fault(ends, false, span, LinkFault::DropConnection);
     }
 }

@@ -78,7 +78,7 @@ impl LinkTemplate {
 }
 
 section! {
-    /// The ring of nodes. Any two members can be linked, with links as the section `links` describes them.
+    /// The ring of nodes. Any two members can be linked, with links sampled uniformly between the bounds in `links`.
     RING Ring ring {
         /// Length of a successor list; 0 for no ring.
         successors = 0, 0..=15;
@@ -97,7 +97,7 @@ section! {
         hand_off_per_mille = 500, PER_MILLE;
         /// How long handing over takes, in milliseconds.
         hand_off_ms = 20, 0..=86_400_000;
-        /// How long a node that left stays away, in milliseconds.
+        /// How long a node that left stays away, in milliseconds. It does not return after the faults have ended.
         away_ms = 600_000, TIME_MS;
     }
 }
@@ -121,12 +121,14 @@ pub(super) fn draw(draft: &plan::Draft) -> Option<RingPlan> {
 
 fn outside(draft: &plan::Draft) -> Vec<NodeId> {
     let mut dice = draft.dice("outside", 0);
-    let count = draft.scenario.for_nodes(draft.roll(&RING.outside, &mut dice));
+    let count = draft.scaled(&RING.outside, draft.roll(&RING.outside, &mut dice));
     let count = draft.intensity(&RING.outside).count(count);
     let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
     dice.shuffle(&mut nodes);
     // Two members at least: a ring of one sends nothing.
-    nodes.truncate(count.min(u64::from(draft.scenario.nodes) - 2) as usize);
+    nodes.truncate(
+        draft.at_most(&RING.outside, count, u64::from(draft.scenario.nodes) - 2, MORE_NODES) as usize
+    );
     nodes.sort_unstable();
     nodes
 }

@@ -72,7 +72,8 @@ pub(super) fn draw(draft: &mut Draft<'_>) {
         let class = any_class(&mut dice);
         let count = draft.roll(&SCENES.flood, &mut dice);
         let every_us = draft.roll(&SCENES.every_us, &mut dice);
-        draft.act_in_chaos(at_us, from, Act::Send(Burst { count, every_us, ..Burst::one(to, class) }));
+        let flood = Burst { count, every_us, ..draft.one_message(to, class) };
+        draft.act_in_chaos(at_us, from, Act::Send(flood));
     }
 }
 
@@ -83,7 +84,7 @@ fn scene(draft: &mut Draft<'_>, mut dice: Dice, behind: &Key, still: fn(u8) -> O
     let lasts_ms: u64 = draft.roll(&SCENES.lasts_ms, &mut dice);
     // Not too late: what stood still needs time to arrive among the rest.
     let begin_us = dice.below(draft.chaos_us / 2 + 1);
-    let span = draft.span_from(begin_us, lasts_ms);
+    let span = draft.reported(&SCENES.lasts_ms, lasts_ms, draft.span_from(begin_us, lasts_ms));
     let class = any_class(&mut dice);
     let channel = (class.index() % usize::from(draft.channels((from, to)))) as u8;
     match still(channel) {
@@ -91,13 +92,13 @@ fn scene(draft: &mut Draft<'_>, mut dice: Dice, behind: &Key, still: fn(u8) -> O
         None => draft.fault_within(span, OwnFault::StallHandler { node: to, class }.into()),
     }
     let every_us = draft.roll(&SCENES.every_us, &mut dice);
-    let behind = Burst { count: draft.roll(behind, &mut dice), every_us, ..Burst::one(to, class) };
+    let behind = Burst { count: draft.roll(behind, &mut dice), every_us, ..draft.one_message(to, class) };
     draft.act_in_chaos(begin_us.saturating_add(1), from, Act::Send(behind));
     for other in Class::ALL.into_iter().filter(|other| *other != class) {
         let count = draft.roll(&SCENES.beside, &mut dice);
         // Soon, so that there is time to be late in.
         let later_us = dice.below((lasts_ms * 1_000 / 4).min(100_000) + 1);
-        let beside = Burst { count, every_us, ..Burst::one(to, other) };
+        let beside = Burst { count, every_us, ..draft.one_message(to, other) };
         draft.act_in_chaos(begin_us.saturating_add(later_us), from, Act::Send(beside));
     }
 }

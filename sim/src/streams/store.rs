@@ -254,6 +254,7 @@ const DEEDS: [(&Key, &str, Option<Table>, Deed); 14] = [
 pub(super) fn draw(draft: &mut Draft<'_>) {
     let mut struck = Vec::new();
     for (key, purpose, table, deed) in DEEDS {
+        let struck_before = struck.len();
         for mut dice in draft.each_fault(key, purpose) {
             let either = if dice.per_mille(700) { Table::Receiver } else { Table::Sender };
             let table = table.unwrap_or(either);
@@ -263,7 +264,8 @@ pub(super) fn draw(draft: &mut Draft<'_>) {
             let sent_us = used.at_us.max(other.at_us) + u64::from(used.burst.count) * used.burst.every_us;
             let at_us =
                 dice.between(sent_us + MARGIN_US, sent_us + 4 * MARGIN_US).min(draft.chaos_us * 3 / 4);
-            let stopped_us = draft.roll::<u64>(&STORE.stopped_us, &mut dice).clamp(1, draft.chaos_us / 20);
+            let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
+            let stopped_us = draft.at_most(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
             let lasts = matches!(act, StoreAct::LowerBudget { .. });
             let until_us = lasts.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
             let kind = OwnFault::Store { node: of.holder(), act, stopped_us };
@@ -272,8 +274,18 @@ pub(super) fn draw(draft: &mut Draft<'_>) {
             again(draft, &used, after_us, &mut dice);
             again(draft, &other, after_us, &mut dice);
         }
+        report_shortfall(draft, key, purpose, struck.len() - struck_before);
+    }
+    if struck.is_empty() {
+        draft.unused(&[STORE.stopped_us.path], "no node is stopped; set store.records_removed");
     }
     whole_stores(draft, &mut struck);
+}
+
+/// Reports if fewer faults of a kind found a store to strike than the seed has.
+fn report_shortfall(draft: &Draft<'_>, key: &Key, purpose: &str, placed: usize) {
+    let remedy = "each needs its own node with two streams in use; raise nodes and load.bursts";
+    draft.adjusted(key, draft.faults_of(key, purpose), placed as u64, remedy);
 }
 
 fn record((origin, destination, class): (NodeId, NodeId, Class), table: Table) -> RecordOf {
@@ -315,8 +327,9 @@ fn again(draft: &mut Draft<'_>, used: &Sent, after_us: u64, dice: &mut Dice) {
 
 /// What strikes a store as a whole while its node runs, or is about to: the directory goes, or cannot be listed.
 fn whole_stores(draft: &mut Draft<'_>, struck: &mut Vec<NodeId>) {
+    let struck_before = struck.len();
     for mut dice in draft.each_fault(&STORE.roots_removed, "root-removed") {
-        let Some((used, other)) = pick(draft, Table::Receiver, &mut dice, struck) else { return };
+        let Some((used, other)) = pick(draft, Table::Receiver, &mut dice, struck) else { break };
         let (node, at_us) = (used.burst.to, used.at_us.max(other.at_us) + MARGIN_US);
         let kind = OwnFault::Store { node, act: StoreAct::RemoveStore, stopped_us: 0 };
         draft.fault(When::Time { us: at_us }, None, kind.into());
@@ -325,8 +338,10 @@ fn whole_stores(draft: &mut Draft<'_>, struck: &mut Vec<NodeId>) {
         draft.die(When::Time { us }, node, Death::Process, &mut dice);
         again(draft, &other, us + 4 * MARGIN_US, &mut dice);
     }
+    report_shortfall(draft, &STORE.roots_removed, "root-removed", struck.len() - struck_before);
+    let struck_before = struck.len();
     for mut dice in draft.each_fault(&STORE.unlisted, "unlisted") {
-        let Some((used, other)) = pick(draft, Table::Receiver, &mut dice, struck) else { return };
+        let Some((used, other)) = pick(draft, Table::Receiver, &mut dice, struck) else { break };
         let (node, from_us) = (used.burst.to, used.at_us.max(other.at_us) + 2 * MARGIN_US);
         let span = Span { from_us, until_us: (from_us + 10 * MARGIN_US).min(draft.chaos_us) };
         let count = dice.below(3) as u32 + 1;
@@ -335,4 +350,5 @@ fn whole_stores(draft: &mut Draft<'_>, struck: &mut Vec<NodeId>) {
         draft.die(When::Time { us: from_us + 1 }, node, Death::Process, &mut dice);
         again(draft, &used, from_us + 8 * MARGIN_US, &mut dice);
     }
+    report_shortfall(draft, &STORE.unlisted, "unlisted", struck.len() - struck_before);
 }

@@ -1,5 +1,6 @@
 //! The world from outside. One binary for all of these tests, since each costs seconds to link.
 
+mod adjustments;
 mod clock_faults;
 mod connections;
 mod crash;

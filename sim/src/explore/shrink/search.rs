@@ -70,6 +70,7 @@ impl<'r> Search<'r> {
             steps: 0,
             seen,
         };
+        search.best.clear_adjustments();
         search.needs_bugs = !plan.bugs.is_empty() && search.breaks_without_bugs(plan) == Ok(false);
         let end = search.seen.covered;
         let at_the_end = search.seen.broken.as_ref().is_some_and(|broken| broken.at >= end);

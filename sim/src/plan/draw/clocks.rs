@@ -1,19 +1,33 @@
-//! Clocks and their faults, cut to the tolerance: each node has half of it to be wrong by, and every error that it is
-//! dealt uses some of that up for good.
+//! Clocks and their faults, limited by the protection's tolerance if it declares one. Each node may then be wrong by half of the
+//! tolerance, and each of its faults uses up part of that allowance.
 
 use super::machines::MACHINES;
 use super::{Draft, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::{ClockFault, ClockPlan, Death, Dice, FaultKind, Key, NodePlan, When};
 use crate::units::NodeId;
+use crate::world::clock::{EPOCH_MS, MAX_DRIFT_PPM};
+use std::ops::RangeInclusive;
+
+/// The largest error that a key can request: the time from 1970 to the start of a run.
+const MAX_ERROR_MS: i64 = EPOCH_MS.cast_signed();
+
+/// Wall clocks count whole milliseconds, and a correction can be late by a rounding, so each node keeps this margin.
+const MARGIN_MS: i64 = 5;
+
+/// The range of a protection's tolerance. Its maximum permits a clock in 1970.
+pub const TOLERANCE_MS: RangeInclusive<i64> = 0..=2 * (MAX_ERROR_MS + MARGIN_MS);
+
+/// The configuration field in which a protection declares its tolerance.
+const TOLERANCE: &str = "clock_tolerance_ms";
 
 crate::section! {
-    /// Clocks. Drawn values are limited so that any two clocks always differ by at most the tolerance.
+    /// Clocks. If the protection has a key `clock_tolerance_ms`, faults are reduced so that any two clocks stay within it.
     CLOCKS Clocks clocks {
         /// How many of 1,000 nodes have clocks that are wrong from the start.
         skewed_per_mille = 0, PER_MILLE;
         /// How wrong their wall clocks are, in milliseconds.
-        offset_ms = 0, -3_600_000..=3_600_000
+        offset_ms = 0, -MAX_ERROR_MS..=MAX_ERROR_MS
             => "clock-offsets" x 2 "Wall clocks that are wrong from the start." with skewed_per_mille;
         /// How much too fast their clocks run, in parts per million.
         drift_ppm = 0, -500_000..=500_000
@@ -21,14 +35,14 @@ crate::section! {
         /// How many of 1,000 nodes have a wall clock that is wrong after each boot until it is corrected.
         wrong_at_boot_per_mille = 0, PER_MILLE
             => "clocks-wrong-at-boot" x 3 "Wall clocks that are wrong after each boot until they are corrected.";
-        /// How wrong it is, in milliseconds.
-        wrong_at_boot_ms = 0, -3_600_000..=3_600_000;
+        /// How wrong it is, in milliseconds. The minimum sets the clock to 1970.
+        wrong_at_boot_ms = 0, -MAX_ERROR_MS..=MAX_ERROR_MS;
         /// How long after a boot it is corrected, in microseconds.
         corrected_after_us = 200_000, TIME_US;
         /// Jumps of a wall clock.
         steps = 0, COUNT => "clock-steps" x 3 "Wall clocks that jump forward or back.";
         /// By how much, in milliseconds.
-        step_ms = 0, -3_600_000..=3_600_000;
+        step_ms = 0, -MAX_ERROR_MS..=MAX_ERROR_MS;
         /// Periods in which a clock runs too fast or too slow.
         drifts = 0, COUNT => "clock-drift-times" x 3 "Periods in which a clock runs too fast or too slow.";
         /// How much too fast it runs, in parts per million.
@@ -40,44 +54,61 @@ crate::section! {
         /// Restarts from a snapshot: the wall clock is behind when the node boots again.
         snapshots = 0, COUNT => "snapshots" x 3 "Restarts from a snapshot, with a wall clock that is behind.";
         /// How far behind, in milliseconds.
-        snapshot_behind_ms = 500, 0..=3_600_000;
+        snapshot_behind_ms = 500, 0..=MAX_ERROR_MS;
         /// How long a drift, freeze or pause lasts, in milliseconds.
         lasts_ms = 300, TIME_MS;
     }
 }
 
-/// How much further each node's clock may be wrong, in milliseconds.
-struct Allowance(Vec<i64>);
+/// How much further each node's clock may be wrong.
+struct Allowance {
+    left_ms: Vec<i64>,
+    remedy: String,
+}
 
 impl Allowance {
-    /// As much of `wanted_ms` as the node may still be wrong by; used up from now on.
-    fn cut(&mut self, node: NodeId, wanted_ms: i64) -> i64 {
-        let left = &mut self.0[node.index()];
+    fn new(draft: &Draft) -> Self {
+        let tolerance_ms = draft.config.fields().get(TOLERANCE).and_then(serde_json::Value::as_i64);
+        let per_node_ms = tolerance_ms.map_or(i64::MAX, |tolerance_ms| (tolerance_ms / 2 - MARGIN_MS).max(0));
+        let mut paths = draft.scenario.protection.vocabulary().keys().map(|key| key.path);
+        let key = paths.find(|path| path.ends_with(TOLERANCE)).unwrap_or(TOLERANCE);
+        Self {
+            left_ms: vec![per_node_ms; draft.scenario.nodes as usize],
+            remedy: format!("raise {key} above twice the sum of a node's clock errors"),
+        }
+    }
+
+    /// Takes as much of `wanted_ms` as the node has left, and reports a cut under `key`.
+    fn cut(&mut self, draft: &Draft, key: &Key, node: NodeId, wanted_ms: i64) -> i64 {
+        let left = &mut self.left_ms[node.index()];
         let given = wanted_ms.clamp(-*left, *left);
         *left -= given.abs();
+        draft.changed(key.path, wanted_ms, given, &self.remedy);
         given
     }
 
-    /// As much of an oscillator's error as the node may still gather over `lasts_us`.
-    fn cut_drift(&mut self, node: NodeId, wanted_ppm: i64, lasts_us: u64) -> i32 {
-        let (left_ms, lasts_us) = (&mut self.0[node.index()], i128::from(lasts_us.max(1)));
+    /// The same for an oscillator's error that accumulates over `lasts_us`.
+    fn cut_drift(&mut self, draft: &Draft, key: &Key, node: NodeId, wanted_ppm: i64, lasts_us: u64) -> i32 {
+        // Swarm can multiply a legal value beyond what a clock supports.
+        let wanted_ppm = i128::from(wanted_ppm.clamp(-MAX_DRIFT_PPM, MAX_DRIFT_PPM));
+        let left_ms = &mut self.left_ms[node.index()];
+        let lasts_us = i128::from(lasts_us.max(1));
         let most_ppm = i128::from(*left_ms) * 1_000_000_000 / lasts_us;
-        let ppm = i128::from(wanted_ppm).clamp(-most_ppm, most_ppm);
+        let ppm = wanted_ppm.clamp(-most_ppm, most_ppm);
         let used_ms = (ppm.abs() * lasts_us).unsigned_abs().div_ceil(1_000_000_000);
         *left_ms = left_ms.saturating_sub(i64::try_from(used_ms).unwrap_or(i64::MAX)).max(0);
+        draft.changed(key.path, wanted_ppm, ppm, &self.remedy);
         i32::try_from(ppm).expect("the key's range fits")
     }
 }
 
 /// The nodes, and faults of their clocks.
 pub(super) fn draw(draft: &mut Draft) -> Vec<NodePlan> {
-    let tolerance_ms = draft.config.number("clock_tolerance_ms").cast_signed();
-    // A little less than half: wall clocks count whole milliseconds, and a correction may come a rounding late.
-    let mut allowance = Allowance(vec![(tolerance_ms / 2 - 5).max(0); draft.scenario.nodes as usize]);
+    let mut allowance = Allowance::new(draft);
     let nodes = (0..draft.scenario.nodes as u16).map(NodeId);
     let mut nodes: Vec<NodePlan> = nodes.map(|node| node_plan(draft, node, &mut allowance)).collect();
     for (like, id) in draft.more.iter().zip(draft.scenario.nodes as u16..) {
-        allowance.0.push(allowance.0[like.index()]);
+        allowance.left_ms.push(allowance.left_ms[like.index()]);
         nodes.push(NodePlan { id: NodeId(id), ..nodes[like.index()].clone() });
     }
     faults(draft, &mut allowance);
@@ -90,14 +121,19 @@ fn node_plan(draft: &Draft, node: NodeId, allowance: &mut Allowance) -> NodePlan
     let mut clock = ClockPlan::default();
     if draft.chance(&CLOCKS.skewed_per_mille, &mut dice) {
         let offset_ms = draft.intensity(&CLOCKS.offset_ms).size(draft.roll(&CLOCKS.offset_ms, &mut dice));
-        clock.offset_ms = allowance.cut(node, offset_ms);
+        clock.offset_ms = allowance.cut(draft, &CLOCKS.offset_ms, node, offset_ms);
         let ppm = draft.intensity(&CLOCKS.drift_ppm).size(draft.roll(&CLOCKS.drift_ppm, &mut dice));
-        clock.drift_ppm = allowance.cut_drift(node, ppm, draft.end_us);
+        clock.drift_ppm = allowance.cut_drift(draft, &CLOCKS.drift_ppm, node, ppm, draft.end_us);
     }
     let wrong_at_boot = &CLOCKS.wrong_at_boot_per_mille;
     let per_mille = draft.intensity(wrong_at_boot).share(draft.roll(wrong_at_boot, &mut dice));
     if dice.per_mille(per_mille) {
-        clock.wrong_at_boot_ms = allowance.cut(node, draft.roll(&CLOCKS.wrong_at_boot_ms, &mut dice));
+        clock.wrong_at_boot_ms = allowance.cut(
+            draft,
+            &CLOCKS.wrong_at_boot_ms,
+            node,
+            draft.roll(&CLOCKS.wrong_at_boot_ms, &mut dice),
+        );
         if clock.wrong_at_boot_ms != 0 {
             clock.corrected_after_us = draft.roll::<u64>(&CLOCKS.corrected_after_us, &mut dice).max(1);
         }
@@ -110,23 +146,31 @@ type Deal = fn(&Draft, &mut Allowance, NodeId, Span, &mut Dice) -> Option<(Clock
 
 const DEALT: [(&Key, &str, Deal); 5] = [
     (&CLOCKS.steps, "clock-step", |draft, allowance, node, _, dice| {
-        let by_ms = allowance.cut(node, draft.roll(&CLOCKS.step_ms, dice));
+        let by_ms = allowance.cut(draft, &CLOCKS.step_ms, node, draft.roll(&CLOCKS.step_ms, dice));
         (by_ms != 0).then_some((ClockFault::Step { by_ms }, None))
     }),
     (&CLOCKS.drifts, "clock-drift", |draft, allowance, node, span, dice| {
         let lasts_us = span.until_us - span.from_us;
-        let ppm = allowance.cut_drift(node, draft.roll(&CLOCKS.drifts_ppm, dice), lasts_us);
+        let ppm = allowance.cut_drift(
+            draft,
+            &CLOCKS.drifts_ppm,
+            node,
+            draft.roll(&CLOCKS.drifts_ppm, dice),
+            lasts_us,
+        );
         (ppm != 0).then_some((ClockFault::Drift { ppm }, Some(span.until_us)))
     }),
-    (&CLOCKS.freezes, "clock-freeze", |_, allowance, node, span, _| {
+    (&CLOCKS.freezes, "clock-freeze", |draft, allowance, node, span, _| {
         let wanted_ms = i64::try_from((span.until_us - span.from_us).div_ceil(1_000)).unwrap_or(i64::MAX);
-        let lasts_us = allowance.cut(node, wanted_ms).unsigned_abs() * 1_000;
+        let lasts_us = allowance.cut(draft, &CLOCKS.lasts_ms, node, wanted_ms).unsigned_abs() * 1_000;
         let until_us = span.until_us.min(span.from_us + lasts_us);
         (until_us > span.from_us).then_some((ClockFault::Freeze, Some(until_us)))
     }),
     (&CLOCKS.pauses, "clock-pause", |_, _, _, span, _| Some((ClockFault::Pause, Some(span.until_us)))),
     (&CLOCKS.snapshots, "snapshot", |draft, allowance, node, _, dice| {
-        let by_ms = allowance.cut(node, draft.roll(&CLOCKS.snapshot_behind_ms, dice)).unsigned_abs();
+        let by_ms = allowance
+            .cut(draft, &CLOCKS.snapshot_behind_ms, node, draft.roll(&CLOCKS.snapshot_behind_ms, dice))
+            .unsigned_abs();
         (by_ms != 0).then_some((ClockFault::BehindAtBoot { by_ms }, None))
     }),
 ];
@@ -138,6 +182,9 @@ fn faults(draft: &mut Draft, allowance: &mut Allowance) {
             let lasts_ms = draft.roll(&CLOCKS.lasts_ms, &mut dice);
             let span = draft.span(&mut dice, lasts_ms);
             let Some((fault, until_us)) = deal(draft, allowance, node, span, &mut dice) else { continue };
+            if until_us.is_some() {
+                draft.reported(&CLOCKS.lasts_ms, lasts_ms, span);
+            }
             draft.fault(When::Time { us: span.from_us }, until_us, FaultKind::Clock { node, fault });
             if let ClockFault::BehindAtBoot { .. } = fault {
                 draft.die(When::Time { us: span.from_us + 1 }, node, Death::Power, &mut dice);

@@ -13,7 +13,7 @@ crate::section! {
         /// Crashes and power failures while a batch is committed, spread evenly over its phases and roles.
         in_commit = 0, COUNT
             => "deaths-in-commit" x 2 "Crashes and power failures while a batch is committed.";
-        /// How many of 1,000 of these are followed by another while the store is opened again.
+        /// How many of 1,000 of these are followed by another while the store is opened again; at least 700 after a rename.
         in_open_per_mille = 0, PER_MILLE
             => "deaths-in-open" x 3 "Crashes and power failures while a store is opened, after another one during a commit."
             with in_commit;
@@ -63,6 +63,13 @@ pub(super) fn draw(draft: &mut Draft) {
         let node = unaimed.unwrap_or_else(|| draft.busy_node(&mut dice));
         let us = dice.below(draft.chaos_us * 9 / 10 + 1);
         draft.die_somehow(When::Time { us }, node, &mut dice);
+    }
+}
+
+/// Reports a down time that no fault uses. Under swarm the crashes of a seed can be off on purpose.
+pub(super) fn check_down_time(draft: &Draft) {
+    if !draft.uses_down_time && draft.levels.is_empty() {
+        draft.unused(&[CRASHES.down_us.path], "the seed has no crash; set crashes.at_time");
     }
 }
 
@@ -137,7 +144,10 @@ impl Draft {
     /// Adds a death whose node is up again well before anything must arrive.
     pub fn die(&mut self, at: When, node: NodeId, death: Death, dice: &mut Dice) {
         let longest = (self.chaos_us / 10).min((self.end_us - self.chaos_us) / 8).max(1);
-        let down_us = self.roll::<u64>(&CRASHES.down_us, dice).clamp(1, longest);
+        let remedy = "raise time.chaos_ms to 10 times and time.settle_ms to 8 times the down time";
+        let down_us =
+            self.at_most(&CRASHES.down_us, self.roll(&CRASHES.down_us, dice), longest, remedy).max(1);
+        self.uses_down_time = true;
         self.fault(at, None, FaultKind::Crash { node, death, down_us, survivors: None });
     }
 }

@@ -1,6 +1,6 @@
 //! Faults of disks: single ones, and batches that fail on a slow disk while another gathers on top.
 
-use super::{Draft, Span};
+use super::{Draft, Hub, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS};
 use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, Key, When};
 use crate::units::NodeId;
@@ -58,9 +58,23 @@ impl Draft {
             && let Some(hub) = dice.pick(&self.hubs)
             && let Some(wave) = dice.pick(&hub.waves_us)
         {
-            return (hub.node, self.span_from(wave.saturating_sub(dice.below(2_000)), lasts_ms));
+            let span = self.span_from(wave.saturating_sub(dice.below(2_000)), lasts_ms);
+            return (hub.node, self.reported(&DISKS.lasts_ms, lasts_ms, span));
         }
-        (self.busy_node(dice), self.span(dice, lasts_ms))
+        (self.busy_node(dice), self.reported(&DISKS.lasts_ms, lasts_ms, self.span(dice, lasts_ms)))
+    }
+
+    /// The times at which work begins at a hub, in order. Without waves, these are the actions of the hub and its spokes.
+    fn busy_times_us(&self, hub: &Hub) -> Vec<u64> {
+        if !hub.waves_us.is_empty() {
+            return hub.waves_us.clone();
+        }
+        let nearby =
+            self.actions.iter().filter(|action| action.node == hub.node || hub.spokes.contains(&action.node));
+        let mut times_us: Vec<u64> =
+            nearby.map(|action| action.at_us).filter(|at_us| *at_us < self.chaos_us).collect();
+        times_us.sort_unstable();
+        times_us
     }
 }
 
@@ -133,8 +147,9 @@ fn failing_batches(draft: &mut Draft) {
     for mut dice in draft.each_fault(&DISKS.failing_batches, "failing-batch") {
         let Some(hub) = dice.pick(&draft.hubs) else { return };
         let node = hub.node;
-        let Some(wave) = dice.pick(&hub.waves_us).copied() else { return };
-        let span = draft.span_from(wave, draft.roll(&DISKS.lasts_ms, &mut dice));
+        let wave = dice.pick(&draft.busy_times_us(hub)).copied().unwrap_or(0);
+        let lasts_ms = draft.roll(&DISKS.lasts_ms, &mut dice);
+        let span = draft.reported(&DISKS.lasts_ms, lasts_ms, draft.span_from(wave, lasts_ms));
         draft.slow_disk(node, span, &mut dice);
         let (fault, operation) = *dice
             .pick(&[
@@ -160,12 +175,18 @@ fn failing_batches(draft: &mut Draft) {
 fn lost_markers(draft: &mut Draft) {
     for mut dice in draft.each_fault(&DISKS.lost_markers, "lost-markers") {
         let Some(hub) = dice.pick(&draft.hubs) else { return };
-        let (node, waves) = (hub.node, hub.waves_us.len() as u64);
+        let node = hub.node;
+        let waves_us = draft.busy_times_us(hub);
+        let waves = waves_us.len() as u64;
         if waves < 2 {
+            draft.unused(
+                &[DISKS.lost_markers.path],
+                "a hub needs two waves of work; raise load.waves or load.bursts",
+            );
             continue;
         }
         let wave = dice.between(waves / 2, waves - 1) as usize;
-        let (from_us, good_us) = (hub.waves_us[wave - 1], hub.waves_us[wave]);
+        let (from_us, good_us) = (waves_us[wave - 1], waves_us[wave]);
         let span = Span { from_us, until_us: good_us.clamp(from_us + 1, draft.chaos_us) };
         let fault = DiskFault::FailedDirectoryFlush { read_only: false };
         let operations = vec![DiskOperation::FlushDirectory];

@@ -1,5 +1,6 @@
 //! Who is linked to whom: a ring of neighbours, hubs with their spokes, and some random links. And faults of links.
 
+use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, SIZE, TIME_MS, TIME_US, WAIT_US};
 use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan};
@@ -13,7 +14,7 @@ crate::section! {
         hubs = 4, COUNT;
         /// Nodes linked to each hub.
         spokes = 5, 1..=64;
-        /// Further links between random nodes.
+        /// Random pairs of nodes to link. A pair that is already linked adds nothing.
         chords = 8, COUNT;
         /// Least one-way latency of a link in microseconds.
         latency_us = 1_000, WAIT_US;
@@ -76,7 +77,7 @@ impl Draft {
             pairs.extend(hub.spokes.iter().map(|spoke| pair(hub.node, *spoke)));
         }
         let mut dice = self.dice("chords", 0);
-        for _ in 0..self.scenario.for_nodes(self.roll(&LINKS.chords, &mut dice)) {
+        for _ in 0..self.scaled(&LINKS.chords, self.roll(&LINKS.chords, &mut dice)) {
             let mut node = || NodeId(dice.below(nodes.into()) as u16);
             let (from, to) = (node(), node());
             if from != to {
@@ -90,13 +91,15 @@ impl Draft {
         let mut dice = self.dice("hubs", 0);
         let mut nodes: Vec<NodeId> = (0..self.scenario.nodes as u16).map(NodeId).collect();
         dice.shuffle(&mut nodes);
-        let count = self.scenario.for_nodes(self.roll(&LINKS.hubs, &mut dice)) as usize;
+        let count = self.scaled(&LINKS.hubs, self.roll(&LINKS.hubs, &mut dice));
+        let count = self.at_most(&LINKS.hubs, count, nodes.len() as u64, MORE_NODES) as usize;
         let hub = |(node, place): (&NodeId, u64)| {
             let mut dice = self.dice("hub", place);
             let spokes = self.roll(&LINKS.spokes, &mut dice);
             let mut others: Vec<NodeId> = nodes.iter().copied().filter(|other| other != node).collect();
             dice.shuffle(&mut others);
             others.truncate(spokes);
+            self.adjusted(&LINKS.spokes, spokes, others.len(), MORE_NODES);
             Hub { node: *node, spokes: others, waves_us: Vec::new(), dice }
         };
         nodes.iter().zip(0..).take(count).map(hub).collect()
@@ -162,8 +165,14 @@ impl Draft {
 
     /// The nodes linked to one, in order.
     pub fn neighbours(&self, node: NodeId) -> Vec<NodeId> {
-        let ends = self.links.iter().flat_map(|link| [(link.a, link.b), (link.b, link.a)]);
-        let others: BTreeSet<NodeId> = ends.filter(|(one, _)| *one == node).map(|(_, other)| other).collect();
+        let mut others = BTreeSet::new();
+        for link in &self.links {
+            if link.a == node {
+                others.insert(link.b);
+            } else if link.b == node {
+                others.insert(link.a);
+            }
+        }
         others.into_iter().collect()
     }
 
@@ -209,8 +218,7 @@ pub(super) fn draw(draft: &mut Draft) {
     for (key, purpose, fault) in OF_LINKS {
         for mut dice in draft.each_fault(key, purpose) {
             let ends = draft.busy_link(&mut dice);
-            let lasts_ms = draft.roll(&NETWORK.lasts_ms, &mut dice);
-            let span = draft.span(&mut dice, lasts_ms);
+            let span = draft.span_of(&NETWORK.lasts_ms, &mut dice);
             let one_way = draft.chance(&NETWORK.one_way_per_mille, &mut dice);
             let fault = fault(draft, &mut dice);
             draft.link_fault(ends, one_way, span, fault);
@@ -223,6 +231,7 @@ pub(super) fn draw(draft: &mut Draft) {
         let Some(spoke) = dice.pick(&hub.spokes).copied() else { return };
         let wave = dice.pick(&hub.waves_us).copied().unwrap_or(0);
         let span = draft.span_from(wave.saturating_add(dice.below(3_000)), lasts_ms);
+        let span = draft.reported(&NETWORK.lasts_ms, lasts_ms, span);
         let ends = if dice.per_mille(500) { (hub.node, spoke) } else { (spoke, hub.node) };
         let channel = dice.below(draft.channels(ends).into()) as u8;
         draft.link_fault(ends, true, span, LinkFault::StallChannel { channel });

@@ -1,10 +1,12 @@
 //! `scenario + seed -> plan`: pure, integers only, each part drawn from its own keyed stream.
 //!
 //! Promise: one scenario and one seed give one plan, in any process; what a plan names exists, every fault ends before
-//! quiescence, and no two clocks part further than the tolerance.
+//! quiescence, and no two clocks part further than a declared tolerance. Every changed setting is recorded in the plan.
 
+pub(crate) mod adjust;
 pub mod clocks;
 pub mod crashes;
+pub(crate) mod dependencies;
 pub(crate) mod disk_model;
 pub mod disks;
 pub mod links;
@@ -12,9 +14,10 @@ pub mod machines;
 
 use super::check::MAX_RUN_US;
 use super::swarm::{self, Intensity, Levels};
-use super::{Action, Dice, Entry, Fault, FaultKind, Key, LinkPlan, Plan, Scenario, When};
+use super::{Action, Adjustment, Dice, Entry, Fault, FaultKind, Key, LinkPlan, Plan, Scenario, When};
 use crate::units::{ActionId, FaultId, NodeId};
 use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 
 crate::section! {
     /// How long a run is, in simulated time.
@@ -55,6 +58,10 @@ pub struct Draft {
     pub actions: Vec<Action>,
     faults: Vec<Fault>,
     levels: Levels,
+    /// Whether `crashes.down_us` has been applied to anything.
+    pub(crate) uses_down_time: bool,
+    /// Behind a lock because values are sampled through shared references.
+    adjustments: Mutex<Vec<Adjustment>>,
     /// The life in which the next death aimed at a node by its life will strike.
     lives: BTreeMap<NodeId, u32>,
 }
@@ -100,7 +107,7 @@ impl Draft {
 
     /// How many of something this seed has, scaled to the number of nodes.
     pub fn count(&self, key: &Key, purpose: &str) -> u64 {
-        self.scenario.for_nodes(self.roll(key, &mut self.dice(purpose, u64::MAX)))
+        self.scaled(key, self.roll(key, &mut self.dice(purpose, u64::MAX)))
     }
 
     /// A stream for each of so many.
@@ -160,6 +167,9 @@ impl Draft {
 
     /// Adds the faults of the world: these strike what is there, so that links and work are drawn before.
     pub fn draw_faults(&mut self) {
+        if self.hubs.is_empty() {
+            self.unused(dependencies::AT_HUBS, dependencies::ADD_HUBS);
+        }
         crashes::draw(self);
         disks::draw(self);
         links::draw(self);
@@ -187,6 +197,7 @@ pub fn generate_swarm(scenario: &Scenario, seed: u64) -> Plan {
 pub(crate) fn with_levels(scenario: &Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> Levels) -> Plan {
     assert!((2..=super::MAX_NODES as u32).contains(&scenario.nodes), "{} nodes", scenario.nodes);
     let protection = scenario.protection;
+    let requested = scenario;
     let scenario = protection.scenario(scenario, seed);
     let mut dice = Dice::new(seed, "time", 0);
     let chaos_us = scenario.roll::<u64>(&TIME.chaos_ms, &mut dice) * 1_000;
@@ -205,8 +216,11 @@ pub(crate) fn with_levels(scenario: &Scenario, seed: u64, levels: impl FnOnce(&S
         more: Vec::new(),
         actions: Vec::new(),
         faults: Vec::new(),
+        uses_down_time: false,
+        adjustments: Mutex::default(),
         lives: BTreeMap::new(),
     };
+    draft.compare_with(requested);
     protection.draw(&mut draft);
     finish(draft)
 }
@@ -215,6 +229,10 @@ fn finish(mut draft: Draft) -> Plan {
     let nodes = clocks::draw(&mut draft);
     let profile = machines::profile(&draft);
     draft.own.disk_model = disk_model::sample(&draft).map(Into::into);
+    draft.check_kinds();
+    draft.check_dependencies(dependencies::DEPENDENCIES);
+    crashes::check_down_time(&draft);
+    draft.own.adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner).into();
     let Draft { scenario, seed, levels, mut actions, mut faults, .. } = draft;
     actions.sort_by_key(|action| (action.at_us, action.node));
     actions.iter_mut().zip(0..).for_each(|(action, id)| action.id = ActionId(id));

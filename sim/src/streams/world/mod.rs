@@ -195,6 +195,10 @@ impl Protection for Streams {
         scenes::quieted(scenario, seed)
     }
 
+    fn scenario_remedy(&self) -> &str {
+        "this is a quiet seed; set scenes.quiet_per_mille to 0"
+    }
+
     fn draw(&self, draft: &mut Draft) {
         draft::draw(draft);
     }

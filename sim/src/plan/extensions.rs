@@ -1,0 +1,36 @@
+//! Serializes [`Plan::own`](super::Plan::own) together with the plan fields that are stored inside it.
+
+use super::disk_model::DiskModel;
+use super::{Adjustment, Entry};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::sync::Arc;
+
+/// The prefix avoids a collision with a field of a third-party protection.
+#[derive(Serialize, Deserialize)]
+struct Fields {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    groundhog_disk_model: Option<DiskModel>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    groundhog_adjusted: Vec<Adjustment>,
+    #[serde(flatten)]
+    own: Entry,
+}
+
+pub fn serialize<S: Serializer>(own: &Entry, serializer: S) -> Result<S::Ok, S::Error> {
+    let fields = Fields {
+        groundhog_disk_model: own.disk_model.as_deref().cloned(),
+        groundhog_adjusted: own.adjustments.to_vec(),
+        own: own.clone(),
+    };
+    fields.serialize(serializer)
+}
+
+pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Entry, D::Error> {
+    let mut fields = Fields::deserialize(deserializer)?;
+    fields.own.change(super::exact_seeds::remove);
+    Ok(Entry {
+        disk_model: fields.groundhog_disk_model.map(Arc::new),
+        adjustments: fields.groundhog_adjusted.into(),
+        ..fields.own
+    })
+}
