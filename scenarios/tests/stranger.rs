@@ -29,7 +29,42 @@ impl Program for Idle {
     }
 }
 
+/// Prints while it works. With `chatty.leaks_pid` its packets differ from process to process.
+struct Chatty;
+
+groundhog_sim::section! {
+    /// Settings of the test.
+    CHATTY ChattyKeys chatty {
+        /// Whether the process id decides the packet size.
+        leaks_pid = 0, 0..=1;
+    }
+}
+
+impl Program for Chatty {
+    const ID: &'static str = "chatty";
+    const SECTIONS: &'static [Section] = &[ChattyKeys::SECTION];
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let size = peer.config::<BTreeMap<String, usize>>()["leaks_pid"] * std::process::id() as usize;
+            println!("{{\"booted\": true}}");
+            peer.ready();
+            loop {
+                print!("unfinished {{");
+                match peer.next().await {
+                    Work::Send(message) => peer.send(&message, vec![0; size].into()),
+                    Work::Packet(packet) => peer.act(packet),
+                }
+            }
+        })
+    }
+}
+
 const SCENARIOS: &[(&str, &str)] = &[
+    (
+        "chat",
+        "format = 1\nname = \"chat\"\nprotection = \"chatty\"\nnodes = 2\n[load]\nmessages = 2\nreplays = 0\n",
+    ),
     ("quiet", "format = 1\nname = \"quiet\"\nabout = \"Nothing happens.\"\nnodes = 2\n"),
     ("mistyped", "format = 1\nname = \"mistyped\"\nnodes = 2\n[load]\nburst = 2\n"),
 ];
@@ -48,7 +83,11 @@ fn call(arguments: &[&str]) -> (String, Option<i32>) {
 
 fn main() -> ExitCode {
     if std::env::var_os(CALLED).is_some() {
-        return main_with(Own { protections: vec![protected(Idle)], scenarios: SCENARIOS, corpus: &[] });
+        return main_with(Own {
+            protections: vec![protected(Idle), protected(Chatty)],
+            scenarios: SCENARIOS,
+            corpus: &[],
+        });
     }
     for (arguments, code, says, never) in [
         // Plans and records of Groundhog's own protections are none of theirs.
@@ -87,6 +126,9 @@ fn main() -> ExitCode {
             "The highest traffic.rate_per_s that meets refused-messages.idle<=100 is",
             "not bracket",
         ),
+        // Output of node code does not disturb the comparison of two processes.
+        (&["run", "chat", "--check"], 0, "run again in another process", "INCOMPLETE"),
+        (&["run", "chat", "--check", "--set", "chatty.leaks_pid=1"], 4, "there           send", "INCOMPLETE"),
         // Their words are theirs, and no others are.
         (&["explain", "idle"], 0, "idle   replay protection", "streams"),
         (&["explain", "replay"], 0, "replay   command", "verdict"),

@@ -18,6 +18,7 @@ use groundhog_sim::ledger::names::without_time_and_place;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::Plant;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
@@ -61,10 +62,10 @@ pub fn again(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Opti
     let (process, input) = started(&program, plan, manner, false)?;
     let output = heard(process, input, &manner.stop)?;
     let whose = whose(plan);
-    let (fingerprint, checkpoints, figures) = match serde_json::from_slice(&output.stdout) {
-        Ok(Said::Outcome { fingerprint, checkpoints, figures }) => (fingerprint, checkpoints, figures),
-        Ok(Said::Failed(there)) => return Ok(Some(of_outcome(&whose, there))),
-        Err(_) => return Err(answered(&output.status, String::from_utf8_lossy(&output.stderr).trim())),
+    let (fingerprint, checkpoints, figures) = match records(&output.stdout[..]).last() {
+        Some(Said::Outcome { fingerprint, checkpoints, figures }) => (fingerprint, checkpoints, figures),
+        Some(Said::Failed(there)) => return Ok(Some(of_outcome(&whose, there))),
+        None => return Err(answered(&output.status, String::from_utf8_lossy(&output.stderr).trim())),
     };
     if fingerprint == hex(&outcome.fingerprint) {
         return Ok(first_unlike(&outcome.values(), &figures).map(|unlike| of_figure(&whose, unlike)));
@@ -99,6 +100,22 @@ fn heard(process: Child, input: ChildStdin, stop: &AtomicBool) -> io::Result<Out
     })
 }
 
+/// The records that the other process wrote. Node code shares its standard output and may leave a line unfinished, so a
+/// record is the end of a line, and all other output is skipped.
+fn records<T: DeserializeOwned>(output: impl BufRead) -> impl Iterator<Item = T> {
+    output.split(b'\n').map_while(io::Result::ok).filter_map(|line| {
+        let mut starts = (0..line.len()).filter(|start| line[*start] == b'{');
+        starts.find_map(|start| serde_json::from_slice(&line[start..]).ok())
+    })
+}
+
+/// Writes a record in one piece, so that output of node code cannot end up inside it.
+fn write_record(output: &mut impl Write, record: &impl Serialize) -> io::Result<()> {
+    let mut line = serde_json::to_vec(record)?;
+    line.push(b'\n');
+    output.write_all(&line)
+}
+
 fn whose(plan: &Plan) -> String {
     format!("{} seed {}", plan.scenario, plan.seed)
 }
@@ -114,8 +131,8 @@ fn answered(status: &std::process::ExitStatus, said: &str) -> io::Error {
 /// When that process cannot be started or says something else.
 pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Result<Option<Failure>> {
     let (mut process, input) = started(program, plan, manner, true)?;
-    let lines = BufReader::new(process.stdout.take().expect("its output is piped")).lines();
-    let events = lines.map_while(|line| serde_json::from_str::<RecordedEvent>(&line.ok()?).ok());
+    let events =
+        records::<RecordedEvent>(BufReader::new(process.stdout.take().expect("its output is piped")));
     let (asked, enough) = (Arc::clone(&manner.stop), Arc::new(AtomicBool::new(false)));
     let here = Manner { stop: Arc::clone(&enough), ..manner.clone() };
     let run = simulate::gather(plan, &here, Lockstep::beside(events), move |lockstep, line| {
@@ -157,8 +174,11 @@ fn started(program: &Path, plan: &Plan, manner: &Manner, events: bool) -> io::Re
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut input = process.stdin.take().expect("its input is piped");
+    // The program may be an earlier release, which rejects this field.
+    let mut plan = plan.clone();
+    plan.clear_adjustments();
     // The other process reads its one line before it says anything.
-    serde_json::to_writer(&mut input, plan)?;
+    serde_json::to_writer(&mut input, &plan)?;
     input.write_all(b"\n")?;
     Ok((process, input))
 }
@@ -176,13 +196,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     std::thread::Builder::new().name("groundhog-asked".to_owned()).spawn(listen)?;
     let Arguments { events, max_polls, invariants, plant } = *arguments;
     let manner = Manner { invariants, max_polls, plant, ..Manner::default() };
-    let output = BufWriter::new(io::stdout());
+    let mut output = BufWriter::new(io::stdout());
     if events {
         let stop = Arc::clone(&manner.stop);
         // A run that fails has said its last event.
         let _ = simulate::gather(&plan, &manner, output, move |output, line| {
-            let said = serde_json::to_writer(&mut *output, &RecordedEvent::of(line));
-            if said.map_err(io::Error::from).and_then(|()| output.write_all(b"\n")).is_err() {
+            if write_record(output, &RecordedEvent::of(line)).is_err() {
                 // Whoever asked has heard enough.
                 stop.store(true, Ordering::Relaxed);
             }
@@ -197,7 +216,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             checkpoints: outcome.checkpoints,
         },
     );
-    serde_json::to_writer(output, &said)?;
+    write_record(&mut output, &said)?;
     Ok(Exit::Passed)
 }
 
