@@ -11,6 +11,7 @@ use crate::outcome::Violation;
 use crate::plan::Plan;
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::units::WallMs;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,6 +97,10 @@ pub trait View {
     /// What the protection of a node's present life, or of the one that dies now, says of itself, such as its counters; `None`
     /// while it is not open, and while it cannot answer.
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>>;
+    /// The node's wall clock. `now` must be the time of the current event. The default is for views without clocks.
+    fn wall_clock(&self, _node: NodeId, _now: SimTime) -> Option<WallMs> {
+        None
+    }
 }
 
 /// What a list says of an invariant.

@@ -31,7 +31,7 @@ pub(super) struct GuardLimits {
     pub max_peers: usize,
     pub max_age_ms: u64,
     pub max_skew_ms: u64,
-    max_peer_age_ms: u64,
+    pub max_peer_age_ms: u64,
     pub lease_length: NonZeroU64,
     pub serial_flush: u8,
 }

@@ -25,7 +25,7 @@ fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
 }
 
 /// Bytes of the longest packet.
-fn packet_bytes(plan: &Plan) -> u64 {
+pub(crate) fn packet_bytes(plan: &Plan) -> u64 {
     let longest = bursts(plan).map(|(_, burst)| burst.bytes).max().unwrap_or(0);
     MORE_BYTES + u64::from(longest)
 }

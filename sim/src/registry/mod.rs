@@ -14,7 +14,6 @@ use crate::metrics::Instrument;
 use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::program::prelude::*;
 use client::Client;
-use groundhog_engine::registry::{USUAL_ENTRIES, USUAL_LIFETIME_S};
 use serde::Deserialize;
 use server::Server;
 use std::sync::Arc;
@@ -55,6 +54,10 @@ crate::section! {
     }
 }
 
+/// The specified defaults. They are repeated here so that the invariants notice a change in the engine.
+const SPECIFIED_ENTRIES: usize = 10_000;
+const SPECIFIED_LIFETIME_S: u32 = 1_800;
+
 /// Time between two late copies of a message.
 const LATE_COPY_INTERVAL_MS: u64 = 500;
 
@@ -82,14 +85,14 @@ impl Config {
     fn entries(&self) -> usize {
         match self.max_entries {
             ..0 => 0,
-            0 => USUAL_ENTRIES,
+            0 => SPECIFIED_ENTRIES,
             entries => usize::try_from(entries).unwrap_or(usize::MAX),
         }
     }
 
     /// How far ahead messages may expire, in seconds.
     const fn lifetime_s(&self) -> u64 {
-        (if self.max_lifetime_s == 0 { USUAL_LIFETIME_S } else { self.max_lifetime_s }) as u64
+        (if self.max_lifetime_s == 0 { SPECIFIED_LIFETIME_S } else { self.max_lifetime_s }) as u64
     }
 
     /// The registries that each node has, each by whether it releases the ids of rejected messages.

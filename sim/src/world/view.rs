@@ -7,12 +7,13 @@
 use super::disk::Disk;
 use super::lives::NodeState;
 use crate::invariants::{RecordImage, StoreUse, View};
-use crate::units::NodeId;
+use crate::units::{NodeId, SimTime};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::frame;
 use groundhog_engine::store::name::{FileName, marker_path, record_path, with_record_path};
+use groundhog_engine::units::WallMs;
 use std::any::Any;
 
 /// The disks of a world, and its nodes.
@@ -87,6 +88,10 @@ impl View for DiskView<'_> {
     fn store_use(&self, node: NodeId) -> StoreUse {
         let (records, bytes) = self.disk(node).counted_files();
         StoreUse { records, bytes }
+    }
+
+    fn wall_clock(&self, node: NodeId, now: SimTime) -> Option<WallMs> {
+        Some(self.nodes.get(node.index())?.clock.wall_now(now))
     }
 
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {

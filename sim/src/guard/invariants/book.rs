@@ -4,6 +4,7 @@ use crate::guard::{Config, Observed};
 use crate::plan::{ClockFault, DiskFault, FaultKind, When};
 use crate::program::Act;
 use crate::program::prelude::*;
+use crate::program::rest::packet_bytes;
 use crate::world::network::REPLAYED;
 
 /// One decision: a node acts on a message, or refuses it.
@@ -17,14 +18,22 @@ pub struct Decision {
     pub signed: Signed,
     /// What the receiver's clock said when the message came.
     pub came_ms: u64,
-    /// The same instant in true time.
+    /// When the earliest copy that is still undecided arrived.
     pub came_at: SimTime,
+    /// The longest that the receiver's processors can have delayed the message.
+    pub busy_ns: u64,
+    /// Whether the receiver's wall clock was set while the message waited.
+    pub was_clock_set: bool,
+    /// Whether an earlier copy of the message was refused as a replay by this boot.
+    pub was_taken_for_copy: bool,
     /// The number of other senders that the receiver may remember.
     pub other_senders: usize,
     /// When this life of the receiver was ready.
     pub ready: SimTime,
     /// When the same node acted on the message before.
     pub before: Option<SimTime>,
+    /// When the copy that it acted on arrived.
+    pub accepted_copy_came_at: Option<SimTime>,
     /// Whether this life has accepted the message, or may be about to: another copy of it came, and is not refused.
     pub is_known: bool,
     /// Whether no copy of it came to this node before.
@@ -65,6 +74,11 @@ pub struct Signed {
 #[derive(Debug, Default)]
 pub struct Since(BTreeMap<NodeId, SimTime>);
 
+/// The earliest time at which a fault can begin.
+fn earliest(at: When) -> SimTime {
+    if let When::Time { us } = at { SimTime::from_us(us) } else { SimTime(0) }
+}
+
 impl Since {
     fn add(&mut self, node: NodeId, at: SimTime) {
         let before = self.0.entry(node).or_insert(at);
@@ -80,10 +94,28 @@ impl Since {
     fn struck(plan: &Plan, strikes: impl Fn(DiskFault) -> bool) -> Self {
         let mut since = Self::default();
         for fault in &plan.faults {
-            let from = if let When::Time { us } = fault.at { SimTime::from_us(us) } else { SimTime(0) };
+            let from = earliest(fault.at);
             match fault.kind {
                 FaultKind::Disk { node, fault, .. } if strikes(fault) => since.add(node, from),
                 _ => {}
+            }
+        }
+        since
+    }
+
+    /// A wall clock can lose time after a clock fault, or while its error is corrected once the faults have ended.
+    fn losing_time(plan: &Plan) -> Self {
+        let mut since = Self::default();
+        for node in &plan.nodes {
+            if node.clock.wrong_at_boot_ms != 0 {
+                since.add(node.id, SimTime(0));
+            } else if node.clock.offset_ms > 0 || node.clock.drift_ppm > 0 {
+                since.add(node.id, SimTime::from_us(plan.quiesce_us));
+            }
+        }
+        for fault in &plan.faults {
+            if let FaultKind::Clock { node, .. } = fault.kind {
+                since.add(node, earliest(fault.at));
             }
         }
         since
@@ -107,7 +139,11 @@ pub struct Book {
     pub(super) config: Config,
     signed: BTreeMap<MessageId, Signed>,
     receivers: BTreeMap<NodeId, Receiver>,
+    /// An upper bound on the processor time for one message.
+    work_ns: u64,
     damaged: Since,
+    /// Nodes whose wall clock may have fallen behind their monotonic clock.
+    pub may_lose_time: Since,
     rolled_back: Since,
     /// Whether a machine is paused or its clock runs very wrong: then no time that a node waits is judged.
     pub is_untimed: bool,
@@ -117,16 +153,28 @@ pub struct Book {
 struct Receiver {
     ready: SimTime,
     life: Life,
+    /// When one core would finish all work that has arrived so far.
+    busy_until: SimTime,
+    clock_set_at: Option<SimTime>,
     disk_failed: bool,
     /// What came out of each counter of each sender.
     counters: BTreeMap<(NodeId, Option<Life>), Numbers>,
     /// When this life learned that a sender has a durable counter.
-    durable_since: BTreeMap<NodeId, SimTime>,
+    durable_since: BTreeMap<NodeId, MigrationWait>,
     /// Senders who have waited for a change of releases.
     have_waited: BTreeSet<NodeId>,
     messages: BTreeMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
     senders: BTreeMap<NodeId, u64>,
+}
+
+/// The wait of a sender that has moved to a durable counter.
+#[derive(Debug)]
+struct MigrationWait {
+    /// The latest time at which it can have begun.
+    since: SimTime,
+    /// Whether the sender may still have been serving the wait that began at the receiver's boot.
+    may_restart: bool,
 }
 
 /// The numbers out of one counter at one receiver.
@@ -143,11 +191,14 @@ struct Numbers {
 struct Copies {
     came: u32,
     came_at: SimTime,
+    busy_ns: u64,
+    was_taken_for_copy: bool,
     came_ms: u64,
     /// Not decided about yet.
     open: u32,
     is_accepted: bool,
     acted: Option<SimTime>,
+    accepted_came_at: Option<SimTime>,
 }
 
 impl Book {
@@ -161,6 +212,8 @@ impl Book {
         };
         Self {
             config: plan.config.said(),
+            work_ns: plan.profile.work_ns((1, 1), packet_bytes(plan)),
+            may_lose_time: Since::losing_time(plan),
             damaged: Since::struck(plan, |fault| {
                 !matches!(fault, DiskFault::Slow { .. } | DiskFault::WriteBack)
             }),
@@ -179,6 +232,8 @@ impl Book {
                 (receiver.ready, receiver.life) = (at, life);
             }
             Event::Died { node, .. } => self.receivers.entry(node).or_default().dies(),
+            Event::ClockSet { node, .. } => self.receivers.entry(node).or_default().clock_set_at = Some(at),
+            Event::Intended { node, .. } => self.receivers.entry(node).or_default().works(at, self.work_ns),
             Event::DiskAnswered { node, error: Some(_), .. } => {
                 self.receivers.entry(node).or_default().disk_failed = true;
             }
@@ -190,13 +245,11 @@ impl Book {
                 let signed = Signed { by: node, sequence: sequence.0, stamped_ms: stamped.0, counter_of };
                 self.signed.insert(message, signed);
             }
-            Some(Observed::Arrived { message, node, life, copy, now }) => {
+            Some(Observed::Arrived { message, node, life, now, .. }) => {
                 let (signed, is_earlier) = (self.signed[&message], self.config.is_earlier(node, life));
                 let receiver = self.receivers.entry(node).or_default();
+                receiver.works(at, self.work_ns);
                 receiver.arrives(message, &signed, at, now.0, is_earlier);
-                if signed.counter_of.is_none() && copy != REPLAYED {
-                    receiver.sees_durable(signed.by, at, self.config.limits.quarantine_ns());
-                }
             }
             None => {}
         }
@@ -216,9 +269,17 @@ impl Book {
         let (is_earlier, asks) = (config.is_earlier(node, receiver.life), config.asks(node, receiver.life));
         let begins_anew = receiver.begins_anew(&signed, is_earlier, asks);
         let changes = asks || (config.earlier_lives > 0 && !is_earlier);
-        let may_wait = changes && !receiver.have_waited.contains(&signed.by);
+        // A rolled-back disk can restore the record from before the wait.
+        let may_wait =
+            changes && (!receiver.have_waited.contains(&signed.by) || self.rolled_back.holds(node, at));
+        // These refusals leave the sender's record unchanged, so they start no wait.
+        let reached_record = !matches!(refused, Some("stale" | "future" | "full" | "not-durable"));
+        if reached_record && signed.counter_of.is_none() && copy != REPLAYED {
+            let came_at = receiver.messages.get(&message).map_or(at, |copies| copies.came_at);
+            receiver.sees_durable(signed.by, came_at, at, config.limits.quarantine_ns());
+        }
         let waits_since = match receiver.durable_since.get(&signed.by) {
-            Some(since) if asks => *since,
+            Some(wait) if asks => wait.since,
             _ => receiver.ready,
         };
         let numbers = receiver.counters.entry((signed.by, signed.counter_of)).or_default();
@@ -233,9 +294,13 @@ impl Book {
             signed,
             came_ms: copies.came_ms,
             came_at: copies.came_at,
+            busy_ns: copies.busy_ns,
+            was_clock_set: receiver.clock_set_at >= Some(copies.came_at),
+            was_taken_for_copy: copies.was_taken_for_copy,
             other_senders: receiver.senders.len().saturating_sub(1),
             ready: receiver.ready,
             before: copies.acted,
+            accepted_copy_came_at: copies.accepted_came_at,
             is_known: copies.is_accepted || copies.open > 0,
             is_first: copies.came == 1,
             is_replayed: copy == REPLAYED,
@@ -250,6 +315,7 @@ impl Book {
             may_wait,
             waits_since,
         };
+        copies.was_taken_for_copy |= refused == Some("replay") && decision.is_first;
         if refused.is_none() {
             let is_shown = signed.counter_of.is_none() && copy != REPLAYED;
             if !is_earlier && (is_shown || !asks) {
@@ -258,6 +324,7 @@ impl Book {
             numbers.accepted.insert(signed.sequence);
             copies.is_accepted = true;
             copies.acted = Some(at);
+            copies.accepted_came_at = Some(copies.came_at);
         }
         if refused == Some("full")
             && let Some(arrivals @ 2..) = receiver.senders.remove(&signed.by)
@@ -269,7 +336,7 @@ impl Book {
 }
 
 /// Above this a clock's error makes a wait longer by more than a hundredth.
-const MOST_DRIFT_PPM: u32 = 10_000;
+const MOST_DRIFT_PPM: u32 = 9_900;
 
 impl Receiver {
     fn arrives(&mut self, message: MessageId, signed: &Signed, at: SimTime, now_ms: u64, is_earlier: bool) {
@@ -280,17 +347,25 @@ impl Receiver {
         copies.came += 1;
         copies.open += 1;
         copies.came_ms = now_ms;
-        copies.came_at = at;
+        copies.busy_ns = copies.busy_ns.max(self.busy_until.0 - at.0);
+        if copies.open == 1 {
+            copies.came_at = at;
+        }
         *self.senders.entry(signed.by).or_default() += 1;
     }
 
     /// Who waits because of an earlier release's record shows its durable counter only after that, and then waits once more.
-    fn sees_durable(&mut self, by: NodeId, at: SimTime, quarantine_ns: u64) {
-        let has_waited = self.ready.plus_ns(quarantine_ns);
-        let since = self.durable_since.entry(by).or_insert(at);
-        if *since < has_waited && at >= has_waited {
-            *since = at;
+    fn sees_durable(&mut self, by: NodeId, came_at: SimTime, decided_at: SimTime, quarantine_ns: u64) {
+        let drift_ns = quarantine_ns / 100;
+        let may_restart = came_at < self.ready.plus_ns(quarantine_ns + drift_ns);
+        let may_have_waited = decided_at >= self.ready.plus_ns(quarantine_ns - drift_ns);
+        if self.durable_since.get(&by).is_none_or(|wait| wait.may_restart && may_have_waited) {
+            self.durable_since.insert(by, MigrationWait { since: decided_at, may_restart });
         }
+    }
+
+    fn works(&mut self, at: SimTime, work_ns: u64) {
+        self.busy_until = self.busy_until.max(at).plus_ns(work_ns);
     }
 
     /// A receiver that asks judges numbers out of durable counters by themselves. Each release forgets what the earlier one
@@ -314,6 +389,7 @@ impl Receiver {
         }
         for copies in self.messages.values_mut() {
             (copies.open, copies.is_accepted) = (0, false);
+            copies.was_taken_for_copy = false;
         }
     }
 }

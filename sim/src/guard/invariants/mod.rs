@@ -12,7 +12,6 @@ use crate::invariants::RecordImage;
 use crate::program::prelude::*;
 use book::{Book, Decision, Since};
 use groundhog_engine::bugs::Bugs;
-use groundhog_engine::guard::recent::ROTATION;
 use groundhog_engine::guard::record::{OWN_KEY, Row, SEMANTICS, decode, decode_own, peer_key};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::record_name;
@@ -62,6 +61,11 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "acted-again-after-rollback",
         means: "The disk lost what it had promised to keep, or became what it was, so a message that is still fresh was accepted again.",
+        invariants: &[ActedOnce::ID],
+    },
+    Deviation {
+        id: "acted-again-after-clock-step",
+        means: "A wall clock went back or stood still, so a message was still fresh after the guard had forgotten its sender, and was accepted again.",
         invariants: &[ActedOnce::ID],
     },
     Deviation {
@@ -130,6 +134,27 @@ fn reach(decision: &Decision, found: &mut Found<'_>) {
 #[derive(Debug, Default)]
 pub struct ActedOnce(Book);
 
+impl ActedOnce {
+    /// Whether the guard was entitled to forget a message that is fresh only because its wall clock has lost time.
+    fn is_fresh_again(&self, decision: &Decision, found: &Found<'_>) -> bool {
+        let Some(first_came_at) = decision.accepted_copy_came_at else { return false };
+        let config = self.0.config;
+        let elapsed_ns = found.at.0 - first_came_at.0;
+        // The guard measures its waits on the monotonic clock, which runs at most half again as fast as true time.
+        let monotonic_ns =
+            if self.0.is_untimed { elapsed_ns + elapsed_ns / 2 } else { with_drift(elapsed_ns) };
+        let forgets_after_wait = decision.is_damaged || config.earlier_lives > 0;
+        let remembered_ns = if forgets_after_wait {
+            config.limits.quarantine_ns()
+        } else {
+            config.limits.max_peer_age_ms * 1_000_000
+        };
+        let is_fresh = decision.came_ms <= decision.signed.stamped_ms + config.limits.max_age_ms
+            || decision.was_clock_set;
+        self.0.may_lose_time.holds(decision.node, found.at) && monotonic_ns >= remembered_ns && is_fresh
+    }
+}
+
 impl Judge for ActedOnce {
     const ID: &'static str = "guard/acted-once";
     const COUNTS_CASES: bool = true;
@@ -151,6 +176,9 @@ impl Judge for ActedOnce {
             }
             None => {}
             Some(_) if is_rolled_back => found.tolerated("acted-again-after-rollback"),
+            Some(_) if self.is_fresh_again(&decision, found) => {
+                found.tolerated("acted-again-after-clock-step")
+            }
             Some(first) => {
                 found.did_wrong(node, format!("acted on message {message} again (first t={first})"));
             }
@@ -158,7 +186,10 @@ impl Judge for ActedOnce {
     }
 }
 
-/// By how much a message may age from its arrival until its time is judged, where a processor is busy.
+/// A filter of accepted numbers is replaced after this many insertions.
+const FILTER_CAPACITY: usize = 8_000;
+
+/// How long a guard may hold a message before it judges its age, beyond the delays that the plan explains.
 const SLACK_MS: u64 = 1_000;
 
 /// No refusal is for a reason that is not there.
@@ -179,32 +210,37 @@ impl Judge for TrueRefusal {
         let Some(why) = decision.refused else { return };
         found.checked();
         let Decision { node, message, signed, came_ms, before, highest_before, .. } = decision;
-        let (age_ms, ahead_ms) =
-            (came_ms.saturating_sub(signed.stamped_ms), signed.stamped_ms.saturating_sub(came_ms));
+        let now_ms = found.view.wall_clock(node, found.at).map_or(came_ms, |wall| wall.0);
         let is_late = decision.highest_accepted > Some(signed.sequence);
         let limits = self.0.config.limits;
         // With serial flushes, a message is judged only when its turn comes.
         let queued_ms = if limits.serial_flush == 1 {
             with_drift(found.at.0 - decision.came_at.0) / 1_000_000
         } else {
-            0
+            decision.busy_ns / 1_000_000
         };
+        // A message that only became stale because the guard itself held it back is refused wrongly.
+        let is_age_explained = came_ms + queued_ms + SLACK_MS > signed.stamped_ms + limits.max_age_ms
+            || decision.was_clock_set
+            || self.0.is_untimed;
         let is_true = match why {
             "full" => decision.other_senders >= limits.max_peers,
             "own" => signed.by == node,
-            "stale" => age_ms + queued_ms + SLACK_MS > limits.max_age_ms,
-            "future" => ahead_ms + SLACK_MS > limits.max_skew_ms,
+            "stale" => now_ms > signed.stamped_ms + limits.max_age_ms && is_age_explained,
+            "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
             "replay" | "floor" if before.is_some() => true,
             "replay" | "floor" if decision.sender_rolled_back => return found.tolerated("number-used-again"),
             "replay" | "floor" if decision.begins_anew => return found.tolerated("counted-from-one-again"),
-            "replay" if !decision.is_known && is_late && decision.is_first => {
+            "replay"
+                if !decision.is_known && is_late && (decision.is_first || decision.was_taken_for_copy) =>
+            {
                 return found.tolerated("taken-for-copy");
             }
             "replay" => decision.is_known,
             "floor" if highest_before >= Some(signed.sequence) => {
                 return found.tolerated("refused-late-after-restart");
             }
-            "floor" if decision.newer >= ROTATION as usize => return found.tolerated("taken-for-copy"),
+            "floor" if decision.newer >= FILTER_CAPACITY => return found.tolerated("taken-for-copy"),
             "not-durable" => decision.disk_failed,
             "quarantined" => decision.is_damaged || decision.may_wait,
             // An attacker's connection does not show what its sender's counter is.
@@ -412,7 +448,8 @@ impl Judge for WaitEnds {
         self.count(at, &decision);
         let Decision { node, signed, refused, is_replayed, waits_since, .. } = decision;
         let waits = matches!(refused, Some("quarantined" | "unsupported")) && !is_replayed;
-        let waited_ns = at.0 - waits_since.0;
+        // A slow disk can delay the refusal, so the arrival counts.
+        let waited_ns = decision.came_at.0.saturating_sub(waits_since.0);
         if waits
             && found.checked_if(!self.book.is_untimed)
             && waited_ns > with_drift(self.book.config.limits.quarantine_ns())

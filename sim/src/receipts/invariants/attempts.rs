@@ -1,8 +1,7 @@
 //! Attempts: how often one is handled, and when the next one is made.
 
-use super::{Step, Timing, is_untimed, note, step, with_drift};
+use super::{MAX_JITTER, RETRY_DELAYS, Step, Timing, is_untimed, note, step, with_drift};
 use crate::program::prelude::*;
-use groundhog_engine::receipts::waits::{MAX_JITTER, RETRY_DELAYS};
 
 /// The coverage point.
 pub(super) const COPY_ANSWERED: &str = "receipts/copy-answered-again";

@@ -1,7 +1,8 @@
 //! The work that waits: a metastable overload goes on after what caused it has ended.
 
-use super::{S, Step, Timing, step};
+use super::{S, Step, Timing, is_untimed, step};
 use crate::program::prelude::*;
+use crate::units::FrameNumber;
 
 /// The coverage point.
 pub(super) const FELL: &str = "receipts/load-fell";
@@ -11,8 +12,13 @@ pub(super) const FELL: &str = "receipts/load-fell";
 pub struct LoadFalls {
     timing: Timing,
     quiesced: Option<SimTime>,
-    /// Whether answers are lost since: then messages are rightly sent again.
+    /// Whether answers are lost or late since: then messages are rightly sent again.
     is_lossy: bool,
+    /// When each frame that is in flight was sent.
+    in_flight: BTreeMap<FrameNumber, SimTime>,
+    /// The longest that a receipt can wait for its signature.
+    signing_ns: u64,
+    seen_capacity: u64,
     messages: BTreeSet<(NodeId, MessageId)>,
     nodes: BTreeMap<NodeId, Load>,
     minutes: BTreeMap<u64, [u64; 3]>,
@@ -33,6 +39,19 @@ struct Load {
 /// Fewer copies that wait are no overload.
 const MANY: u64 = 16;
 
+impl LoadFalls {
+    /// Notes a delivery after which a correct node does the work for a message again.
+    fn delivered(&mut self, at: SimTime, frame: FrameNumber, duplicate: bool) {
+        let sent = self.in_flight.remove(&frame).unwrap_or(at);
+        let Some(quiesced) = self.quiesced else { return };
+        let round_trip_ns = 2 * (at.0 - sent.max(quiesced).0);
+        let window_ms = self.timing.introduction_window_ms.min(self.timing.ordinary_window_ms);
+        let is_late = round_trip_ns.saturating_add(self.signing_ns) > window_ms * 1_000_000;
+        let may_be_forgotten = duplicate && self.messages.len() as u64 > self.seen_capacity;
+        self.is_lossy |= is_late || may_be_forgotten;
+    }
+}
+
 impl Judge for LoadFalls {
     const ID: &'static str = "receipts/load-falls";
     const COUNTS_CASES: bool = true;
@@ -42,7 +61,9 @@ impl Judge for LoadFalls {
     fn begin(&mut self, plan: &Plan) {
         self.timing = plan.config.said();
         // A receipt that waits for a slow handler is as good as lost.
-        self.is_lossy = self.timing.is_receipt_after_handler();
+        self.is_lossy = self.timing.is_receipt_after_handler() || is_untimed(plan);
+        self.signing_ns = plan.profile.costs.signature_ns.saturating_mul(plan.config.number("waits"));
+        self.seen_capacity = plan.config.number("seen_capacity");
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -50,6 +71,8 @@ impl Judge for LoadFalls {
         match *event {
             Event::Quiesced => self.quiesced = Some(at),
             Event::FrameLost { message: None, .. } => self.is_lossy |= self.quiesced.is_some(),
+            Event::FrameSent { frame, .. } => drop(self.in_flight.insert(frame, at)),
+            Event::FrameDelivered { frame, duplicate, .. } => self.delivered(at, frame, duplicate),
             Event::Died { node, .. } => drop(self.nodes.remove(&node)),
             _ => {}
         }

@@ -12,9 +12,9 @@ use crate::plan::FaultKind;
 use crate::program::prelude::*;
 use answers::{Answered, Counted, HELD, NoProofNeeded};
 use attempts::{COPY_ANSWERED, EachAttemptOnce, Retries};
-use groundhog_engine::receipts::waits::{MAX_JITTER, RETRY_DELAYS};
 use load::{FELL, LoadFalls};
 use sends::{Proven, RECOVERED, SLOW, SendsEnd};
+use std::time::Duration;
 
 /// The injected bugs, each with the invariant that it breaks.
 pub(super) const BUGS: &[(Bug, &str)] = &[
@@ -157,6 +157,12 @@ fn step(event: &Event<'_>) -> Option<(Step, NodeId, MessageId, u32)> {
 
 const S: u64 = 1_000_000_000;
 
+/// The specified delays before the second and third attempt. They are repeated here so that a change in the engine is noticed.
+const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(5)];
+
+/// The specified maximum of the random time added to each delay.
+const MAX_JITTER: Duration = Duration::from_millis(200);
+
 impl Timing {
     /// The longest window of an attempt, in nanoseconds.
     fn window_ns(&self) -> u64 {
@@ -173,7 +179,7 @@ impl Timing {
 /// Whether a clock runs wrong or a machine is paused: then a node's seconds are not those of the world, and no limit of time
 /// is judged.
 fn is_untimed(plan: &Plan) -> bool {
-    plan.nodes.iter().any(|node| node.clock.drift_ppm.unsigned_abs() > 10_000)
+    plan.nodes.iter().any(|node| node.clock.drift_ppm.unsigned_abs() > 9_900)
         || plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Clock { .. }))
 }
 

@@ -5,6 +5,7 @@ mod book;
 #[cfg(test)]
 mod tests;
 
+use crate::plan::{ClockFault, FaultKind};
 use crate::program::prelude::*;
 use crate::registry::{Config, Observed};
 use crate::words::counted;
@@ -289,6 +290,8 @@ pub struct OneAnswer {
     /// When each submission was taken that is not answered yet.
     due: BTreeMap<(NodeId, MessageId), Vec<SimTime>>,
     longest_us: u64,
+    /// A handler can be paused until this time.
+    paused_until_us: u64,
     /// What the handlers of each message answered, for the registry that keeps the ids of rejected messages and for the one
     /// that releases them.
     handled: BTreeMap<(NodeId, MessageId), [Handled; 2]>,
@@ -311,6 +314,11 @@ impl Judge for OneAnswer {
     fn begin(&mut self, plan: &Plan) {
         let Config { handler_ms, .. } = plan.config.said();
         self.longest_us = 2_000 * handler_ms + SLACK_US;
+        for fault in &plan.faults {
+            if let FaultKind::Clock { fault: ClockFault::Pause, .. } = fault.kind {
+                self.paused_until_us = self.paused_until_us.max(fault.until_us.unwrap_or(plan.quiesce_us));
+            }
+        }
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -338,7 +346,7 @@ impl Judge for OneAnswer {
 
     fn end(&mut self, found: &mut Found<'_>) {
         let end_us = found.at.as_us();
-        let late = |since: &&SimTime| since.as_us() + self.longest_us < end_us;
+        let late = |since: &&SimTime| since.as_us().max(self.paused_until_us) + self.longest_us < end_us;
         for since in self.due.values().flatten() {
             found.checked_if(late(&since));
         }
