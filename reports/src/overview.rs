@@ -22,6 +22,7 @@ pub(crate) fn findings(totals: &Totals) -> Vec<(String, String)> {
     let mut lines = Vec::new();
     for (id, total) in &totals.figures {
         if let Shape::Spans(spans) = &total.figure.shape
+            && *id != crate::adjusted::ENTRY
             && let Some(longest @ Span { label, .. }) = spans.iter().max_by_key(|span| span.length_ns())
         {
             let length = period(longest.length_ns());

@@ -46,6 +46,7 @@ fn a_cut_clock_offset_appears_in_the_terminal_the_summary_and_the_report() {
     for expected in ["clocks.offset_ms 5,000 -> 1,495", "config.clock_tolerance_ms", "clock-offset "] {
         assert!(terminal.contains(expected), "{terminal}");
     }
+    assert!(!terminal.contains("remedy"), "the internal encoding is visible: {terminal}");
     let read = |name| std::fs::read_to_string(folder.path().join("out").join(name)).unwrap();
     assert!(read("report.html").contains("clocks.offset_ms (raise config.clock_tolerance_ms"));
     let summary: Value = serde_json::from_str(&read("summary.json")).unwrap();

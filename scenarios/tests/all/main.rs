@@ -20,6 +20,7 @@ mod nightly;
 mod nightly_history;
 mod nightly_recovery;
 mod pages;
+mod program_verdicts;
 mod recipes;
 mod released;
 mod replay;

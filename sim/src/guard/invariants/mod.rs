@@ -13,8 +13,10 @@ use crate::program::prelude::*;
 use book::{Book, Decision, Since};
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::guard::record::{OWN_KEY, Row, SEMANTICS, decode, decode_own, peer_key};
+use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::record_name;
+use groundhog_engine::units::WallMs;
 
 /// The injected bugs that the world can show, each with the invariant that it breaks.
 pub(super) const BUGS: &[(Bug, &str)] = &[
@@ -322,7 +324,7 @@ pub struct DurableFirst {
     /// What each node is filed under at the others.
     records: Vec<RecordName>,
     config: Config,
-    signed: BTreeMap<MessageId, (NodeId, u64)>,
+    signed: BTreeMap<MessageId, (NodeId, u64, WallMs)>,
     rolled_back: Since,
 }
 
@@ -359,9 +361,9 @@ impl Judge for DurableFirst {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        if let Some(Observed::Signed { message, node, life, sequence, .. }) = event.seen::<Observed>() {
+        if let Some(Observed::Signed { message, node, life, sequence, stamped }) = event.seen::<Observed>() {
             let is_in_memory = self.config.is_earlier(node, life);
-            self.signed.insert(message, (node, sequence.0));
+            self.signed.insert(message, (node, sequence.0, stamped));
             let covered = |value: &[u8]| decode_own(value, SEMANTICS) >= Some(sequence.0);
             if !is_in_memory && !self.covers(found, node, record_name(OWN_KEY), covered) {
                 let did = format!("signed #{sequence}, which it could use again after a power failure");
@@ -369,11 +371,18 @@ impl Judge for DurableFirst {
             }
         }
         let Some(Seen::Acted { message, node, life, .. }) = event.seen::<Seen>() else { return };
-        let (by, sequence) = self.signed[&message];
+        let (by, sequence, stamped) = self.signed[&message];
+        // The commit took so long that the same batch may have dropped the number, which is stale now.
+        let stale_after = WallMs(stamped.0 + self.config.limits.max_age_ms);
+        if found.view.wall_clock(node, found.at).is_some_and(|now| now > stale_after) {
+            return found.skipped();
+        }
         let semantics = if self.config.is_earlier(node, life) { EARLIER_SEMANTICS } else { SEMANTICS };
         let covered = |value: &[u8]| {
             let row = decode(value, semantics, Bugs::NONE);
-            matches!(row, Some(Row::Current { highest, .. }) if highest.0 >= sequence)
+            let Some(Row::Current { highest, regime, .. }) = row else { return false };
+            // A migration in the same batch drops the number, but makes the peer wait until the message is stale.
+            highest.0 >= sequence || regime == Regime::Migrates
         };
         if !self.covers(found, node, self.records[by.index()], covered) {
             let did = format!("acted on #{sequence} of {by}, and could forget that in a power failure");

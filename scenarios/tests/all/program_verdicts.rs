@@ -1,0 +1,64 @@
+//! Legal settings under which the unmodified guard and receipts engines must pass.
+
+use crate::common::{groundhog_in, json};
+
+/// Asserts that a run passes, and returns its summary. `settings` are separated by spaces.
+fn assert_passes(scenario: &str, seed: &str, settings: &str) -> serde_json::Value {
+    let mut arguments = vec!["run", scenario, "--seed", seed, "--no-shrink", "--json"];
+    arguments.extend(settings.split(' ').flat_map(|setting| ["--set", setting]));
+    let summary = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
+    assert_eq!(summary["verdict"], "PASSED", "{}", summary["failures"]);
+    summary
+}
+
+#[test]
+fn a_replay_after_a_frozen_clock_is_a_named_deviation() {
+    let settings = "guard.clock_tolerance_ms=3600000 clocks.freezes=6 clocks.lasts_ms=1500000 \
+        load.replay_after_ms=0 stores.bit_rot=4 load.messages=10 load.replays=600 \
+        stores.lasts_ms=400000";
+    let summary = assert_passes("corrupt-row", "1", settings);
+    assert_eq!(summary["deviations"][0]["deviation"], "acted-again-after-clock-step");
+}
+
+#[test]
+fn a_restored_disk_may_make_a_peer_wait_again() {
+    let settings = "guard.asks_for_counter=1 stores.put_backs=4 stores.put_back_ms=1800000 \
+        deviations.acted-again-after-rollback=1000 load.messages=10 load.every_us=90000000 \
+        load.replays=0";
+    assert_passes("upgrade-order", "1", settings);
+}
+
+#[test]
+fn a_wait_starts_when_its_record_is_written() {
+    let settings = "guard.asks_for_counter=1 disks.no_space=10 disks.lasts_ms=400000 load.messages=10 \
+        load.every_us=90000000 load.replays=0";
+    assert_passes("upgrade-order", "3", settings);
+}
+
+#[test]
+fn a_refusal_that_a_stuck_disk_delays_is_not_a_longer_wait() {
+    let settings = "guard.asks_for_counter=1 disks.stuck=10 disks.lasts_ms=900000 load.messages=10 \
+        load.every_us=90000000 load.replays=0";
+    assert_passes("upgrade-order", "2", settings);
+}
+
+#[test]
+fn an_acceptance_may_share_its_batch_with_a_migration() {
+    let settings = "guard.asks_for_counter=1 disks.stuck=10 disks.lasts_ms=900000 load.messages=10 \
+        load.every_us=90000000 load.replays=0";
+    assert_passes("upgrade-order", "4", settings);
+}
+
+#[test]
+fn a_round_trip_longer_than_the_receipt_window_explains_retries() {
+    let settings = "links.latency_us=36438632 links.jitter_us=16067773 links.loss_per_mille=0 \
+        links.ordered_per_mille=1000";
+    assert_passes("wait-table-full", "0", settings);
+}
+
+#[test]
+fn a_message_may_become_stale_while_the_processor_is_busy() {
+    let settings = "traffic.warmup_ms=0 traffic.duration_ms=100 traffic.rate_per_s=25000 machines.cores=1 \
+        machines.verification_ns=1000000 guard.max_age_ms=1500";
+    assert_passes("steady-guard", "0", settings);
+}
