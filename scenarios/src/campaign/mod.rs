@@ -12,6 +12,7 @@ use crate::simulate::{self, Manner};
 use crate::target::Target;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
+use groundhog_sim::executor;
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
@@ -62,6 +63,19 @@ fn panic_failure(scenario: &str, seed: u64, panic: &(dyn Any + Send)) -> Failure
     let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
     let saw = format!("seed {seed} of {scenario} panicked outside the simulation: {message}");
     Failure::new(Exit::Incomplete, "groundhog itself", saw)
+}
+
+/// Without madsim, third-party code can read real time and entropy unnoticed. In that case the first call prints a note and
+/// returns true, so that one run is checked for determinism.
+fn claim_portable_check() -> bool {
+    static CLAIMED: AtomicBool = AtomicBool::new(false);
+    if executor::INTERCEPTS_STD || crate::BROUGHT.get().is_none() || CLAIMED.swap(true, Ordering::Relaxed) {
+        return false;
+    }
+    crate::print::text::err(
+        "note: without --cfg madsim, std clocks and entropy are real; checking one seed for determinism\n",
+    );
+    true
 }
 
 impl Campaign {
@@ -136,7 +150,8 @@ impl Campaign {
         })?;
         // Not the same seeds for all: a night begins with one seed of each.
         let number = plan.seed.wrapping_add(target as u64);
-        let is_checked = self.check_every.is_some_and(|every| number.is_multiple_of(every));
+        let is_checked =
+            claim_portable_check() || self.check_every.is_some_and(|every| number.is_multiple_of(every));
         // Whoever interrupts a run, the clock on the wall decides when, and not the plan alone.
         let is_repeatable = matches!(outcome.cut, None | Some(Cut::Polls { .. } | Cut::Livelock { .. }));
         if !is_checked || !is_repeatable {

@@ -55,9 +55,12 @@ Try this first:
 Then `groundhog list` for what there is, and `groundhog --help` for every command.
 ";
 
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| format!("{} ({} executor)", env!("CARGO_PKG_VERSION"), groundhog_sim::executor::NAME));
+
 /// Deterministic simulation and chaos testing for replay protection in peer-to-peer networks.
 #[derive(Parser)]
-#[command(name = "groundhog", version)]
+#[command(name = "groundhog", version = VERSION.as_str())]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
