@@ -34,3 +34,4 @@ mod store_looks;
 mod sweep_plans;
 mod traffic;
 mod user_text;
+mod verdicts;

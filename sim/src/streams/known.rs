@@ -62,6 +62,8 @@ pub struct Known {
     pub(super) boots_from_backup: bool,
     /// The restores of backups that no boot has followed yet.
     restores: Vec<(NodeId, SimTime)>,
+    /// Acts on the stores of running nodes. They take full effect at the next boot.
+    unnoticed: Vec<Touch>,
     arrivals: FxHashMap<u64, u32>,
 }
 
@@ -88,6 +90,7 @@ impl Known {
             slots: PerNode::default(),
             budget: StoreBudget::default(),
             boots_from_backup: false,
+            unnoticed: Vec::new(),
             restores: restores.map(|action| (action.node, SimTime::from_us(action.at_us))).collect(),
             arrivals: FxHashMap::default(),
             plan,
@@ -114,11 +117,17 @@ impl Known {
                 // What the engine of the life before held in memory is gone.
                 *self.batches.at(*node) = NodeBatches::default();
                 self.apply_restores(*node, at);
+                for touch in self.unnoticed.extract_if(.., |touch| touch.node == *node) {
+                    self.slots.at(*node).touched(&touch, &self.numbers);
+                }
                 self.charge(*node, event);
             }
             Event::World(World::FaultBegan { fault }) => {
                 if let Some(touch) = self.acts.get_mut(fault) {
                     touch.has_begun = true;
+                    if touch.while_it_runs {
+                        self.unnoticed.push(touch.clone());
+                    }
                     for (record, stream) in self.numbers.receiver_records(touch.node) {
                         if touch.forgets(touch.node, stream, Table::Receiver) {
                             self.lifespans.forget(record);

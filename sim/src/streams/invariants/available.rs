@@ -22,6 +22,10 @@ pub struct Available {
     /// The latest reading at an admission, whichever window judged that.
     latest: PerNode<WallMs>,
     refusals: PerNode<u64>,
+    /// The earliest instant at which anything that arrived at a node is spent.
+    first_spent: PerNode<Option<WallMs>>,
+    /// The clock at the first arrival of each transaction.
+    arrived: Each<TransactionNumber, Option<WallMs>>,
 }
 
 impl Available {
@@ -33,7 +37,22 @@ impl Available {
         *refusals <= 16 || refusals.is_multiple_of(64)
     }
 
-    fn refused(&mut self, node: NodeId, reason: &str, needs: u64, now: &Now<'_>, found: &mut Found) {
+    /// Whether a later admission may have retired streams between the refusal and its answer.
+    fn may_have_retired_since_arrival(&mut self, node: NodeId, now: &Now<'_>) -> bool {
+        let latest = *self.latest.at(node);
+        let instants = [*self.first_spent.at(node), *self.arrived.at(now.transaction())];
+        instants.into_iter().all(|instant| instant.is_some_and(|instant| instant < latest))
+    }
+
+    fn refused(
+        &mut self,
+        node: NodeId,
+        reason: &str,
+        needs: u64,
+        may_have_shrunk: bool,
+        now: &Now<'_>,
+        found: &mut Found,
+    ) {
         if reason == UNAVAILABLE {
             found.checked();
             let saw = "refused a stream as unavailable, but no fault had damaged its record";
@@ -42,13 +61,16 @@ impl Available {
         // Once a store is removed under a running node, the disk no longer shows what its tables hold.
         let is_removed =
             |touch: &Touch| touch.node == node && touch.has_begun && touch.while_it_runs && touch.is_of_all();
-        if reason != CAPACITY || !found.checked_if(self.looks(node) && !now.acts.values().any(is_removed)) {
+        if reason != CAPACITY {
             return;
+        }
+        if !self.looks(node) || now.acts.values().any(is_removed) {
+            return found.skipped();
         }
         // A missing record keeps its place in both tables.
         let missing = now.view.visible_orphan_markers(node).len() as u64;
         let records = now.view.store_use(node).records + missing;
-        if records < needs {
+        if found.checked_if(records >= needs || !may_have_shrunk) && records < needs {
             let saw = format!(
                 "{node} refused a new stream for lack of room, but its store holds {records} records and no limit is reached before {needs}"
             );
@@ -74,7 +96,10 @@ impl Monitor for Available {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let capacity = u64::from(now.plan.config.stream_capacity);
         match event {
-            Event::Seen(Seen::Arrived { node, wall, .. }) => {
+            Event::Seen(Seen::Arrived { node, wall, transaction, .. }) => {
+                self.arrived.at(now.transaction()).get_or_insert(*wall);
+                let first_spent = self.first_spent.at(*node).get_or_insert(spent(transaction));
+                *first_spent = spent(transaction).min(*first_spent);
                 let latest = self.latest.at(*node);
                 *latest = (*latest).max(*wall);
             }
@@ -86,10 +111,11 @@ impl Monitor for Available {
             }
             Event::Seen(Seen::Answered { node, answer: Answer::Refused(reason), .. }) => {
                 let needs = capacity.min(least_at_limit(&now.limits));
-                self.refused(*node, reason, needs, now, found);
+                let may_have_shrunk = self.may_have_retired_since_arrival(*node, now);
+                self.refused(*node, reason, needs, may_have_shrunk, now, found);
             }
             Event::Seen(Seen::ReserveAnswered { node, refusal: Some(reason), .. }) => {
-                self.refused(*node, reason, capacity, now, found);
+                self.refused(*node, reason, capacity, false, now, found);
             }
             _ => {}
         }

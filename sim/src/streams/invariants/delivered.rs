@@ -272,12 +272,18 @@ mod tests {
 
     #[test]
     fn a_delegation_that_ends_while_a_message_is_under_way_is_no_fault() {
-        for (lifetime_ms, breaks) in [(900, 0), (5_000, 1)] {
+        for (lifetime_ms, reason, breaks) in [
+            (SET_UP_BEFORE_MS + 5, "delegation-expired", 0),
+            (SET_UP_BEFORE_MS + 900, "delegation-expired", 1),
+            (SET_UP_BEFORE_MS + 5, "expired", 1),
+            (SET_UP_BEFORE_MS + 5, "bad-signature", 1),
+        ] {
             let mut plan = plan_of_a_burst(1, 3, 3);
             plan.config.change(|config: &mut Config| config.delegation_lifetime_ms = lifetime_ms);
             let unverified = |ledger: &mut Ledger| {
-                let cause = LossCause::UNVERIFIED;
-                ledger.event(&Event::World(World::NotSent { message: message(1), node: NodeId(1), cause }));
+                let message = Some(message(1));
+                let life = ledger.life(3);
+                ledger.event(&Event::Seen(Seen::Unverified { message, node: NodeId(3), life, reason }));
             };
             assert_eq!(of_plan(plan, unverified).len(), breaks, "{lifetime_ms}");
         }

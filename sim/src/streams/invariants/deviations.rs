@@ -61,7 +61,7 @@ deviations! {
     TWO_ALLOCATORS, under PutBack,
         "Two running copies of a node, or a restored backup, sign the same sequence numbers twice. The honest node then looks as if it had forked its stream.",
         from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/old-or-new"
-            "streams/verdict" "streams/slots";
+            "streams/verdict" "streams/slots" "streams/namespace-once";
     super::slots::NEWCOMER,
         "A new connection may get a slot that is still full of other parties' streams. Until these expire, it can open only its fair share of new ones.",
         from "streams/slots";

@@ -8,7 +8,7 @@ use super::lease::Lease;
 use super::prelude::*;
 use crate::outcome::Violation;
 use crate::plan::{DiskFault, DiskOperation, FaultKind};
-use crate::streams::RecordOf;
+use crate::streams::{RecordOf, Route};
 
 /// The invariants that a second live runtime of an account may deviate from: of those that a backup that is put back may,
 /// the ones about what is signed. Neither runtime has forgotten anything, so what each has dispatched, holds and refuses is
@@ -201,9 +201,20 @@ impl Licences {
         now: &Now<'_>,
     ) -> Option<&'static str> {
         let route = event.and_then(|event| route(event, now));
+        // A search is signed for its first hop, which neither the plan nor a refused reservation names.
+        let is_search = matches!(event, Some(Event::Seen(Seen::ReserveAnswered { message, .. }))
+            if now.burst(*message).is_some_and(|(_, burst)| burst.route == Route::Search));
         let is_licensed = |licence: Option<Licence>| {
             let mut begun = self.0.iter().filter(|begun| licence == Some(begun.licence));
-            begun.any(|begun| begun.licenses(violation, event, route))
+            begun.any(|begun| {
+                let route = match (route, begun.stream) {
+                    (Some((origin, _, class)), Some((_, first_hop, _))) if is_search => {
+                        Some((origin, first_hop, class))
+                    }
+                    _ => route,
+                };
+                begun.licenses(violation, event, route)
+            })
         };
         let found = DEVIATIONS.iter().find(|(licence, deviation)| {
             deviation.invariants.contains(&violation.invariant) && is_licensed(*licence)

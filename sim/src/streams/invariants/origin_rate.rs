@@ -7,6 +7,7 @@
 use super::lifespan::drifts;
 use super::prelude::*;
 use crate::streams::Quota;
+use groundhog_engine::identity::Did;
 
 const MILLION: u128 = 1_000_000;
 
@@ -21,7 +22,8 @@ struct Stream {
 /// What is known of a node.
 #[derive(Default)]
 pub struct Node {
-    streams: FxHashMap<StreamNumber, Stream>,
+    /// An origin has one allowance per class at a node, whichever destination it signs for.
+    streams: FxHashMap<(Did, Class), Stream>,
     /// Streams that arrived, by class.
     of_class: [u64; 4],
 }
@@ -29,10 +31,14 @@ pub struct Node {
 /// See the module.
 pub type OriginRate = PerNode<Node>;
 
+const fn payer(stream: &StreamKey) -> (Did, Class) {
+    (stream.origin, stream.class)
+}
+
 impl OriginRate {
     fn dispatched(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) -> Option<String> {
         let Quota { messages_per_s, message_burst, .. } = now.plan.config.quota?;
-        let seen = self.at(node).streams.get_mut(&now.numbers.stream())?;
+        let seen = self.at(node).streams.get_mut(&payer(stream))?;
         seen.dispatched += 1;
         if seen.dispatched <= message_burst {
             return None;
@@ -47,7 +53,7 @@ impl OriginRate {
 
     fn refused(&mut self, node: NodeId, stream: &StreamKey, reason: &str, now: &Now<'_>) -> Option<String> {
         let state = self.at(node);
-        let arrivals = state.streams.get(&now.numbers.stream()).map_or(0, |stream| stream.arrivals);
+        let arrivals = state.streams.get(&payer(stream)).map_or(0, |stream| stream.arrivals);
         let streams = state.of_class[stream.class.index()];
         let why = match (now.plan.config.quota, reason) {
             (_, "quota-clock-regressed") => "the monotonic clock never goes back".to_owned(),
@@ -60,7 +66,7 @@ impl OriginRate {
                 )
             }
             (Some(Quota { records, .. }), "quota-table-capacity-exhausted")
-                if streams <= u64::from(records) =>
+                if streams <= u64::from(records) && sees_every_origin(stream.class, &now.plan) =>
             {
                 format!("only {streams} streams of its class have arrived, and there is room for {records}")
             }
@@ -68,6 +74,12 @@ impl OriginRate {
         };
         Some(format!("{node} refused {} as {reason}, but {why}", now.names.stream(stream)))
     }
+}
+
+/// Traffic with a delegated message limit is not shown to this invariant, but it takes quota records too.
+fn sees_every_origin(class: Class, plan: &Plan) -> bool {
+    class != Class::Application
+        || plan.config.links.namespace.is_none_or(|namespace| !namespace.delegates_message_limit)
 }
 
 /// How fast the node's oscillator runs at most: all that the plan adds to it at once.
@@ -86,12 +98,14 @@ impl Monitor for OriginRate {
             Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
             Event::Seen(Seen::Arrived { node, transaction, .. }) if now.plan.config.quota.is_some() => {
                 let Node { streams, of_class } = self.at(*node);
-                let seen = streams.entry(now.numbers.stream()).or_insert_with(|| {
+                let seen = streams.entry(payer(&transaction.stream)).or_insert_with(|| {
                     of_class[transaction.stream.class.index()] += 1;
                     Stream { first_arrival: now.at, arrivals: 0, dispatched: 0 }
                 });
                 seen.arrivals += 1;
             }
+            // Mail in custody was charged when it was first admitted.
+            Event::Seen(Seen::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
             Event::Seen(Seen::Dispatched { node, transaction, .. }) => {
                 if now.plan.config.quota.is_some() {
                     found.checked();
@@ -101,7 +115,10 @@ impl Monitor for OriginRate {
             Event::Seen(Seen::Answered { node, transaction, answer, .. }) if !answer.dispatches() => {
                 if let Answer::Refused(reason) = answer {
                     match *reason {
-                        "message-rate-exhausted" | "quota-table-capacity-exhausted" => found.checked(),
+                        "message-rate-exhausted" => found.checked(),
+                        "quota-table-capacity-exhausted" => {
+                            found.checked_if(sees_every_origin(transaction.stream.class, &now.plan));
+                        }
                         // Sizes are not observed here; `streams/quota` judges the byte bucket.
                         "byte-rate-exhausted" => found.skipped(),
                         _ => {}
@@ -110,7 +127,7 @@ impl Monitor for OriginRate {
                 }
                 // A replay, a fork, what is stale and what is refused pays nothing, and a failed batch gives back what it was
                 // charged.
-                if let Some(seen) = self.at(*node).streams.get_mut(&now.numbers.stream()) {
+                if let Some(seen) = self.at(*node).streams.get_mut(&payer(&transaction.stream)) {
                     seen.arrivals = seen.arrivals.saturating_sub(1);
                 }
             }

@@ -6,7 +6,7 @@
 //! it, twice.
 
 use super::prelude::*;
-use crate::plan::{ClockFault, Fault, FaultKind, LinkFault};
+use crate::plan::{ClockFault, DiskFault, Fault, FaultKind, LinkFault};
 use crate::streams::OwnFault;
 
 /// Frames in flight of one link: four lanes of eight.
@@ -78,8 +78,33 @@ pub struct StalledClass {
 
 impl StalledClass {
     fn disturbed(&mut self, at: SimTime, found: &mut Found) {
-        self.quiet_since = at;
+        self.quiet_since = self.quiet_since.max(at);
         self.sent.drain(..).for_each(|_| found.skipped());
+    }
+
+    /// How long work that began under the active faults can outlast them: its duration is fixed when it begins.
+    fn aftermath_ns(&self, now: &Now<'_>) -> u64 {
+        let mut slowdown: u64 = 1;
+        let mut delay_ns: u64 = 0;
+        for fault in self.others.iter().filter_map(|id| now.fault(*id)) {
+            match fault.kind {
+                FaultKind::Disk { fault: DiskFault::Slow { factor }, .. }
+                | FaultKind::SlowProcessor { factor, .. } => {
+                    slowdown = slowdown.saturating_mul(factor.into());
+                }
+                FaultKind::Link { fault: LinkFault::Delay { us }, .. } => {
+                    delay_ns = delay_ns.saturating_add(us.saturating_mul(1_000));
+                }
+                FaultKind::Link { fault: LinkFault::Bandwidth { bytes_per_s }, .. } => {
+                    let queued_bytes = IN_FLIGHT_OF_A_LINK * largest_frame_bytes(&now.plan);
+                    delay_ns = delay_ns.saturating_add(queued_bytes * 1_000_000_000 / bytes_per_s.max(1));
+                }
+                _ => {}
+            }
+        }
+        // The bound covers at least a link's worth of frames, so this much of it covers one operation.
+        let operation_ns = now.plan.record_ns().max(self.bound_ns / IN_FLIGHT_OF_A_LINK);
+        operation_ns.saturating_mul(slowdown - 1).saturating_add(delay_ns).min(u64::MAX / 4)
     }
 
     fn late(&self, at: SimTime, message: MessageId, (sent, ends): (SimTime, Ends), found: &mut Found) {
@@ -137,8 +162,9 @@ impl Monitor for StalledClass {
         match event {
             Event::World(World::FaultBegan { fault }) => self.began(*fault, now, found),
             Event::World(World::FaultEnded { fault }) => {
-                if self.others.remove(fault) {
-                    self.disturbed(now.at, found);
+                if self.others.contains(fault) {
+                    self.disturbed(now.at.plus_ns(self.aftermath_ns(now)), found);
+                    self.others.remove(fault);
                 }
                 if now.fault(*fault).is_some_and(|fault| Stall::of(&now.plan, fault).is_some()) {
                     self.end(now, found);
@@ -184,16 +210,20 @@ impl Monitor for StalledClass {
     }
 }
 
-fn bound_ns(plan: &Plan) -> u64 {
-    let links = |node| plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count() as u64;
-    let most_links = plan.nodes.iter().map(|node| links(node.id)).max().unwrap_or(0).max(1);
-    let in_flight = most_links * IN_FLIGHT_OF_A_LINK;
+fn largest_frame_bytes(plan: &Plan) -> u64 {
     let bytes = plan.actions.iter().map(|action| match &action.act {
         Act::Send(burst) => u64::from(burst.bytes),
         Act::Flood(flood) => u64::from(flood.bytes),
         _ => 0,
     });
-    let frame_bytes = bytes.max().unwrap_or(0) + FRAME_OVERHEAD_BYTES;
+    bytes.max().unwrap_or(0) + FRAME_OVERHEAD_BYTES
+}
+
+fn bound_ns(plan: &Plan) -> u64 {
+    let links = |node| plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count() as u64;
+    let most_links = plan.nodes.iter().map(|node| links(node.id)).max().unwrap_or(0).max(1);
+    let in_flight = most_links * IN_FLIGHT_OF_A_LINK;
+    let frame_bytes = largest_frame_bytes(plan);
     let way_us = plan.links.iter().map(|link| link.latency_us + link.jitter_us).max().unwrap_or(0);
     let of_a_link = IN_FLIGHT_OF_A_LINK * frame_bytes * 1_000_000_000;
     let wire = plan.links.iter().filter_map(|link| of_a_link.checked_div(link.bandwidth_bytes_per_s));

@@ -13,13 +13,27 @@ pub struct StoreLimits {
     at_ready: PerNode<Option<Vec<(RecordName, bool)>>>,
 }
 
+/// Counts the files of receiver records that may be retired. Such a file is unlinked only after the batch that gives its place
+/// to another stream, so a crash can leave both.
+fn leftovers(node: NodeId, now: &Now<'_>) -> u64 {
+    let is_left = |record: &RecordNumber| {
+        now.lifespans.may_be_retired(node, Some(*record))
+            && now.view.visible_image(node, now.numbers.name(*record)) != RecordImage::Absent
+    };
+    now.numbers.receiver_records(node).map(|(record, _)| record).filter(is_left).count() as u64
+}
+
 impl StoreLimits {
     fn look(&self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         found.checked();
         let config = &now.plan.config;
         let most_records = MOST_RECORDS.min(2 * u64::from(config.stream_capacity));
         let (StoreUse { records, bytes }, budget) = (now.view.store_use(node), config.store_budget_bytes);
-        let saw = if records > most_records {
+        // An older build's snapshot may be placed in a store that is already full.
+        let is_snapshot =
+            |touch: &Touch| touch.node == node && touch.has_begun && touch.act == StoreAct::SharedSnapshot;
+        let records = records.saturating_sub(now.acts.values().any(is_snapshot).into());
+        let saw = if records > most_records && records > most_records + leftovers(node, now) {
             format!("{node} has {records} records in its store; the limit is {most_records}")
         } else if bytes > budget {
             format!("{node} has {bytes} bytes of records in its store; its budget is {budget}")
@@ -52,11 +66,11 @@ impl Monitor for StoreLimits {
                 *self.at_ready.at(*node) = None;
                 self.look(*node, now, found);
                 // A receiver's record may have been damaged after the open read it.
-                let has_accepted = |name| {
-                    now.numbers.of_name(*node, name).and_then(|record| now.lifespans.of(record)).is_some()
+                let admitted = now.numbers.receiver_records(*node);
+                let admitted: BTreeSet<_> = admitted.map(|(record, _)| now.numbers.name(record)).collect();
+                let ages = |name| {
+                    admitted.contains(&name) || window_in(&now.view.visible_image(*node, name)).is_some()
                 };
-                let ages =
-                    |name| has_accepted(name) || window_in(&now.view.visible_image(*node, name)).is_some();
                 let names = now.view.visible_records(*node).into_iter();
                 *self.at_ready.at(*node) = Some(names.map(|(name, _)| (name, ages(name))).collect());
             }

@@ -124,6 +124,10 @@ impl World {
         let names: Vec<RecordName> = act.records().iter().map(name).collect();
         let paths: Vec<DiskPath> = names.iter().map(|name| record_path(&root, *name)).collect();
         let markers: Vec<DiskPath> = names.iter().map(|name| marker_path(&root, *name)).collect();
+        if !self.is_up(node) {
+            // The operator remounts a file system that has turned read-only.
+            self.disks[node.index()].start_life();
+        }
         let mut store = Hands { disk: &mut self.disks[node.index()], root };
         match act {
             // A record that is not marked yet leaves nothing behind that could tell of it: to take it away is to clear its

@@ -1,0 +1,84 @@
+//! Verdicts outside the shipped settings, and the evidence that reports give for them.
+
+use crate::common::{err, groundhog_in, json, out, pasted_in};
+use std::path::Path;
+use std::process::Output;
+use tempfile::tempdir;
+
+fn call(folder: &Path, line: &str, exit_code: i32) -> Output {
+    let output = groundhog_in(folder, &line.split_whitespace().collect::<Vec<_>>());
+    assert_eq!(output.status.code(), Some(exit_code), "{line}\n{}{}", out(&output), err(&output));
+    output
+}
+
+#[test]
+fn random_settings_find_an_injected_bug_and_the_repeat_command_shows_it() {
+    let folder = tempdir().expect("a folder");
+    let line = "random-settings same-id-everywhere --runs 4 --json";
+    assert_eq!(json(&call(folder.path(), line, 0))["runs"], 4);
+    let tally = json(&call(folder.path(), &format!("{line} --bug no-registry"), 1));
+    let failures = tally["failed"]["registry/handled-once"].as_object().expect("failures by seed");
+    let failure = failures.values().next().expect("a failure");
+    let repeat = failure["repeat"].as_str().expect("a command");
+    let again = json(&pasted_in(folder.path(), &format!("{repeat} --no-shrink --json")));
+    assert_eq!(again["failures"][0]["saw"], failure["saw"]);
+}
+
+#[test]
+fn shards_of_the_random_phase_add_up_to_the_whole() {
+    let folder = tempdir().expect("a folder");
+    let nightly = "nightly registry-flood --from 0 --seeds 2 --random-runs 5";
+    for shard in 1..=2 {
+        call(folder.path(), &format!("{nightly} --shard {shard}/2 --out {shard}"), 0);
+    }
+    call(folder.path(), "merge 1 2 --out merged", 0);
+    let merged = std::fs::read_to_string(folder.path().join("merged/random-settings.json"));
+    let whole = call(folder.path(), "random-settings registry-flood --runs 5 --json", 0);
+    assert_eq!(merged.expect("the tally is written"), out(&whole));
+}
+
+#[test]
+fn a_failure_beyond_a_guarantee_names_the_key_that_accepts_it() {
+    let folder = tempdir().expect("a folder");
+    for (settings, key) in [
+        ("handler-rejects --set crashes.at_time=8", "deviations.handled-again-after-restart"),
+        ("two-allocators --set deviations.forks-by-two-allocators=0", "deviations.forks-by-two-allocators"),
+    ] {
+        let line = format!("run {settings} --seeds 2 --no-shrink --json");
+        let saw = json(&call(folder.path(), &line, 1))["failures"][0]["saw"].to_string();
+        assert!(saw.contains("exceeds what the protection guarantees") && saw.contains(key), "{saw}");
+        call(folder.path(), &format!("{line} --set {key}=1000000"), 0);
+    }
+}
+
+#[test]
+fn every_built_in_invariant_counts_its_cases() {
+    let folder = tempdir().expect("a folder");
+    let scenarios = ["two-allocators", "restart-rejoin", "handler-rejects", "lost-receipts"];
+    for (protection, scenario) in groundhog_sim::protection::all().iter().zip(scenarios) {
+        let summary = json(&call(folder.path(), &format!("run {scenario} --seed 0 --json"), 0));
+        let checked = &summary["figures"]["cases-checked"]["counts"];
+        let invariants = &protection.vocabulary().invariants;
+        for invariant in invariants {
+            assert!(checked[invariant.id].is_u64(), "{}", invariant.id);
+        }
+        // The first invariant of each protection judges at least every delivery.
+        assert!(checked[invariants[0].id].as_u64() >= summary["dispatched"].as_u64(), "{scenario}");
+    }
+}
+
+#[test]
+fn an_invariant_that_skips_every_case_is_named() {
+    let folder = tempdir().expect("a folder");
+    let printed = out(&call(folder.path(), "run lost-receipts --seed 0 --set clocks.pauses=2 --out run", 0));
+    let words = printed.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains("receipts/retries skipped every case"), "{printed}");
+    let report = std::fs::read_to_string(folder.path().join("run/report.html")).expect("a report");
+    assert!(report.contains("Cases by invariant"));
+}
+
+#[test]
+fn honest_streams_above_a_small_floor_may_take_part_of_the_pool() {
+    let folder = tempdir().expect("a folder");
+    call(folder.path(), "size slot-floor --floor 1 --slots 64 --rotations 0", 0);
+}
