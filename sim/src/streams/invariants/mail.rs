@@ -18,6 +18,8 @@ struct Held {
     transaction: Transaction,
     /// Carriers that were asked to hold it.
     asked: u8,
+    /// The fewest carriers that its holder could have asked.
+    available: usize,
     gone: Option<MailGone>,
     stored: bool,
     /// The last thing that its destination said of it, if that refused it for good.
@@ -44,7 +46,9 @@ impl Mail {
             MailStep::Held { owner, asked, .. } => {
                 let transaction = *transaction;
                 let is_admitted = is_admitted(owner, &transaction, now);
-                let new = Held { node, transaction, asked, gone: None, stored: false, refused: false };
+                let available = available_carriers(node, now);
+                let new =
+                    Held { node, transaction, asked, available, gone: None, stored: false, refused: false };
                 let held = self.held.entry(number).or_insert(new);
                 (held.gone, held.asked) = (None, held.asked.max(asked));
                 let can_judge = is_admitted || !is_record_disturbed(owner, &transaction, now);
@@ -61,6 +65,14 @@ impl Mail {
         }
         None
     }
+}
+
+/// The carriers that can hold mail for `destination` now. On a ring, a holder's view may show only itself.
+fn available_carriers(destination: NodeId, now: &Now<'_>) -> usize {
+    if now.plan.ring.is_some() {
+        return 1;
+    }
+    now.ready.iter().filter(|node| **node != destination).count()
 }
 
 /// Whether a node's record says that it has admitted this.
@@ -109,11 +121,8 @@ impl Held {
             Some(MailGone::Fetched) => {
                 (!self.refused).then_some("its destination had it removed without taking or refusing it")
             }
-            Some(MailGone::CarrierLost) => {
-                let others = now.plan.nodes.len().saturating_sub(1);
-                (usize::from(self.asked) < ASKED.min(others))
-                    .then_some("one carrier lost it, and no other had been asked to hold it")
-            }
+            Some(MailGone::CarrierLost) => (usize::from(self.asked) < ASKED.min(self.available))
+                .then_some("one carrier lost it, and no other had been asked to hold it"),
             Some(MailGone::PushedOut | MailGone::Expired | MailGone::LostEverywhere) => None,
         }
     }
@@ -150,7 +159,9 @@ impl Monitor for Mail {
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         for (number, held) in &self.held {
             let (name, node) = (now.names.transaction(&held.transaction), held.node);
-            found.checked();
+            let is_single_copy_lost =
+                held.gone == Some(MailGone::CarrierLost) && usize::from(held.asked) < ASKED;
+            found.checked_if(!is_single_copy_lost || now.plan.ring.is_none());
             let why = held.lost(*number, now);
             found.broken(node, why.map(|why| format!("mail {name} for {node}: {why}")));
         }

@@ -48,6 +48,7 @@ fn saw_where_its_holder(has_admitted: bool, does: &[Does]) -> Vec<String> {
     plan.nodes =
         (0..4).map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default() }).collect();
     let mut ledger = Ledger::over(Mail::ID, plan);
+    (0..=2).for_each(|carrier| ledger.restarted(carrier));
     if has_admitted {
         ledger.view.certain(1, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(41, 7)]));
     }

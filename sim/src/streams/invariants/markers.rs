@@ -37,6 +37,9 @@ impl Markers {
     fn booted(&mut self, node: NodeId, now: &Now<'_>) {
         let state = self.at(node);
         state.error_at = None;
+        if now.boots_from_backup {
+            state.durable_by.clear();
+        }
         for (record, marked) in now.view.visible_records(node) {
             if !marked && !is_in_place(record, &now.view.visible_image(node, record)) {
                 state.damaged.insert(record);
