@@ -58,7 +58,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "upgrade-order", "filter-rotation", "slow-shared-flush",
     "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects",
     "slow-handler", "retry-storm", "lost-receipts", "wait-table-full",
-    "steady-streams", "steady-guard", "steady-registry", "steady-receipts",
+    "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",
 };
 
 /// The scenario whose schedules contain what the injected bug needs to show.

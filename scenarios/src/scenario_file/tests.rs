@@ -204,7 +204,7 @@ fn every_scenario_of_the_catalogue_gives_valid_plans_as_it_stands_and_of_1000_no
         }
         let setting = |key: &str, value: &str| Setting { key: key.to_owned(), value: value.to_owned() };
         let mut settings = vec![setting("nodes", "1000")];
-        if scenario.seeds_per_thousand < 1_000 {
+        if scenario.seeds_per_thousand < 1_000 && !groundhog_sim::traffic::is_used(&scenario) {
             // Days of load at so many nodes take a minute to draw, and their plans hold nothing that a part does not.
             settings.push(setting("load.bursts", "1000"));
         }

@@ -185,16 +185,19 @@ fn neither_the_environment_nor_an_option_that_is_only_a_view_changes_an_event() 
 
 /// Days of the same are cut down to two hours of it: these tests run each plan several times in a debug build. Counts that
 /// are meant for the whole time shrink with it.
-const SHORTENED: &[(&str, &[&str])] = &[(
-    "week-of-churn",
-    &[
-        "time.chaos_ms=7200000",
-        "load.bursts=800",
-        "ring.leaves=12",
-        "crashes.at_time=8",
-        "network.partitions=10",
-    ],
-)];
+const SHORTENED: &[(&str, &[&str])] = &[
+    (
+        "week-of-churn",
+        &[
+            "time.chaos_ms=7200000",
+            "load.bursts=800",
+            "ring.leaves=12",
+            "crashes.at_time=8",
+            "network.partitions=10",
+        ],
+    ),
+    ("all-faults", &["nodes=50", "adversaries.flood_keys=20"]),
+];
 
 fn plan(scenario: &str, seed: &str) -> Plan {
     let shortened =

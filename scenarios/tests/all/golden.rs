@@ -33,7 +33,7 @@ fn each_scenario_has_golden_runs() {
         let path = file.expect("an entry").path();
         let name = path.file_stem().expect("a name").to_string_lossy();
         // A week takes as long as all others together.
-        let least = if name == "week-of-churn" { 1 } else { 2 };
+        let least = if ["week-of-churn", "all-faults"].contains(&&*name) { 1 } else { 2 };
         assert!(golden().filter(|[golden, ..]| *golden == name).count() >= least, "{name}");
     }
 }

@@ -187,3 +187,11 @@ fn impossible_settings_are_rejected() {
         assert!(err(&output).contains(expected), "{}", err(&output));
     }
 }
+
+#[test]
+fn traffic_settings_that_cannot_apply_are_reported() {
+    let idle = text("run steady-guard", "traffic.in_flight=3 traffic.warmup_ms=0 traffic.duration_ms=10");
+    assert!(idle.contains("traffic.senders 20 -> 3"), "{idle}");
+    let without_rate = text("run expiry-second", "traffic.senders=7");
+    assert!(without_rate.contains("set traffic.rate_per_s"), "{without_rate}");
+}

@@ -16,6 +16,7 @@ const AT_HUBS: &[&str] = &[
 ];
 
 const WITHOUT_RING: &[&str] = &[
+    "traffic.relays",
     "links.hubs",
     "links.spokes",
     "links.chords",
@@ -88,6 +89,8 @@ const DEPENDENCIES: &[Dependency] = &[
         keys: &["adversaries.away_us"],
         any_of: &["adversaries.reconnects", "adversaries.rotations"],
     },
+    Dependency { keys: &["mail.lost_for_days"], any_of: &["mail.lost_per_day"] },
+    Dependency { keys: &["config.custody_entries"], any_of: &["mail.lifetime_ms"] },
     Dependency { keys: &["ring.*"], any_of: &["ring.successors"] },
     Dependency { keys: &["ring.hand_off_per_mille", "ring.away_ms"], any_of: &["ring.leaves"] },
     Dependency {

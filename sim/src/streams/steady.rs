@@ -55,11 +55,14 @@ fn relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> usize {
     let limits = draft.config.slot_limits();
     let free_slots = usize::from(limits.slots).saturating_sub(draft.neighbours(receiver).len());
     if requested > 0 || senders <= free_slots {
-        return requested.min(senders);
+        return draft.at_most(&RELAYS.relays, requested as u64, senders as u64, "raise traffic.senders")
+            as usize;
     }
     // Stay within the receiver's floor and the relay's own slots, as far as possible.
     let per_relay = (limits.floor as usize).min(usize::from(limits.slots).saturating_sub(1));
-    senders.div_ceil(per_relay.max(1)).min(free_slots)
+    let relays = senders.div_ceil(per_relay.max(1)).min(free_slots);
+    draft.changed(RELAYS.relays.path, 0, relays, "raise config.slots to connect every sender directly");
+    relays
 }
 
 /// Attaches each sender's schedule to its first action. Those actions are in the order of the senders.

@@ -2,6 +2,8 @@
 
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, MAX_MESSAGES, TRAFFIC};
+use crate::plan::draw::TIME;
+use crate::plan::draw::adjust::Dependency;
 use crate::plan::{Draft, Entry, Key, Notation, Scenario};
 use crate::units::NodeId;
 use crate::words::count;
@@ -47,6 +49,10 @@ impl Traffic {
     /// Samples the keys, and extends the fault period to cover the traffic. Call it before generating anything else.
     /// Returns `None` if the scenario has no traffic.
     pub fn sample(draft: &mut Draft) -> Option<Self> {
+        if !has_section(&draft.scenario) {
+            return None;
+        }
+        draft.check_dependencies(&[Dependency { keys: &["traffic.*"], any_of: &AMOUNT_KEYS }]);
         if !is_used(&draft.scenario) {
             return None;
         }
@@ -107,6 +113,12 @@ impl Traffic {
                 schedule,
             });
         }
+        let remedy = if self.in_flight > 0 {
+            "raise traffic.in_flight"
+        } else {
+            "raise the rate or traffic.duration_ms"
+        };
+        draft.adjusted(&TRAFFIC.senders, self.senders, senders.len() as u64, remedy);
         senders
     }
 }
@@ -115,6 +127,8 @@ impl Draft {
     /// Makes the fault period last until at least `until_us`, and keeps the settling time after it.
     pub(crate) fn extend_chaos(&mut self, until_us: u64) {
         let added_us = until_us.saturating_sub(self.chaos_us);
+        let remedy = "it must cover the traffic and the mail loss; shorten those";
+        self.adjusted(&TIME.chaos_ms, self.chaos_us / 1_000, (self.chaos_us + added_us) / 1_000, remedy);
         self.chaos_us += added_us;
         self.end_us += added_us;
     }
@@ -137,9 +151,12 @@ impl Draft {
 
 /// Whether a scenario specifies an amount of steady traffic.
 pub fn is_used(scenario: &Scenario) -> bool {
-    // A third-party protection may have its own section of this name.
-    AMOUNT_KEYS.iter().any(|key| scenario.draws.contains_key(key))
-        && scenario.protection.vocabulary().keys().any(|key| std::ptr::eq(key, &TRAFFIC.rate_per_s))
+    AMOUNT_KEYS.iter().any(|key| scenario.draws.contains_key(key)) && has_section(scenario)
+}
+
+/// Compares by identity, because a third-party protection may have its own section of this name.
+fn has_section(scenario: &Scenario) -> bool {
+    scenario.protection.vocabulary().keys().any(|key| std::ptr::eq(key, &TRAFFIC.rate_per_s))
 }
 
 /// Finds `[traffic]` keys that cannot be used together. Returns the key at fault and an explanation.

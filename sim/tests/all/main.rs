@@ -26,4 +26,5 @@ mod store_acts;
 mod store_first_open;
 mod support;
 mod sweep;
+mod traffic;
 mod world;
