@@ -34,6 +34,8 @@ struct Fate {
     held: bool,
     /// Whether a carrier keeps it.
     stored: bool,
+    /// Whether one of its own chunks completed it.
+    reassembled: bool,
     cause: Option<LossCause>,
     /// Who holds it, at stages `Sender` and `Receiver`; who dispatched it first, at `Dispatched`.
     holder: NodeId,
@@ -125,6 +127,9 @@ impl Fates {
             Event::Seen(Seen::Link { event: LinkEvent::Dropped { message }, .. }) => {
                 self.given_up(message, LossCause::DROP_AFTER_ADMISSION);
             }
+            Event::Seen(Seen::Link { event: LinkEvent::Chunk { message, outcome, .. }, .. }) => {
+                self.chunk(message, outcome);
+            }
             Event::Seen(Seen::Mail { message, step, .. }) => self.mail(message, step),
             Event::Seen(Seen::Dispatched { message, node, life, .. }) => {
                 return self.moved(message, Stage::Dispatched, node, Some(life));
@@ -206,6 +211,15 @@ impl Fates {
         let Some(fate) = self.fate(message).filter(is_news) else { return false };
         *fate = Fate { stage, held: true, holder: node, life: life.unwrap_or_default(), ..*fate };
         true
+    }
+
+    /// If an attacker's copy of a chunk completes the message first, the original is rejected as a replay by reassembly.
+    fn chunk(&mut self, message: Option<MessageId>, outcome: &str) {
+        let Some(fate) = self.fate(message) else { return };
+        fate.reassembled |= outcome == "complete";
+        if outcome == "already-complete" && !fate.reassembled {
+            self.given_up(message, LossCause::VERDICT);
+        }
     }
 
     /// Carriers keep it, or do not any more.

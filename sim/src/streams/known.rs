@@ -183,6 +183,7 @@ impl Known {
                 self.lifespans.arrived(*node, *wall);
                 self.slots.at(*node).saw_clock(*wall);
                 if self.link.is_none() {
+                    self.lifespans.note_arrival(self.numbers.transaction(), self.numbers.record());
                     *self.arrivals.entry(DigestKey::word(&transaction.digest)).or_default() += 1;
                 }
             }

@@ -38,6 +38,8 @@ pub struct Lifespans {
     latest_since_boot: PerNode<WallMs>,
     /// When each receiver's record is spent, as far as it was told what the record holds.
     told: Each<RecordNumber, Option<WallMs>>,
+    /// The same when each transaction first arrived.
+    at_arrival: Each<TransactionNumber, Option<WallMs>>,
 }
 
 impl Lifespans {
@@ -68,6 +70,17 @@ impl Lifespans {
     /// An operator removed or replaced the record, so its age is no longer known.
     pub(in crate::streams) fn forget(&mut self, record: RecordNumber) {
         *self.told.at(record) = None;
+    }
+
+    pub(in crate::streams) fn note_arrival(&mut self, transaction: TransactionNumber, record: RecordNumber) {
+        let spent = self.of(record);
+        let noted = self.at_arrival.at(transaction);
+        *noted = noted.or(spent);
+    }
+
+    /// When the transaction's record was due to be spent at the transaction's arrival.
+    pub(super) fn at_arrival(&self, transaction: TransactionNumber) -> Option<WallMs> {
+        self.at_arrival.get(transaction).copied().flatten()
     }
 
     /// The node's latest reading at an admission.

@@ -30,7 +30,9 @@ impl Monitor for RefusalTrue {
         }
         // The record may have been retired since; a transaction that is a replay is among what it accepted.
         let replayed = (*verdict == VerdictKind::Replay).then(|| spent(transaction));
-        let accepted = now.lifespans.of(now.record()).max(replayed);
+        // A slow handler can delay this answer until the stream has also begun again, with a later spent instant.
+        let at_arrival = now.lifespans.at_arrival(now.transaction());
+        let accepted = at_arrival.max(replayed).or_else(|| now.lifespans.of(now.record()));
         if found.checked_if(!accepted.is_some_and(|spent| now.lifespans.is_past(*node, spent))) {
             let (name, verdict) = (now.names.transaction(transaction), verdict.id());
             let saw = "before the record behind that was durable: a power failure now could undo it";
