@@ -27,13 +27,13 @@ fn random_settings_find_an_injected_bug_and_the_repeat_command_shows_it() {
 #[test]
 fn shards_of_the_random_phase_add_up_to_the_whole() {
     let folder = tempdir().expect("a folder");
-    let nightly = "nightly registry-flood --from 0 --seeds 2 --random-runs 5";
+    let nightly = "nightly handler-rejects --from 0 --seeds 2 --random-runs 5";
     for shard in 1..=2 {
         call(folder.path(), &format!("{nightly} --shard {shard}/2 --out {shard}"), 0);
     }
     call(folder.path(), "merge 1 2 --out merged", 0);
     let merged = std::fs::read_to_string(folder.path().join("merged/random-settings.json"));
-    let whole = call(folder.path(), "random-settings registry-flood --runs 5 --json", 0);
+    let whole = call(folder.path(), "random-settings handler-rejects --runs 5 --json", 0);
     assert_eq!(merged.expect("the tally is written"), out(&whole));
 }
 

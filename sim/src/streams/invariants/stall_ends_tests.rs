@@ -79,7 +79,8 @@ fn a_store_that_is_removed_ends_a_stall_at_once() {
         (StoreAct::RemoveStore, 1, (1, 0)),
         (StoreAct::Clear { of: of(1) }, 1, (1, 0)),
         (StoreAct::Clear { of: of(2) }, 1, (0, 1)),
-        (StoreAct::RemoveRecord { of: of(1) }, 1, (0, 1)),
+        // The custody entries of a missing record are not loaded, so new mail may be admitted.
+        (StoreAct::RemoveRecord { of: of(1) }, 1, (0, 0)),
         // In memory it may be full still.
         (StoreAct::RemoveStore, 0, (0, 0)),
     ];
