@@ -70,6 +70,15 @@ impl OriginRate {
             {
                 format!("only {streams} streams of its class have arrived, and there is room for {records}")
             }
+            (Some(Quota { byte_burst, .. }), "byte-rate-exhausted") => {
+                let charged = arrivals.saturating_mul(largest_charge(&now.plan)?);
+                if charged > byte_burst {
+                    return None;
+                }
+                format!(
+                    "it was charged at most {charged} bytes, including this message, and the burst is {byte_burst}"
+                )
+            }
             _ => return None,
         };
         Some(format!("{node} refused {} as {reason}, but {why}", now.names.stream(stream)))
@@ -88,6 +97,26 @@ fn fastest_ppm(plan: &Plan, node: NodeId) -> u128 {
         speed * (MILLION + u128::from(ppm.unsigned_abs())) / MILLION + 1
     };
     drifts(plan).filter(|(of, ppm)| *of == node && *ppm > 0).fold(MILLION, faster)
+}
+
+/// An upper bound on the bytes that one arrival is charged. `None` if the plan has traffic that is charged by other
+/// rules or on behalf of another destination.
+fn largest_charge(plan: &Plan) -> Option<u64> {
+    if plan.config.links.namespace.is_some() || plan.config.mail.is_some() || plan.ring.is_some() {
+        return None;
+    }
+    let mut largest = None;
+    for action in &plan.actions {
+        let bytes = match &action.act {
+            Act::Send(burst) => burst.bytes,
+            Act::Flood(flood) => flood.bytes,
+            Act::Signalling { .. } => return None,
+            _ => continue,
+        };
+        // Every message has at least the byte that holds its kind.
+        largest = largest.max(Some(u64::from(bytes.max(1))));
+    }
+    largest
 }
 
 impl Monitor for OriginRate {
@@ -120,6 +149,7 @@ impl Monitor for OriginRate {
                             found.checked_if(sees_every_origin(transaction.stream.class, &now.plan));
                         }
                         // Sizes are not observed here; `streams/quota` judges the byte bucket.
+                        // The plan's largest message only gives an upper bound, so this case counts as skipped.
                         "byte-rate-exhausted" => found.skipped(),
                         _ => {}
                     }
@@ -205,6 +235,20 @@ mod tests {
         assert_eq!(refused(limits, &[1], 1, "byte-rate-exhausted"), 0);
         assert_eq!(refused(None, &[1], 9, "byte-rate-exhausted"), 1);
         assert_eq!(refused(None, &[1], 9, "stream-capacity-exceeded"), 0);
+    }
+
+    #[test]
+    fn a_byte_refusal_within_the_burst_is_a_violation() {
+        for (arrivals, violations) in [(LIMITS.byte_burst, 1), (LIMITS.byte_burst + 1, 0)] {
+            let mut one_byte_messages = crate::streams::invariants::fake::plan_of_a_burst(1, 3, 1);
+            one_byte_messages.config.change(|config: &mut Config| config.quota = Some(LIMITS));
+            let mut ledger = Ledger::over(OriginRate::ID, one_byte_messages);
+            for sequence in 1..=arrivals {
+                ledger.arrived(3, &transaction(1, 3, sequence, 1), COPY);
+            }
+            ledger.answered(3, &transaction(1, 3, arrivals, 1), COPY, Answer::Refused("byte-rate-exhausted"));
+            assert_eq!(ledger.finish().len(), violations, "{arrivals} arrivals");
+        }
     }
 
     #[test]
