@@ -1,5 +1,7 @@
 //! Files written by earlier releases open without loss. The files are in `tests/released/`.
 
+mod command_line;
+mod format_1;
 mod inputs;
 mod results;
 mod stores;
@@ -11,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use tempfile::TempDir;
 
+const FIRST_RELEASE: &str = "84f2efc";
 const SECOND_RELEASE: &str = "90409bd";
 
 /// A writable copy of one release's files.
@@ -23,6 +26,10 @@ impl Fixtures {
         assert!(
             Command::new("cp").arg("-R").arg(source).arg(copy.path()).status().expect("cp runs").success()
         );
+        if copy.path().join("files.tar.gz").exists() {
+            let tar = Command::new("tar").args(["-xzf", "files.tar.gz"]).current_dir(copy.path()).status();
+            assert!(tar.expect("tar runs").success());
+        }
         Self(copy)
     }
 

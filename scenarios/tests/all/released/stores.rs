@@ -3,7 +3,7 @@
 //! The streams store has one sender lease, and sequences 39 and 41 of three incoming streams. The guard store has the
 //! node's own lease and the highest sequences of two peers.
 
-use super::{Fixtures, SECOND_RELEASE, assert_keeps};
+use super::{FIRST_RELEASE, Fixtures, SECOND_RELEASE, assert_keeps};
 use crate::common::json;
 use crate::store::{CRYPTO, NETWORK, signer};
 use futures_util::FutureExt;
@@ -94,6 +94,7 @@ fn assert_streams_are_restored(release: &str) {
 
 #[test]
 fn streams_keep_their_windows_custody_and_leases() {
+    assert_streams_are_restored(FIRST_RELEASE);
     assert_streams_are_restored(SECOND_RELEASE);
 }
 
