@@ -117,12 +117,9 @@ mod tests {
         let (listed, overview) = (lines(&Kind::shown(), 80), overview(&Kind::shown(), 80));
         assert!(overview.lines().count() <= 60, "{overview}");
         assert!((listed.lines().chain(overview.lines())).all(|line| line.chars().count() <= 80), "{listed}");
+        let as_json = json(&Kind::shown());
         for named in Kind::shown().into_iter().flat_map(names::all) {
-            assert!(
-                listed.contains(named.name) && json(&Kind::shown()).contains(named.name),
-                "{}",
-                named.name
-            );
+            assert!(listed.contains(named.name) && as_json.contains(named.name), "{}", named.name);
         }
     }
 }
