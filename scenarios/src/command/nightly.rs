@@ -6,7 +6,7 @@
 
 use super::corpus::Folders;
 use super::random_settings::NightlyPhase;
-use super::self_test::{self, SEEDS};
+use super::self_test;
 use super::{Jobs, Result, YEAR, command, enough_seeds, given, taken, time};
 use crate::campaign::monitor::{Limits, Monitor};
 use crate::campaign::{Campaign, executable};
@@ -244,6 +244,10 @@ const CHECKED_EVERY: u64 = 20;
 /// Fresh seeds stop when so much of the time is left, in thousandths: for the last runs, and for what is written.
 const LEFT_PER_MILLE: u32 = 30;
 
+/// Seeds in which each injected bug must be detected. The rarest shows in about one seed of 100, and each nightly run uses new
+/// seeds, so the 200 of `self-test` would often miss it by chance.
+const SELF_TEST_SEEDS: u64 = 2_000;
+
 /// The most of the time that the self-test may take, in thousandths.
 const SELF_TEST_PER_MILLE: u32 = 400;
 
@@ -305,7 +309,7 @@ impl Worker<'_> {
         let (from, stop) = (self.night.first_seed, Arc::default());
         let give_up = || self.results.give_up(self.monitor);
         let terms = Terms {
-            seeds: SEEDS,
+            seeds: SELF_TEST_SEEDS,
             from,
             starts: 1,
             swarm: false,
@@ -319,8 +323,10 @@ impl Worker<'_> {
         let examined = self.until(self.part(SELF_TEST_PER_MILLE), &terms.stop, examine);
         let error = examined.as_ref().err().map(ToString::to_string);
         let (cases, from) = (examined.unwrap_or_default(), from.to_string());
-        let mut failures =
-            self_test::failures(&cases, &|case| command(["self-test", case.bug, "--quick", "--from", &from]));
+        let seeds = SELF_TEST_SEEDS.to_string();
+        let mut failures = self_test::failures(&cases, &|case| {
+            command(["self-test", case.bug, "--quick", "--from", &from, "--seeds", &seeds])
+        });
         failures.extend(match error {
             Some(error) => Some(Failure::new(Exit::Incomplete, "self-test", error)),
             None => self.not_examined(bugs, &cases),
