@@ -8,6 +8,7 @@
 use super::invariants::prelude::*;
 use crate::streams::passing::MailGone;
 use crate::units::ActionId;
+use groundhog_engine::streams::window::Digest;
 
 /// How messages are counted beside the lost ones that a carrier still keeps.
 pub const STILL_HELD: &str = "still-held";
@@ -34,6 +35,8 @@ struct Fate {
     held: bool,
     /// Whether a carrier keeps it.
     stored: bool,
+    /// Whether it was dispatched after a replayed chunk had completed it. That event does not name the message.
+    completed_by_replay: bool,
     /// Whether one of its own chunks completed it.
     reassembled: bool,
     cause: Option<LossCause>,
@@ -64,6 +67,8 @@ pub struct Fates {
     fates: IndexMap<ActionId, Vec<Fate>, FxBuildHasher>,
     /// The life that each node is in; `None` while it is down.
     lives: PerNode<Option<Life>>,
+    /// The message of each transaction, if the plan has chunks.
+    by_digest: Option<BTreeMap<Digest, MessageId>>,
 }
 
 impl Fates {
@@ -73,12 +78,17 @@ impl Fates {
             Act::Send(burst) => Some((action.id, vec![Fate::default(); burst.count as usize])),
             _ => None,
         });
-        Self { fates: fates.collect(), lives: PerNode::default() }
+        Self {
+            fates: fates.collect(),
+            lives: PerNode::default(),
+            by_digest: plan.config.links.chunks.map(|_| BTreeMap::new()),
+        }
     }
 
     /// Reads one event. Returns whether it was the first dispatch of its message.
     #[inline]
     pub fn event(&mut self, event: &Event<'_>) -> bool {
+        self.follow_replayed_chunks(event);
         match *event {
             Event::World(World::Booted { node, life, .. }) => *self.lives.at(node) = Some(life),
             Event::World(World::Died { node, .. }) => *self.lives.at(node) = None,
@@ -139,6 +149,23 @@ impl Fates {
         false
     }
 
+    #[inline]
+    fn follow_replayed_chunks(&mut self, event: &Event<'_>) {
+        let Some(by_digest) = &mut self.by_digest else { return };
+        match event {
+            Event::Seen(Seen::Exposed { message, transaction, .. }) => {
+                by_digest.insert(transaction.digest, *message);
+            }
+            Event::Seen(Seen::Dispatched { message: None, transaction, .. }) => {
+                let message = by_digest.get(&transaction.digest).copied();
+                if let Some(fate) = self.fate(message) {
+                    fate.completed_by_replay = true;
+                }
+            }
+            _ => {}
+        }
+    }
+
     /// The node and life that first dispatched the message, if any did.
     pub fn dispatched_by(&self, message: MessageId) -> Option<(NodeId, Life)> {
         let fate = self.known(message)?;
@@ -190,7 +217,11 @@ impl Fates {
             Stage::Sender | Stage::Receiver | Stage::Network => None,
         };
         let strongest = [fate.cause, crash].into_iter().flatten().max_by_key(|cause| cause.strength());
-        strongest.map_or(Ending::Unexplained, Ending::Lost)
+        match strongest {
+            Some(cause) => Ending::Lost(cause),
+            None if fate.completed_by_replay => Ending::Dispatched,
+            None => Ending::Unexplained,
+        }
     }
 
     #[inline]
