@@ -106,6 +106,9 @@ fn summaries() -> [String; 2] {
     }];
     let mut plan = plan("crash-mid-batch", 7);
     plan.swarm = [("crashes".to_owned(), Level::Heavy)].into_iter().collect();
+    // A burst that outlasts the plan is reported as adjusted.
+    let burst = serde_json::json!({"id": 0, "at_us": 0, "node": 0, "count": 5, "every_us": plan.end_us});
+    plan.actions.push(serde_json::from_value(burst).expect("it is an action"));
     let run = of_run(&plan, &failed(7), &failures, summary);
     let mut totals = Totals::new("crash-mid-batch");
     totals.add(Totals::of_run(&plan, &failed(7), false));

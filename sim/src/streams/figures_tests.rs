@@ -341,7 +341,7 @@ fn latencies_are_those_of_the_first_dispatch_from_both_instants() {
 }
 
 #[test]
-fn slices_cover_the_run_and_what_is_late_falls_into_the_last() {
+fn slices_cover_the_run_and_continue_while_it_drains() {
     let plan = plan(2, 8, vec![]);
     let intended = |ordinal| {
         Event::World(World::Intended {
@@ -360,9 +360,9 @@ fn slices_cover_the_run_and_what_is_late_falls_into_the_last() {
     ];
     let outcome = outcome_of(&plan, &EMPTY, &events);
     let Shape::Rates(lines) = &outcome.figures["traffic"].shape else { panic!("another shape") };
-    assert_eq!((outcome.slice_ns, lines["intended"].len()), (100_000_000, 240));
-    let counts: Vec<_> = [0, 1, 2, 239].map(|slice| lines["intended"][slice]).into();
-    assert_eq!((counts, outcome.intended), (vec![2, 1, 0, 2], 5));
+    assert_eq!((outcome.slice_ns, lines["intended"].len()), (100_000_000, 481));
+    let counts: Vec<_> = [0, 1, 2, 239, 480].map(|slice| lines["intended"][slice]).into();
+    assert_eq!((counts, outcome.intended), (vec![2, 1, 0, 1, 1], 5));
 }
 
 /// The most that was used of a limit, and the limit.

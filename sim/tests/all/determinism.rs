@@ -135,7 +135,9 @@ fn whoever_looks_on_changes_nothing() {
 fn whichever_invariants_are_asked_and_whether_events_are_hashed_changes_no_event_and_no_other_figure() {
     let plan = busy_plan(1);
     let alone = outcome_of(&plan);
-    let of_invariants = |name: &str| name.starts_with("deviation") || name.starts_with("violation");
+    let of_invariants = |name: &str| {
+        ["deviation", "violation", "figure cases-"].iter().any(|prefix| name.starts_with(prefix))
+    };
     let others = |outcome: &Outcome| -> BTreeMap<String, String> {
         outcome.values().into_iter().filter(|(name, _)| !of_invariants(name)).collect()
     };
