@@ -12,6 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The denominator of a percentile.
 const ALL_PARTS: u64 = 100_000;
 
+/// Figures with such an id carry bookkeeping, not measurements.
+const RESERVED_PREFIX: &str = "groundhog-";
+
 /// One measured number.
 #[derive(Clone, Copy, Debug)]
 pub enum Metric {
@@ -89,6 +92,7 @@ impl Metrics {
             match *id {
                 // These two get short names below.
                 THROUGHPUT | STEADY_LATENCY => {}
+                _ if id.starts_with(RESERVED_PREFIX) => {}
                 _ if total.figure.unit == SETTING => {}
                 REFUSED_MESSAGES | BACKLOG => metrics.add_figure(id, &total.figure.shape, window, 0),
                 _ => {

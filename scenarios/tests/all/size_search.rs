@@ -117,6 +117,7 @@ fn doubtful_answers_carry_a_warning() {
         ("--set registry.valid_for_s=1800 --vary traffic.rate_per_s=1..20", "not-steady"),
         ("--require refused==0 --require held-ids>=30%", "not-monotonic"),
         ("--require losses.partition==0", "never-counted"),
+        ("--vary crashes.down_us=1000..2000", "adjusted"),
     ] {
         assert_eq!(warnings(&search(options, 0)), [kind], "{options}");
     }

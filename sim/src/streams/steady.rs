@@ -41,6 +41,9 @@ pub(super) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
 
 /// Every link connects at boot, so a newcomer gives up its slot early and reconnects when it is about to send.
 fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
+    if draft.ring.is_some() {
+        return draft.unused(&[RELAYS.newcomers.path], "set ring.successors to 0");
+    }
     let Some(first) = senders.iter().min_by_key(|sender| sender.at_us) else { return };
     let margin_us = first.at_us / 20;
     let away_us = first.at_us - 2 * margin_us;

@@ -16,6 +16,9 @@ const MAX_SHIFT_PERCENT: u128 = 5;
 /// A peak that grows by less than this in a longer run is noise.
 const MIN_GROWTH: f64 = 10.0;
 
+/// The share of the offered rate below which goodput is worth a mention.
+const KEEPING_UP: f64 = 0.995;
+
 /// Gauges that fill up in healthy runs and refuse nothing when they do.
 const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
 
@@ -159,7 +162,7 @@ impl Analysis<'_> {
         let rates = (metrics.get("offered"), metrics.get("goodput"));
         if let (Some(Metric::Rate(offered)), Some(Metric::Rate(goodput))) = rates
             && full.is_empty()
-            && goodput < offered
+            && goodput < offered * KEEPING_UP
         {
             let [offered, goodput] = [offered, goodput].map(|rate| Unit::PerSecond.format(Some(rate)));
             text += &format!(" Goodput is {goodput} of {offered} offered.");
@@ -202,12 +205,22 @@ impl Analysis<'_> {
 
     fn warnings(&self, finding: &Finding) -> Vec<Warning> {
         let warnings = [
+            ("adjusted", self.adjusted(finding)),
             ("not-monotonic", self.reversals(finding)),
             ("not-steady", self.growth().or_else(|| self.shift(finding))),
             ("few-samples", self.few_samples(finding)),
             ("never-counted", self.never_counted()),
         ];
         warnings.into_iter().filter_map(|(kind, message)| Some(Warning { kind, message: message? })).collect()
+    }
+
+    /// A trial whose settings were cut or unused did not test the value that it is listed under.
+    fn adjusted(&self, finding: &Finding) -> Option<String> {
+        let answer = finding.decisive().boundary().map(|boundary| self.last_trial(boundary.good));
+        let trial =
+            answer.into_iter().chain(self.trials.iter().rev()).find(|trial| !trial.adjusted.is_empty())?;
+        let value = self.format(trial.value);
+        Some(format!("At {value}, settings were not applied as requested: {}.", trial.adjusted.join("; ")))
     }
 
     fn reversals(&self, finding: &Finding) -> Option<String> {

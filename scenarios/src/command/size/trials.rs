@@ -16,7 +16,7 @@ use crate::sizing::metrics::Metrics;
 use crate::sizing::requirement::Check;
 use crate::sizing::search::{self, Finding, Oracle, Phase};
 use crate::target::Target;
-use groundhog_reports::{Exit, Failure};
+use groundhog_reports::{Exit, Failure, adjustment_lines};
 use std::sync::Mutex;
 
 /// The metrics that are reported unless the question names others.
@@ -33,6 +33,8 @@ pub struct Trial {
     /// The settings that made a confirmation longer.
     pub longer: Vec<Setting>,
     pub metrics: Metrics,
+    /// Describes the settings that were not applied as requested.
+    pub adjusted: Vec<String>,
     /// An invariant that a run violated. Such a trial fails whatever it measured.
     pub violated: Option<&'static str>,
     pub passed: bool,
@@ -252,8 +254,19 @@ impl Oracle for Simulation<'_> {
             let passed = violated.is_none() && self.record.checks.iter().all(|check| check.holds(&metrics));
             let repeat =
                 format!("{}{} --seeds {seeds}", run_command(experiment.name, &settings), given(&["from"]));
+            let adjusted = adjustment_lines(&lane.totals.adjustments());
             verdicts.push(passed);
-            self.series.trials.push(Trial { value, phase, seeds, longer, metrics, violated, passed, repeat });
+            self.series.trials.push(Trial {
+                value,
+                phase,
+                seeds,
+                longer,
+                metrics,
+                adjusted,
+                violated,
+                passed,
+                repeat,
+            });
         }
         Ok(verdicts)
     }
