@@ -119,6 +119,13 @@ fn a_newcomer_has_its_floor_until_the_attacker_has_used_every_slot() {
     assert!(measured(search, "fullest-table").iter().all(|streams| *streams <= 16_384.0));
 }
 
+#[test]
+fn newcomers_without_a_relay_deliver_their_traffic() {
+    let options = "--set traffic.newcomers=1 --set traffic.rate_per_s=4 --show delivered";
+    let search = &size(&format!("steady-streams --vary traffic.senders=2 {options}"))[0];
+    assert_eq!(measured(search, "delivered"), [4.0 * 10.0]);
+}
+
 /// How long a lost mail stays in custody.
 const CUSTODY_DAYS: f64 = 7.0 + 606.0 / 86_400.0;
 

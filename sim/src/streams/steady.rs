@@ -22,12 +22,9 @@ pub(super) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
     let relays = if route == Route::Links { relay_count(draft, receiver, senders.len()) } else { 0 };
     let relays: Vec<NodeId> = (0..relays).map(|_| draft.add_node()).collect();
     relays.iter().for_each(|relay| draft.add_spoke(*relay, receiver));
-    if draft.roll::<u8>(&RELAYS.newcomers, &mut draft.dice(RELAYS.newcomers.path, 0)) == 1 {
-        connect_late(draft, &senders, &relays);
-    }
-    let mut relays = relays.into_iter().cycle();
+    let mut turns = relays.iter().copied().cycle();
     for &Sender { node, at_us, count, every_us, bytes, .. } in &senders {
-        let via = relays.next();
+        let via = turns.next();
         match via {
             Some(relay) => draft.link(node, relay),
             None if route == Route::Links => draft.add_spoke(node, receiver),
@@ -35,6 +32,10 @@ pub(super) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
         }
         let burst = Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, Class::Application) };
         draft.act(at_us, node, Act::Send(burst));
+    }
+    // This comes last, because the schedule belongs to the first action of each sender.
+    if draft.roll::<u8>(&RELAYS.newcomers, &mut draft.dice(RELAYS.newcomers.path, 0)) == 1 {
+        connect_late(draft, &senders, &relays);
     }
     senders
 }
