@@ -111,19 +111,19 @@ fn main() -> ExitCode {
         ),
         // A scenario has no file that the command knows.
         (&["run", "mistyped"], 2, "error: scenario mistyped:5: load.burst: no such key", "toml"),
-        // Their refusal reasons are metrics.
+        // Their protection can be sized without any code for it.
         (
             &[
                 "size",
-                "quiet",
+                "chat",
                 "--vary",
                 "traffic.rate_per_s=1..40",
                 "--set=load.bursts=0",
                 "--require",
-                "refused-messages.idle<=100",
+                "goodput<=10/s",
             ],
             0,
-            "The highest traffic.rate_per_s that meets refused-messages.idle<=100 is",
+            "The highest traffic.rate_per_s that meets goodput<=10/s is",
             "not bracket",
         ),
         // Output of node code does not disturb the comparison of two processes.
