@@ -44,7 +44,7 @@ pub struct Decision {
     /// accepted.
     pub highest_before: Option<u64>,
     pub highest_accepted: Option<u64>,
-    /// Numbers out of the same counter above this one that this life has accepted.
+    /// Numbers out of the same counter that this boot may have accepted since this one was overtaken. They can be lower ones.
     pub newer: usize,
     /// Whether an operation of the receiver's disk has failed in this life.
     pub disk_failed: bool,
@@ -184,6 +184,10 @@ struct Numbers {
     came_to: [Option<u64>; 2],
     came_before: Option<u64>,
     accepted: BTreeSet<u64>,
+    /// Accepted or still undecided. The verdicts of one batch are reported in any order.
+    maybe_accepted: BTreeSet<u64>,
+    /// The highest number so far, after each addition to `maybe_accepted`.
+    running_highest: Vec<u64>,
 }
 
 /// The copies of one message at one receiver.
@@ -285,8 +289,8 @@ impl Book {
         let numbers = receiver.counters.entry((signed.by, signed.counter_of)).or_default();
         let copies = receiver.messages.entry(message).or_default();
         copies.open = copies.open.saturating_sub(1);
-        let newer =
-            if refused == Some("floor") { numbers.accepted.range(signed.sequence + 1..).count() } else { 0 };
+        let overtaken_at = numbers.running_highest.partition_point(|highest| *highest < signed.sequence);
+        let newer = (numbers.running_highest.len() - overtaken_at).min(numbers.maybe_accepted.len());
         let decision = Decision {
             node,
             message,
@@ -316,6 +320,9 @@ impl Book {
             waits_since,
         };
         copies.was_taken_for_copy |= refused == Some("replay") && decision.is_first;
+        if refused.is_some() && !decision.is_known {
+            numbers.maybe_accepted.remove(&signed.sequence);
+        }
         if refused.is_none() {
             let is_shown = signed.counter_of.is_none() && copy != REPLAYED;
             if !is_earlier && (is_shown || !asks) {
@@ -341,6 +348,10 @@ const MOST_DRIFT_PPM: u32 = 9_900;
 impl Receiver {
     fn arrives(&mut self, message: MessageId, signed: &Signed, at: SimTime, now_ms: u64, is_earlier: bool) {
         let numbers = self.counters.entry((signed.by, signed.counter_of)).or_default();
+        if numbers.maybe_accepted.insert(signed.sequence) {
+            let highest = numbers.running_highest.last().copied().unwrap_or(0);
+            numbers.running_highest.push(highest.max(signed.sequence));
+        }
         let came = &mut numbers.came_to[usize::from(!is_earlier)];
         *came = (*came).max(Some(signed.sequence));
         let copies = self.messages.entry(message).or_default();
@@ -386,6 +397,8 @@ impl Receiver {
         for numbers in self.counters.values_mut() {
             numbers.came_before = numbers.came_to[0].max(numbers.came_to[1]);
             numbers.accepted.clear();
+            numbers.maybe_accepted.clear();
+            numbers.running_highest.clear();
         }
         for copies in self.messages.values_mut() {
             (copies.open, copies.is_accepted) = (0, false);

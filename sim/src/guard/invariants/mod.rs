@@ -242,6 +242,7 @@ impl Judge for TrueRefusal {
             "floor" if highest_before >= Some(signed.sequence) => {
                 return found.tolerated("refused-late-after-restart");
             }
+            "floor" if decision.newer >= FILTER_CAPACITY && decision.is_known => true,
             "floor" if decision.newer >= FILTER_CAPACITY => return found.tolerated("taken-for-copy"),
             "not-durable" => decision.disk_failed,
             "quarantined" => decision.is_damaged || decision.may_wait,

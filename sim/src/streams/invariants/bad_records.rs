@@ -124,7 +124,10 @@ impl Monitor for BadRecords {
             }
             Event::Seen(Seen::Answered { node, transaction, record, answer, .. }) => {
                 let rootless = self.at(*node).rootless.as_ref();
-                if answer.dispatches() && rootless.is_some_and(|since| since.contains(&now.transaction())) {
+                // Mail that is already in custody is dispatched again without a write.
+                let writes =
+                    answer.dispatches() && !matches!(answer, Answer::Verdict(VerdictKind::Redelivered));
+                if writes && rootless.is_some_and(|since| since.contains(&now.transaction())) {
                     let name = now.names.transaction(transaction);
                     let saw = format!("{node} accepted {name}, but the directory of its store is gone");
                     return found.broken(*node, saw);

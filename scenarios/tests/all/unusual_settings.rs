@@ -1,4 +1,4 @@
-//! Legal settings under which the unmodified guard and receipts engines must pass.
+//! Legal settings under which the unmodified engines must pass.
 
 use crate::common::{groundhog_in, json};
 
@@ -61,4 +61,23 @@ fn a_message_may_become_stale_while_the_processor_is_busy() {
     let settings = "traffic.warmup_ms=0 traffic.duration_ms=100 traffic.rate_per_s=25000 machines.cores=1 \
         machines.verification_ns=1000000 guard.max_age_ms=1500";
     assert_passes("steady-guard", "0", settings);
+}
+
+#[test]
+fn mail_in_custody_is_redelivered_after_the_store_was_removed() {
+    let settings = "nodes=5 crypto=keyed-hash disks.failed_flushes=0 disks.write_backs=2 \
+        store.unlisted=256 store.roots_removed=256 crashes.power_per_mille=299 \
+        crashes.down_us=1352576218 disks.no_space=0 disks.lost_markers=162";
+    assert_passes("mail-flood", "2081200001789", settings);
+}
+
+#[test]
+fn lower_numbers_can_rotate_the_filter_past_an_overtaken_message() {
+    let settings = "nodes=2 crypto=keyed-hash disks.slow=256 disks.lost_markers=0 disks.no_space=0 \
+        disks.lasts_ms=604800000 links.loss_per_mille=5 links.duplicate_per_mille=807 \
+        guard.max_peers=455678 guard.clock_tolerance_ms=2162 guard.max_peer_age_ms=25337759 \
+        guard.max_skew_ms=4800000 links.latency_us=60000000 links.ordered_per_mille=4 \
+        links.jitter_us=0 links.chords=260179 \
+        deviations.taken-for-copy=10000";
+    assert_passes("filter-rotation", "2081200004303", settings);
 }
