@@ -81,3 +81,10 @@ fn lower_numbers_can_rotate_the_filter_past_an_overtaken_message() {
         deviations.taken-for-copy=10000";
     assert_passes("filter-rotation", "2081200004303", settings);
 }
+
+#[test]
+fn a_new_burst_after_an_overload_has_ended_is_not_a_retry_storm() {
+    let settings = "nodes=4 load.every_us=3 load.after_quiesce_bursts=30 stores.lying_flushes=16 \
+        network.one_way_per_mille=337 receipts.openings_per_mille=4 receipts.deferred_capacity=1000000";
+    assert_passes("retry-storm", "2081200006796", settings);
+}

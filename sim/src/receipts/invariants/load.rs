@@ -102,7 +102,8 @@ impl Judge for LoadFalls {
             (load.waited, load.new, load.begun) = (None, 0, 0);
         } else if load.waiting == 0 && waited >= MANY {
             found.reached(FELL);
-            load.waited = Some(0);
+            // The work on the old backlog must not count against a later burst.
+            *load = Load { waited: Some(0), ..Load::default() };
         } else if load.begun > load.new + waited && load.waiting >= waited.max(MANY) && !self.is_lossy {
             let Load { begun, waiting, .. } = *load;
             let did = format!(
