@@ -3,6 +3,7 @@
 mod applied_settings;
 mod asked_for;
 mod bench_admissions;
+mod buffer_gauges;
 mod calibration;
 mod command;
 mod common;

@@ -167,6 +167,13 @@ impl Meter {
         std::iter::from_fn(|| metrics.messages.settled.pop())
     }
 
+    /// Records a gauge's value at this instant only.
+    pub fn sample(&mut self, now: SimTime, gauge: Gauge, node: NodeId, value: u64) {
+        self.metrics.now = now;
+        self.metrics.set(gauge, node, value);
+        self.metrics.set(gauge, node, 0);
+    }
+
     /// Adds the metrics to an outcome.
     pub fn finish(mut self, outcome: &mut Outcome, disks: &[Disk], store_root: &DiskPath) {
         let Metrics { end, messages, gauges, settings, memory_per_record, .. } = self.metrics;

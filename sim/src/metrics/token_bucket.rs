@@ -3,22 +3,27 @@
 use crate::units::SimTime;
 
 /// Tokens are counted in billionths, so that a rate per second refills a whole number per nanosecond.
-const TOKEN: u64 = 1_000_000_000;
+const TOKEN: u128 = 1_000_000_000;
 
 #[derive(Default)]
 pub(crate) struct TokenBucket {
-    used: u64,
+    used: u128,
     updated: SimTime,
 }
 
 impl TokenBucket {
     /// Takes a token if there is one, and returns how many are in use.
     pub fn take(&mut self, now: SimTime, rate_per_s: u64, burst: u64) -> u64 {
-        self.used = self.used.saturating_sub((now.0 - self.updated.0).saturating_mul(rate_per_s));
+        self.take_many(1, now, rate_per_s, burst)
+    }
+
+    /// The same for several tokens, of which it takes all or none.
+    pub fn take_many(&mut self, count: u64, now: SimTime, rate_per_s: u64, burst: u64) -> u64 {
+        self.used = self.used.saturating_sub(u128::from(now.0 - self.updated.0) * u128::from(rate_per_s));
         self.updated = now;
-        if self.used.div_ceil(TOKEN) < burst {
-            self.used += TOKEN;
+        if self.used.div_ceil(TOKEN) + u128::from(count) <= u128::from(burst) {
+            self.used += u128::from(count) * TOKEN;
         }
-        self.used.div_ceil(TOKEN)
+        self.used.div_ceil(TOKEN) as u64
     }
 }

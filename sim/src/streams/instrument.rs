@@ -25,6 +25,7 @@ use std::collections::BTreeMap;
 const SENDER_TABLE: Gauge = Gauge::new("sender-table", "sender table", "streams");
 const SLOTS: Gauge = Gauge::new("connection-slots", "connection slots", "slots");
 const QUOTA_BURST: Gauge = Gauge::new("quota-messages", "quota burst", "messages");
+const QUOTA_BYTES: Gauge = Gauge::new("quota-bytes", "quota byte burst", "bytes");
 
 /// The upper bound that the engine's memory test enforces.
 const MEMORY_PER_STREAM: u64 = 2_048;
@@ -35,7 +36,8 @@ pub(super) struct StreamsInstrument {
     leases: Leases<StreamKey>,
     /// Kept here because the table survives a crash, and a gauge's reading does not.
     sender_streams: BTreeMap<NodeId, u64>,
-    quotas: BTreeMap<NodeId, BTreeMap<StreamKey, TokenBucket>>,
+    /// The bucket of messages and the bucket of bytes of each stream.
+    quotas: BTreeMap<NodeId, BTreeMap<StreamKey, [TokenBucket; 2]>>,
     mail_latency: Latency,
 }
 
@@ -135,11 +137,20 @@ impl StreamsInstrument {
                 *streams = (*streams + u64::from(is_new)).min(self.config.stream_capacity.into());
                 metrics.set(SENDER_TABLE, node, *streams);
             }
-            EngineEvent::Quota { stream, .. } => {
+            EngineEvent::Quota { stream, charge, .. } => {
                 let Some(quota) = self.config.quota else { return };
-                let bucket = self.quotas.entry(node).or_default().entry(stream).or_default();
-                let used = bucket.take(metrics.now(), quota.messages_per_s, quota.message_burst);
+                let [messages, bytes] = self.quotas.entry(node).or_default().entry(stream).or_default();
+                let used = messages.take(metrics.now(), quota.messages_per_s, quota.message_burst);
                 metrics.set(QUOTA_BURST, node, used);
+                if charge.refused.is_none() {
+                    let used = bytes.take_many(
+                        charge.data_bytes,
+                        metrics.now(),
+                        quota.bytes_per_s,
+                        quota.byte_burst,
+                    );
+                    metrics.set(QUOTA_BYTES, node, used);
+                }
             }
             _ => {}
         }
@@ -153,8 +164,10 @@ impl Instrument for StreamsInstrument {
         metrics.declare(LEASE, self.tuning.lease_length.get());
         if let Some(quota) = self.config.quota {
             metrics.declare(QUOTA_BURST, quota.message_burst);
+            metrics.declare(QUOTA_BYTES, quota.byte_burst);
         }
         metrics.measure_store(MEMORY_PER_STREAM);
+        super::buffer_gauges::declare(&self.config, metrics);
         self.declare_limits(metrics);
     }
 

@@ -4,6 +4,7 @@ pub mod acts;
 mod adversaries;
 pub mod batches;
 pub mod book;
+mod buffer_gauges;
 mod check;
 pub mod collector;
 mod config;

@@ -52,7 +52,7 @@ use crate::executor;
 use crate::ledger::doer::Doer;
 use crate::ledger::event::{Event, Seen};
 use crate::ledger::{Ledger, LedgerOptions};
-use crate::metrics::Meter;
+use crate::metrics::{Gauge, Meter};
 use crate::outcome::{Cut, Outcome};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::{Protected, Setup};
@@ -283,6 +283,13 @@ impl World {
             for settled in meter.event(self.timeline.now(), event) {
                 self.pacer.replace(settled, &mut self.timeline);
             }
+        }
+    }
+
+    /// Records the current value of a gauge that no event reports. This does not change the fingerprint.
+    pub fn sample(&mut self, gauge: Gauge, node: NodeId, value: u64) {
+        if let Some(meter) = &mut self.meter {
+            meter.sample(self.timeline.now(), gauge, node, value);
         }
     }
 

@@ -320,6 +320,21 @@ impl Reassembly {
         self.cost_bytes
     }
 
+    /// The number of a peer's messages that wait for chunks.
+    pub fn pending_of(&self, peer: &Did) -> usize {
+        self.peers.get(peer).map_or(0, |peer| peer.pending.len())
+    }
+
+    /// What a peer's waiting messages cost, in bytes.
+    pub fn cost_bytes_of(&self, peer: &Did) -> usize {
+        self.peers.get(peer).map_or(0, |peer| peer.cost_bytes)
+    }
+
+    /// The number of a peer's messages that are remembered as complete.
+    pub fn tombstones_of(&self, peer: &Did) -> usize {
+        self.peers.get(peer).map_or(0, |peer| peer.tombstones.len())
+    }
+
     /// How many messages wait, of all peers.
     pub fn pending_messages(&self) -> usize {
         self.peers.values().map(|peer| peer.pending.len()).sum()

@@ -67,6 +67,11 @@ pub struct Carrier {
 }
 
 impl Carrier {
+    /// Bytes of its budget that are in use.
+    pub const fn used_bytes(&self) -> u64 {
+        self.used_bytes
+    }
+
     /// A carrier that keeps nothing yet.
     pub const fn new(config: CarrierConfig) -> Self {
         Self { config, inboxes: BTreeMap::new(), used_bytes: 0 }
@@ -168,12 +173,6 @@ impl Carrier {
             self.remove(*destination, digest);
         }
         expired
-    }
-
-    /// Bytes kept.
-    #[cfg(test)]
-    pub(in crate::streams) const fn used_bytes(&self) -> u64 {
-        self.used_bytes
     }
 
     /// How much mail it keeps.

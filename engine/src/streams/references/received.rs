@@ -120,6 +120,11 @@ impl ReceivedReferences {
         &self.counters
     }
 
+    /// The number of delegations in the table.
+    pub fn entries(&self) -> usize {
+        self.table.len()
+    }
+
     /// How many delegations are kept.
     #[cfg(test)]
     pub(in crate::streams) fn len(&self) -> usize {

@@ -95,6 +95,11 @@ impl SentReferences {
         &self.counters
     }
 
+    /// The number of delegations in the table.
+    pub fn entries(&self) -> usize {
+        self.table.len()
+    }
+
     /// How many delegations are remembered.
     #[cfg(test)]
     pub(in crate::streams) fn len(&self) -> usize {

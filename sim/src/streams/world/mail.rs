@@ -111,6 +111,7 @@ impl World {
             match self.of_node(node).carrier.hold(did, *digest, held.encoded(), now) {
                 Ok(others) => {
                     copies += 1;
+                    self.sample_carrier(node);
                     self.streams_mut().mail_expiry.invalidate(node);
                     pushed_out.extend(others.into_iter().map(|other| other.digest));
                 }
@@ -250,6 +251,11 @@ impl World {
         }
     }
 
+    fn sample_carrier(&mut self, node: NodeId) {
+        let used = self.of_node(node).carrier.used_bytes();
+        self.sample(buffer_gauges::CARRIER_BYTES, node, used);
+    }
+
     fn is_kept(&self, (node, digest): (NodeId, Digest)) -> bool {
         let did = self.did(node);
         self.streams().nodes.iter().any(|node| node.carrier.keeps(did, &digest))
@@ -293,6 +299,7 @@ impl World {
                 // Where there is no room for it, the giver keeps it.
                 let Ok(pushed_out) = taker.hold_until(did, digest, &mail, until) else { continue };
                 self.streams_mut().mail_expiry.invalidate(to);
+                self.sample_carrier(to);
                 if !giver_stays {
                     self.of_node(from).carrier.remove(did, &digest);
                 }

@@ -65,6 +65,7 @@ mod prelude {
     pub(super) use super::{Kept, OfNode};
     pub(super) use crate::ledger::event::Event;
     pub(super) use crate::ledger::loss::LossCause;
+    pub(super) use crate::streams::buffer_gauges;
     pub(super) use crate::streams::event::Seen;
     pub(super) use crate::streams::link_event::LinkEvent;
     pub(super) use crate::streams::{Action, Burst, FrameName, Plan, Route};

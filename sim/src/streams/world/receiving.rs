@@ -107,6 +107,10 @@ impl World {
         let held = &mut self.of_life(node).in_mailbox[class.index()];
         let has_place = bound == 0 || *held < bound;
         *held += u32::from(has_place);
+        if bound > 0 {
+            let held = u64::from(*held);
+            self.sample(buffer_gauges::MAILBOX, node, held);
+        }
         has_place
     }
 }

@@ -34,6 +34,8 @@ impl World {
         let before = table.counters().referenced;
         let frame = table.frame(&decoded, now);
         let references = u8::try_from(table.counters().referenced - before).expect("two at most");
+        let entries = table.entries() as u64;
+        self.sample(buffer_gauges::REFERENCES_SENT, direction.from, entries);
         if self.has(Bug::MissedFrameHeld) {
             let delegations = [decoded.seal.delegation, decoded.transaction.seal.delegation];
             self.streams_mut().announced.extend(delegations);
@@ -108,6 +110,8 @@ impl World {
         let before = kept.table.counters().resolved;
         let (payload, answers) = kept.table.receive(inbound.payload.clone(), now);
         let references = u8::try_from(kept.table.counters().resolved - before).expect("two at most");
+        let entries = kept.table.entries() as u64;
+        self.sample(buffer_gauges::REFERENCES_RECEIVED, path.receiving_end, entries);
         self.answer(path, answers);
         match payload {
             Ok(payload) => {

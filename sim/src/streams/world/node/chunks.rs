@@ -84,8 +84,19 @@ pub fn take(
         expired: since(counters.expired, before.expired),
         overflowed: since(counters.tombstones_overflowed, before.tombstones_overflowed),
     };
+    let readings = [
+        (buffer_gauges::PENDING_MESSAGES, reassembly.pending_of(&peer)),
+        (buffer_gauges::REASSEMBLY_BYTES, reassembly.cost_bytes()),
+        (buffer_gauges::PEER_REASSEMBLY_BYTES, reassembly.cost_bytes_of(&peer)),
+        (buffer_gauges::TOMBSTONES, reassembly.tombstones_of(&peer)),
+    ];
     drop(reassembly);
-    context.of.alive(|world| world.record_link(context.node, event));
+    context.of.alive(|world| {
+        world.record_link(context.node, event);
+        for (gauge, value) in readings {
+            world.sample(gauge, context.node, value as u64);
+        }
+    });
     match taken {
         Ok(Reassembled::Complete(message)) => envelope.open(message).map(Some).map_err(|why| why.id()),
         Ok(_) => Ok(None),
