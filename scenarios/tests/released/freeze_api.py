@@ -65,6 +65,7 @@ class Client:
         for path, id in self.crate.exports:
             item = self.crate.item(id)
             is_main_path = self.syntax.public_paths.get(self.crate.definition(id)) == path
+            inner: Any
             kind, inner = variant(item["inner"]) if item and is_main_path else ("use", None)
             if kind in ("struct", "enum"):
                 yield self.shape(path, item)
@@ -176,7 +177,9 @@ class Client:
         return joined(declaration["generics"], {**impl["generics"], "params": []})
 
     def bound(self, trait: Json, members: list[Json]) -> str:
-        types = {each["name"]: self.inferred(each["inner"]["assoc_type"]["type"]) for each in members if "assoc_type" in each["inner"]}
+        types = {
+            each["name"]: self.inferred(each["inner"]["assoc_type"]["type"]) for each in members if "assoc_type" in each["inner"]
+        }
         bound = self.syntax.path(trait, [f"{name} = {type}" for name, type in types.items() if type != "_"])
         # An impl header may elide a lifetime, but a bound may not.
         return re.sub(r"&(?!')", "&'static ", bound)

@@ -5,7 +5,25 @@ from typing import Any
 
 Json = dict[str, Any]
 
-PRELUDE = set("Box Clone Copy Default Eq From Iterator Option Ord PartialEq PartialOrd Send Sized String Sync Unpin Vec".split())
+PRELUDE = {
+    "Box",
+    "Clone",
+    "Copy",
+    "Default",
+    "Eq",
+    "From",
+    "Iterator",
+    "Option",
+    "Ord",
+    "PartialEq",
+    "PartialOrd",
+    "Send",
+    "Sized",
+    "String",
+    "Sync",
+    "Unpin",
+    "Vec",
+}
 
 # Foreign items whose public path is neither `std::MODULE::Name` nor `CRATE::Name`.
 FOREIGN_PATHS = {
@@ -57,7 +75,7 @@ class Syntax:
         kind, inner = variant(path["args"] or "none")
         if kind == "parenthesized":
             return self.name(path) + self.callable(inner["inputs"], inner["output"])
-        arguments = []
+        arguments: list[str] = []
         if inner:
             arguments += map(self.argument, inner["args"])
             arguments += (f"{each['name']} = {self.argument(each['binding']['equality'])}" for each in inner["constraints"])
@@ -103,7 +121,11 @@ class Syntax:
             case "array", array:
                 return f"[{self.type(array['type'])}; {array['len']}]"
             case "borrowed_ref", reference:
-                words = [self.lifetime(reference["lifetime"]), "mut" if reference["is_mutable"] else "", self.type(reference["type"])]
+                words = [
+                    self.lifetime(reference["lifetime"]),
+                    "mut" if reference["is_mutable"] else "",
+                    self.type(reference["type"]),
+                ]
                 return "&" + " ".join(filter(None, words))
             case "impl_trait", bounds:
                 return f"(impl {self.bounds(bounds)})"
