@@ -28,7 +28,8 @@ pub(super) struct Drain {
     initial_backlog: u64,
     /// The lowest count of unfinished work so far.
     lowest: u64,
-    last_progress: SimTime,
+    /// The time of the last progress, or the arrival of the frames that were then queued on links if that is later.
+    idle_from: SimTime,
     patience_ns: u64,
     is_abandoned: bool,
 }
@@ -63,6 +64,7 @@ impl World {
             return;
         }
         let now = self.now();
+        let idle_from = now.max(self.last_arrival_due);
         let plan = &self.plan;
         let drain = self.drain.get_or_insert_with(|| {
             // On slow machines one step can take as long as the protection's estimate for all of the work.
@@ -71,16 +73,16 @@ impl World {
                 began: now,
                 initial_backlog: backlog,
                 lowest: unfinished,
-                last_progress: now,
+                idle_from,
                 patience_ns: settle_us.saturating_mul(1_000).max(MIN_PATIENCE_NS),
                 is_abandoned: false,
             }
         });
         if unfinished < drain.lowest {
             drain.lowest = unfinished;
-            drain.last_progress = now;
+            drain.idle_from = idle_from;
         }
-        let is_stuck = now.0 - drain.last_progress.0 >= drain.patience_ns;
+        let is_stuck = now >= drain.idle_from.plus_ns(drain.patience_ns);
         drain.is_abandoned = !is_stuck && now >= TIME_LIMIT;
         if is_stuck || drain.is_abandoned {
             self.ended = true;

@@ -97,6 +97,7 @@ impl World {
         self.record(&Event::FrameSent { frame, message, copy, from, to, lane, channel, bytes });
         match sent {
             Sent::InFlight { scheduled, .. } => {
+                self.last_arrival_due = self.last_arrival_due.max(scheduled.deliver_at);
                 self.timeline.at(scheduled.deliver_at, Due::Deliver { to, frame: scheduled.handle });
                 None
             }

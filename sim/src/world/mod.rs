@@ -135,6 +135,8 @@ pub struct World {
     checks_readiness: bool,
     /// Present once the run has passed its planned end with work in progress.
     drain: Option<Drain>,
+    /// The latest arrival time of any frame sent so far.
+    last_arrival_due: SimTime,
     ended: bool,
     /// The task that is being polled, or else what was due last; kept only where somebody looks on who asks for it.
     pub(crate) doer: Doer,
@@ -189,6 +191,7 @@ impl World {
                 recovery: Recovery::new(&plan),
                 checks_readiness: invariants.takes(READY.id, READY.kind),
                 drain: None,
+                last_arrival_due: SimTime(0),
                 ended: false,
                 doer: Doer::World("nothing was due yet"),
                 planted: planted.map(Arc::new),
