@@ -70,16 +70,25 @@ impl Answer {
             Some(case) => sentence = format!("With {}, {sentence}", assignment(case)),
             None => sentence[..1].make_ascii_uppercase(),
         }
-        let failing = match (status, boundary) {
-            (_, Some(boundary)) => Some(analysis.last_trial(boundary.bad)),
-            (Status::NonePass, _) => series.trials.iter().find(|trial| !trial.passed),
+        let binding_limit = match (status, boundary) {
+            (_, Some(boundary)) => Some(analysis.binding_limit(analysis.last_trial(boundary.bad))),
+            // The direction is unknown, and the two ends of the range can fail for different reasons.
+            (Status::NonePass, _) => {
+                let failed = || series.trials.iter().filter(|trial| !trial.passed);
+                let ends =
+                    [failed().min_by_key(|trial| trial.value), failed().max_by_key(|trial| trial.value)];
+                let mut texts: Vec<String> =
+                    ends.into_iter().flatten().map(|trial| analysis.binding_limit(trial)).collect();
+                texts.dedup();
+                Some(texts.join(" "))
+            }
             _ => None,
         };
         Self {
             status,
             boundary,
             sentence,
-            binding_limit: failing.map(|trial| analysis.binding_limit(trial)),
+            binding_limit,
             confirmation: series.finding.as_ref().and_then(|_| analysis.confirmation()),
             warnings: series.finding.iter().flat_map(|finding| analysis.warnings(finding)).collect(),
         }
