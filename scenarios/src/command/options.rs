@@ -201,7 +201,6 @@ mod tests {
             ("crash-mid-batch", &["links.channels=2", "crashes.at_time=1000000"][..], "crashes.at_time"),
             ("reference-misses", &["peers.chunk_bytes=1000"], "peers.chunk_bytes"),
             ("skewed-clocks", &["config.slots=1"], "config.slots"),
-            ("ring-churn", &["scenes.floods=1"], "scenes.floods"),
             ("retirement", &["peers.long_bursts=1"], "peers.long_bursts"),
         ] {
             let error =
@@ -209,5 +208,6 @@ mod tests {
             assert!(error.starts_with(&format!("--set {culprit}=")), "{error}");
         }
         assert_eq!(refused("crash-mid-batch", &["nodes=8"]), None);
+        assert_eq!(refused("ring-churn", &["scenes.floods=1"]), None);
     }
 }

@@ -214,6 +214,19 @@ fn every_scenario_of_the_catalogue_gives_valid_plans_as_it_stands_and_of_1000_no
     }
 }
 
+/// When the plan requests its last copy of a message.
+fn last_send_us(plan: &groundhog_sim::plan::Plan) -> u64 {
+    let series = |entry: &groundhog_sim::plan::Entry, count, interval| {
+        entry.number(count).saturating_sub(1) * entry.number(interval)
+    };
+    let ends = plan.actions.iter().map(|action| {
+        action.at_us
+            + series(&action.act, "count", "every_us")
+            + series(&action.act, "copies", "copy_every_us")
+    });
+    ends.max().unwrap_or(0) + series(&plan.config, "copies", "again_ms") * 1_000
+}
+
 #[test]
 fn slow_machines_get_far_more_time_to_settle_than_the_file_says_and_none_of_the_catalogue_is_that_slow() {
     for entry in CATALOGUE.iter() {
@@ -223,7 +236,9 @@ fn slow_machines_get_far_more_time_to_settle_than_the_file_says_and_none_of_the_
                 let settles_ms = (plan.end_us - plan.quiesce_us) / 1_000;
                 let (least_ms, most_ms) = scenario.draw(&TIME.settle_ms).bounds();
                 // Bursts against slow verification may need a little more than the file says.
-                let says = least_ms.cast_unsigned()..2 * most_ms.cast_unsigned();
+                let sending_ms = last_send_us(&plan).saturating_sub(plan.quiesce_us) / 1_000;
+                let most_ms = most_ms.cast_unsigned();
+                let says = least_ms.cast_unsigned()..most_ms + most_ms.max(sending_ms);
                 assert!(says.contains(&settles_ms), "{} {seed}: {settles_ms} ms, {says:?}", entry.name);
             }
         }

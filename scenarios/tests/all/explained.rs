@@ -18,7 +18,15 @@ fn labels(text: &str) -> impl Iterator<Item = String> {
             && words.bytes().all(|letter| letter.is_ascii_lowercase() || letter == b' ');
         is_label.then(|| words.trim().to_owned())
     };
-    text.lines().filter_map(label).collect::<Vec<_>>().into_iter()
+    // The note below a titled table is prose, and can wrap so that a line looks labelled.
+    let is_table =
+        |block: &str| block.strip_prefix("  ").is_some_and(|title| title.starts_with(char::is_uppercase));
+    text.split("\n\n")
+        .filter(|block| !is_table(block))
+        .flat_map(str::lines)
+        .filter_map(label)
+        .collect::<Vec<_>>()
+        .into_iter()
 }
 
 /// The words that a summary counts by, and names in its lists.

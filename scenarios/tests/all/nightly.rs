@@ -48,7 +48,7 @@ fn night_until(at: &Path, left: &str, arguments: &[&str], says: impl Fn(&Value) 
 #[test]
 fn a_night_with_a_bug_names_the_invariant_and_cuts_it_down_apart_from_the_corpus() {
     let folder = tempfile::tempdir().expect("a folder");
-    let options = ["crash-mid-batch", "--bug", "early-release"];
+    let options = ["crash-mid-batch", "--bug", "early-release", "--random-runs", "0"];
     let output = night_until(folder.path(), "out/nightly", &options, |summary| {
         summary["failures"][0]["details"]["smallest_case"].is_string()
     });
