@@ -92,6 +92,6 @@ fn a_new_burst_after_an_overload_has_ended_is_not_a_retry_storm() {
 #[test]
 fn messages_behind_many_copies_on_a_slow_link_are_not_stuck() {
     let settings = "nodes=6 crypto=keyed-hash registry.connections=64 registry.tries=11 time.chaos_ms=5122 \
-        time.settle_ms=100 links.spokes=1 links.bandwidth_bytes_per_s=2";
+        time.settle_ms=100 links.spokes=1 links.bandwidth_bytes_per_s=2 registry.valid_for_s=1800";
     assert_passes("same-id-everywhere", "2081200009589", settings);
 }

@@ -62,6 +62,9 @@ const DETAILS: &[&str] = &[
     "mail.away_ms",
     "mail.overtaking",
     "mail.flood_mails",
+    // A steady rate that `size` varies. Like traffic, it is not scaled by swarm.
+    "mail.lost_per_day",
+    "mail.lost_for_days",
 ];
 
 const OF_FAULTS: [&str; 10] =
