@@ -109,8 +109,12 @@ impl RandomTally {
     /// The phase's row in a nightly report, unless it did not run.
     pub fn part(&self) -> Option<Part> {
         let of = self.runs + self.not_run;
-        let passed = self.runs - self.failed_runs();
-        (of > 0).then(|| Part { what: super::PHASE, passed, of, verdict: exit(&self.failures()) })
+        (of > 0).then(|| Part {
+            what: super::PHASE,
+            passed: self.passed,
+            of,
+            verdict: exit(&self.failures()),
+        })
     }
 
     /// The tally as a table for a terminal. Empty if there was no run.
@@ -132,5 +136,27 @@ impl RandomTally {
             rows.push(row(&format!("failed {cause}"), failures.len() as u64));
         }
         table(&["Random settings", "runs"], &rows, width) + "\n"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_runs_that_passed_are_reported_as_passed() {
+        let verdicts = [
+            Verdict::Passed,
+            Verdict::NothingChecked,
+            Verdict::Contradictory(String::new()),
+            Verdict::TooLong,
+            Verdict::ExceedsGuarantee("taken-for-copy"),
+        ];
+        let mut tally = RandomTally::default();
+        for (seed, verdict) in (0..).zip(verdicts) {
+            tally.record(seed, verdict);
+        }
+        let part = tally.part().expect("the phase ran");
+        assert_eq!((part.passed, part.of), (1, 5));
     }
 }
