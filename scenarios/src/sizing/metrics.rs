@@ -80,8 +80,11 @@ impl Metrics {
             _ => 0,
         };
         let seeds = totals.seeds.max(1) as f64;
-        let offered = counted(THROUGHPUT, "offered");
-        let delivered = counted(THROUGHPUT, "delivered");
+        // A protection without an instrument has only the totals of the whole run.
+        let is_instrumented =
+            matches!(shape(THROUGHPUT), Some(Shape::Counts(counts)) if counts.contains_key("window-us"));
+        let offered = if is_instrumented { counted(THROUGHPUT, "offered") } else { totals.intended };
+        let delivered = if is_instrumented { counted(THROUGHPUT, "delivered") } else { totals.dispatched };
         let undelivered = offered.saturating_sub(delivered);
         let window_s = counted(THROUGHPUT, "window-us") as f64 / 1e6;
         let window = Period { seeds, messages: offered, seconds: window_s };
@@ -106,12 +109,14 @@ impl Metrics {
         metrics.add_counts("losses", &totals.losses, run);
         metrics.add_counts("faults", &totals.faults, run);
 
-        metrics.add("offered", window.rate(offered));
-        metrics.add("goodput", window.rate(counted(THROUGHPUT, "completed")));
         metrics.add("delivered", window.count(delivered));
         metrics.add("undelivered", window.count(undelivered));
-        metrics.add("refused", window.count(counted(THROUGHPUT, "refused")));
-        metrics.add("backlog", Metric::Level(counted(BACKLOG, "at-end") as f64 / seeds));
+        if is_instrumented {
+            metrics.add("offered", window.rate(offered));
+            metrics.add("goodput", window.rate(counted(THROUGHPUT, "completed")));
+            metrics.add("refused", window.count(counted(THROUGHPUT, "refused")));
+            metrics.add("backlog", Metric::Level(counted(BACKLOG, "at-end") as f64 / seeds));
+        }
         let mut pooled = Latency::default();
         if let Some(Shape::Latency(classes)) = shape(STEADY_LATENCY).or_else(|| shape("latency")) {
             classes.values().for_each(|class| pooled.add(class));
@@ -248,5 +253,16 @@ mod tests {
         assert_eq!(percentile(delivered, 2, 99_000), Some(f64::INFINITY));
         assert_eq!(percentile(delivered, 1, ALL_PARTS), Some(f64::INFINITY));
         assert_eq!(percentile(delivered, 61, 50_000), Some(80.0));
+    }
+
+    #[test]
+    fn a_protection_without_an_instrument_meets_no_requirement_by_default() {
+        let metrics = Metrics::of(&Totals { seeds: 1, intended: 10, dispatched: 6, ..Totals::new("direct") });
+        let check = |text| crate::sizing::requirement::Requirement::parse(text)?.resolve(&[&metrics]);
+        assert!(!check("undelivered==0").unwrap().holds(&metrics));
+        assert!(check("undelivered==40%").unwrap().holds(&metrics));
+        for unmeasured in ["refused==0", "backlog==0", "goodput<1/s"] {
+            assert!(check(unmeasured).is_err(), "{unmeasured}");
+        }
     }
 }

@@ -73,6 +73,7 @@ impl Record {
         let mut shown: Vec<&str> = experiment.show.iter().map(String::as_str).collect();
         if shown.is_empty() {
             shown.extend(DEFAULT_COLUMNS);
+            shown.retain(|name| Selector::parse(name).resolve(samples).is_ok());
         }
         for name in shown {
             columns.push(Selector::parse(name).resolve(samples).map_err(|why| format!("--show: {why}"))?);
