@@ -25,7 +25,7 @@ impl Instrument for ProgramInstrument {
             _ => {}
         }
         if let Event::NotSent { message, cause: LossCause::REFUSED, .. } = *event {
-            metrics.refused(message, "withheld");
+            metrics.refused(message, super::WITHHELD);
         }
         if let Some(own) = &mut self.0 {
             own.event(event, metrics);

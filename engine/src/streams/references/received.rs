@@ -124,10 +124,4 @@ impl ReceivedReferences {
     pub fn entries(&self) -> usize {
         self.table.len()
     }
-
-    /// How many delegations are kept.
-    #[cfg(test)]
-    pub(in crate::streams) fn len(&self) -> usize {
-        self.table.len()
-    }
 }

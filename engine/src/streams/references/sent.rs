@@ -99,10 +99,4 @@ impl SentReferences {
     pub fn entries(&self) -> usize {
         self.table.len()
     }
-
-    /// How many delegations are remembered.
-    #[cfg(test)]
-    pub(in crate::streams) fn len(&self) -> usize {
-        self.table.len()
-    }
 }

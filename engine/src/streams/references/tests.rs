@@ -119,7 +119,7 @@ fn a_sender_forgets_the_delegation_sent_longest_ago() {
     }
     assert!(is_reference(&sender.slot(&delegation(0), at(100))));
     agree(&mut sender, &mut receiver, 999, 101);
-    assert_eq!(sender.len(), SENT_MAX);
+    assert_eq!(sender.entries(), SENT_MAX);
     assert!(is_reference(&sender.slot(&delegation(0), at(102))), "it was sent lately");
     assert!(!is_reference(&sender.slot(&delegation(1), at(102))), "it was the one sent longest ago");
 }
@@ -140,7 +140,7 @@ fn a_receiver_that_is_full_disclaims_until_the_oldest_is_no_longer_to_be_kept() 
     }
     let answer = agree(&mut sender, &mut receiver, 500, kept_until_ms + 1);
     assert_eq!(answer, Some(Answer::Known { digest: newcomer, stamp: at(kept_until_ms + 1) }));
-    assert_eq!(receiver.len(), RECEIVED_MAX);
+    assert_eq!(receiver.entries(), RECEIVED_MAX);
     let expected =
         ReceiverCounters { learned: 129, evicted: 1, disclaimed: 2, ..ReceiverCounters::default() };
     assert_eq!(*receiver.counters(), expected);
@@ -155,7 +155,7 @@ fn an_answer_that_this_sender_cannot_have_caused_changes_nothing() {
     sender.answered(&Answer::Known { digest, stamp: at(9) }, at(8));
     assert!(!is_reference(&sender.slot(&delegation(1), at(10))), "a stamp from the future");
     sender.answered(&Answer::Known { digest: DelegationDigest([0; 20]), stamp: at(5) }, at(10));
-    assert_eq!(sender.len(), 1);
+    assert_eq!(sender.entries(), 1);
 }
 
 /// One frame with one delegation, and what becomes of it and of the answer to it.
@@ -200,7 +200,7 @@ fn drive(sendings: &[Sending], receiver: &mut ReceivedReferences) -> SentReferen
             }
             Event::Answer(answer) => sender.answered(&answer, at(now_ms)),
         }
-        assert!(sender.len() <= SENT_MAX && receiver.len() <= RECEIVED_MAX);
+        assert!(sender.entries() <= SENT_MAX && receiver.entries() <= RECEIVED_MAX);
     }
     sender
 }
@@ -304,5 +304,5 @@ fn tables_have_as_many_places_as_they_were_given_and_a_full_one_disclaims() {
     assert!(known(agree(&mut sender, &mut receiver, 1, 1)));
     assert!(!known(agree(&mut sender, &mut receiver, 2, 2)));
     assert!(!known(agree(&mut sender, &mut receiver, 3, 3)));
-    assert_eq!((sender.len(), receiver.len()), (2, 1));
+    assert_eq!((sender.entries(), receiver.entries()), (2, 1));
 }

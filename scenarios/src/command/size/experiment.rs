@@ -8,7 +8,7 @@ use crate::scenario_file::{Setting, nearest};
 use crate::sizing::axis::Axis;
 use crate::sizing::requirement::Requirement;
 use crate::sizing::search::{Options, PRECISION_PERCENT};
-use crate::target::{self, Source, Target};
+use crate::target::{self, Target};
 use clap::Subcommand;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
 use groundhog_sim::traffic::AMOUNT_KEYS;
@@ -246,10 +246,7 @@ fn target_with(name: &str, drawing: &Drawing, settings: &[Setting], seed: u64) -
 }
 
 fn scenario_of(target: &Target) -> &Scenario {
-    match &target.source {
-        Source::Scenario(scenario) => scenario,
-        Source::Plan(_) => unreachable!("a plan accepts no settings"),
-    }
+    target.drawn().expect("a plan accepts no settings")
 }
 
 fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
