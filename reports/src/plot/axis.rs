@@ -13,7 +13,7 @@ pub(super) struct Axis {
 }
 
 impl Axis {
-    /// From zero to at least `most`, with about so many evenly spaced labels. It ends on one.
+    /// From zero to at least `most`, with about `labels` evenly spaced labels. The axis ends on a label.
     pub(super) fn linear(most: u64, labels: usize, label: impl Fn(u64) -> String) -> Self {
         let wanted = most.div_ceil(labels.max(2) as u64 - 1).max(1);
         let step = round_numbers().find(|step| *step >= wanted).unwrap_or(wanted);

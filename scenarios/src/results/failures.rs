@@ -55,7 +55,7 @@ fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
     failure.detail("node", format!("{}, life {}", node.0, life.0)).detail("task", task)
 }
 
-/// That runs which passed say nothing, since no message was delivered.
+/// The failure for runs that violated no invariant but delivered no message.
 pub fn unchecked(totals: &Totals) -> Option<Failure> {
     let saw = if totals.arrived == 0 {
         "no message arrived at any node"

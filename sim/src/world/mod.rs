@@ -234,7 +234,7 @@ impl World {
         self.timeline.at(at, Due::Boot(node));
     }
 
-    /// Has the action at this place of the plan be due again, for the `ordinal`-th time. Has no effect on steady traffic,
+    /// Schedules the action at this index of the plan for the `ordinal`-th time. Has no effect on steady traffic,
     /// which the world schedules itself.
     pub fn act_again(&mut self, at: SimTime, index: u32, ordinal: u32) {
         if !self.pacer.controls(index) {

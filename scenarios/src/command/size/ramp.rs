@@ -10,25 +10,25 @@ use groundhog_sim::outcome::Outcome;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-/// Colours that a plot has for curves.
+/// The maximum number of curves in a chart.
 const MOST_CURVES: usize = 4;
 
-/// What every question takes.
+/// Options common to both commands.
 #[derive(Args)]
 pub struct Output {
     /// The seed of every run.
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub seed: u64,
-    /// Write the answer as a page with a plot, and as JSON, into this folder.
+    /// Write an HTML report and a JSON summary to this folder.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// As JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
 
-/// The worst that went wrong at one load: a figure of a run that broke an invariant, or was cut, is none to hold against a
-/// formula. `differs` says where the formula says something else.
+/// The most severe failure at one load. A run that violated an invariant or was stopped is not compared with the formula.
+/// `differs` describes a mismatch with the formula.
 pub fn trouble(outcome: &Outcome, question: &str, load: &str, differs: Option<String>) -> Option<Failure> {
     let (exit, what, saw) = match (outcome.violations.first(), &outcome.cut, differs) {
         (Some(broken), ..) => (Exit::Broken, broken.invariant, broken.saw.clone()),
@@ -39,8 +39,8 @@ pub fn trouble(outcome: &Outcome, question: &str, load: &str, differs: Option<St
 }
 
 impl Output {
-    /// Runs each load of each curve, each once, the least first; `option` says which curves there are. The folder that the
-    /// answer is written into is taken before it is looked for.
+    /// Claims the output folder, then runs each distinct load of each curve in ascending order. `option` is the flag that
+    /// selects the curves.
     pub fn ramp<L: Ord + Copy, P>(
         &self,
         option: &str,
@@ -61,7 +61,7 @@ impl Output {
         Ok((folder, points))
     }
 
-    /// Prints an answer, and writes it where it is asked for. `note` says what the columns mean.
+    /// Prints an answer, and writes it if `--out` is given. `note` explains the columns.
     pub fn hand_over(
         &self,
         sizing: &Sizing<'_>,
