@@ -9,8 +9,6 @@ pub mod draw;
 pub mod executor;
 pub mod explore;
 pub mod figures;
-#[cfg(feature = "guard")]
-pub mod guard;
 pub mod invariants;
 pub mod latency;
 pub mod ledger;
@@ -19,20 +17,24 @@ pub mod outcome;
 pub mod plan;
 pub mod program;
 pub mod protection;
-#[cfg(feature = "receipts")]
-pub mod receipts;
+pub mod protections;
 mod recovery;
-#[cfg(feature = "registry")]
-pub mod registry;
-pub mod ring;
 pub mod run;
-#[cfg(feature = "streams")]
-pub mod streams;
 pub mod traffic;
 pub mod units;
 pub mod words;
 pub mod world;
 
+#[doc(hidden)]
+pub use crate::compat::modules::ring;
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub use crate::compat::paths::root::*;
+#[cfg(feature = "guard")]
+pub use protections::guard;
+#[cfg(feature = "receipts")]
+pub use protections::receipts;
+#[cfg(feature = "registry")]
+pub use protections::registry;
+#[cfg(feature = "streams")]
+pub use protections::streams;

@@ -238,13 +238,13 @@ pub fn all() -> &'static [Protected] {
     BROUGHT.get_or_init(|| {
         vec![
             #[cfg(feature = "streams")]
-            crate::streams::Streams.into(),
+            crate::protections::streams::Streams.into(),
             #[cfg(feature = "guard")]
-            crate::program::protected(crate::guard::Guard),
+            crate::program::protected(crate::protections::guard::Guard),
             #[cfg(feature = "registry")]
-            crate::program::protected(crate::registry::Registry),
+            crate::program::protected(crate::protections::registry::Registry),
             #[cfg(feature = "receipts")]
-            crate::program::protected(crate::receipts::Receipts),
+            crate::program::protected(crate::protections::receipts::Receipts),
         ]
     })
 }

@@ -1,5 +1,7 @@
-//! Compatibility with release 84f2efc.
+//! Compatibility with releases 84f2efc and 90409bd.
 
+#[doc(hidden)]
+pub mod modules;
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub mod paths;

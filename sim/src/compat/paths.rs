@@ -8,11 +8,11 @@ pub mod root {
     #[deprecated(note = "use `invariants` and `streams::invariants`")]
     pub mod laws {
         pub use crate::invariants::{InvariantKind as LawKind, RecordImage, StoreUse, View};
-        pub use crate::streams::invariants::deviations as excuses;
-        pub use crate::streams::invariants::*;
+        pub use crate::protections::streams::invariants::deviations as excuses;
+        pub use crate::protections::streams::invariants::*;
 
         pub mod catalogue {
-            pub use crate::streams::invariants::catalogue::{
+            pub use crate::protections::streams::invariants::catalogue::{
                 Entry, INVARIANTS as LAWS, detected_by as convicted_by,
             };
         }
@@ -23,7 +23,9 @@ pub mod root {
             pub use crate::invariants::NoThread;
         }
         pub mod store_bounds {
-            pub use crate::streams::invariants::store_limits::{MOST_RECORDS, StoreLimits as StoreBounds};
+            pub use crate::protections::streams::invariants::store_limits::{
+                MOST_RECORDS, StoreLimits as StoreBounds,
+            };
         }
     }
 }
@@ -37,7 +39,10 @@ pub mod explore {
 
 pub mod ledger {
     pub use crate::invariants::InvariantSelection as LawSelection;
-    pub use crate::streams::{batches, collector, fates, lanes, link_event};
+    pub use crate::protections::streams::event::link as link_event;
+    pub use crate::protections::streams::metrics as collector;
+    pub use crate::protections::streams::metrics::lanes;
+    pub use crate::protections::streams::model::{batches, deliveries as fates};
     pub use crate::words;
 
     #[deprecated(note = "use `invariants::MOST_VIOLATIONS_PER_INVARIANT`")]
@@ -50,7 +55,7 @@ pub mod ledger {
 
     #[deprecated(note = "use `streams::coverage`")]
     pub mod marks {
-        pub use crate::streams::coverage::{
+        pub use crate::protections::streams::coverage::{
             COVERAGE_POINTS as MARKS, CoveragePoint as Mark, DELEGATION_EXPIRED,
         };
 
@@ -64,30 +69,32 @@ pub mod ledger {
 }
 
 pub mod event {
-    pub use crate::streams::passing::{Answer, MailGone, MailStep, Passage, Transaction};
+    pub use crate::protections::streams::event::transaction::{
+        Answer, MailGone, MailStep, Passage, Transaction,
+    };
 }
 
 pub mod plan {
-    pub use crate::streams::{
+    pub use crate::protections::streams::workload::yardstick;
+    pub use crate::protections::streams::{
         Accounts, Act, Burst, ChunksPlan, Flood, Forgery, FrameName, HOP_BUDGET, LinkTemplate, LinksPlan,
         MailAct, MailPlan, NamespacePlan, Quota, RecordOf, ReferencesPlan, RingPlan, Route, StoreAct,
-        yardstick,
     };
 
     #[deprecated(note = "use `streams::Config`")]
-    pub type Engines = crate::streams::Config;
+    pub type Engines = crate::protections::streams::Config;
 
     #[deprecated(note = "use `groundhog_engine::streams::slots::SlotLimits`")]
     pub type Slots = groundhog_engine::streams::slots::SlotLimits;
 
     #[deprecated(note = "import these from `streams`")]
     pub mod mail {
-        pub use crate::streams::{MailAct, MailPlan};
+        pub use crate::protections::streams::{MailAct, MailPlan};
     }
 }
 
 pub mod run {
-    pub use crate::streams::run_transport_alone;
+    pub use crate::protections::streams::run_transport_alone;
 }
 
 pub mod world {

@@ -4,7 +4,7 @@
 //! encodings do.
 
 use super::fingerprint::CHECKPOINT_EVENTS;
-use super::onlooker::Line;
+use super::observer::Line;
 use crate::units::{Life, NodeId, SimTime};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;

@@ -6,7 +6,7 @@
 #[doc(hidden)]
 pub use crate::compat::paths::event::*;
 
-use super::doer::Task;
+use super::actor::Task;
 use super::loss::LossCause;
 use super::names::Names;
 use crate::plan::{Death, DiskOperation};

@@ -3,16 +3,18 @@
 //! Promise: every event goes once, in order, to the fingerprint and to the monitors of the run's protection; none of them can
 //! change what the run does.
 
+pub mod actor;
 pub mod compare;
-pub mod doer;
 pub mod event;
 pub mod fingerprint;
 pub mod loss;
 pub mod mask;
 pub mod names;
-pub mod onlooker;
+pub mod observer;
 pub mod spans;
 
+#[doc(hidden)]
+pub use crate::compat::modules::ledger::*;
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub use crate::compat::paths::ledger::*;
@@ -20,11 +22,11 @@ pub use crate::compat::paths::ledger::*;
 use crate::invariants::View;
 use crate::outcome::{Outcome, Violation};
 use crate::units::SimTime;
-use doer::Doer;
+use actor::Doer;
 use event::Event;
 use fingerprint::Fingerprint;
 use names::Names;
-use onlooker::{Line, Sink, Subjects};
+use observer::{Line, Sink, Subjects};
 
 /// Reads events as they happen, and keeps what it needs of them: invariants, coverage points and figures.
 pub trait Monitor: Send {

@@ -56,7 +56,7 @@ fn is_same_double(number: &Value, exact: u64) -> bool {
 #[cfg(all(test, feature = "streams"))]
 mod tests {
     use crate::plan::{Crypto, Plan};
-    use crate::streams::yardstick;
+    use crate::protections::streams::workload::yardstick;
 
     const LARGE: u64 = 3_428_755_793_296_536_961;
 

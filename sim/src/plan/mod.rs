@@ -5,6 +5,7 @@
 
 mod adjustment;
 pub(crate) mod check;
+mod describe;
 mod dice;
 pub(crate) mod disk_model;
 pub mod draw;
@@ -17,7 +18,6 @@ mod pace;
 pub(crate) mod scenario;
 pub mod swarm;
 mod text;
-mod told;
 
 #[cfg(feature = "streams")]
 #[doc(hidden)]
@@ -25,6 +25,7 @@ pub use crate::compat::paths::plan::*;
 
 pub use adjustment::Adjustment;
 pub use check::PlanError;
+pub use describe::Told;
 pub use dice::{Dice, Draw};
 pub use draw::{Draft, Span, generate, generate_swarm};
 pub use fault::{
@@ -33,7 +34,6 @@ pub use fault::{
 pub use groundhog_engine::identity::signing::Crypto;
 pub use notation::Notation;
 pub use scenario::{Key, Kind, Scenario, Section};
-pub use told::Told;
 
 use crate::protection::Protected;
 use crate::units::{ActionId, NodeId};

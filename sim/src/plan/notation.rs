@@ -25,7 +25,7 @@ static NOTATIONS: &[(&Key, Notation)] = &[
     (&TRAFFIC.sender_rate_per_s, Notation::Decimal),
     (&TRAFFIC.arrivals, Notation::Words(ARRIVALS)),
     #[cfg(feature = "streams")]
-    (&crate::streams::lost_mail::LOST_MAIL.lost_per_day, Notation::Decimal),
+    (&crate::protections::streams::workload::lost_mail::LOST_MAIL.lost_per_day, Notation::Decimal),
 ];
 
 impl Key {

@@ -1,7 +1,7 @@
 use super::*;
 use crate::plan::{Draw, Kind};
 use crate::protection::Protection;
-use crate::streams::Streams;
+use crate::protections::streams::Streams;
 use std::collections::BTreeMap;
 
 /// The keys of a section of faults that say how, when and for how long, of faults whose number another key says.

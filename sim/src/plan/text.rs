@@ -52,7 +52,7 @@ fn write(text: &mut String, value: &Value, depth: usize) {
 mod tests {
     use super::*;
     use crate::plan::Crypto;
-    use crate::streams::yardstick;
+    use crate::protections::streams::workload::yardstick;
 
     #[test]
     fn a_plan_has_a_line_for_each_of_its_things_and_is_read_back() {

@@ -2,7 +2,7 @@
 
 use crate::ledger::event::{Copy, Event, OfMessage, Seen as SeenByWorld};
 use crate::ledger::names::Names;
-use crate::ledger::onlooker::{Subject, Subjects as Reader};
+use crate::ledger::observer::{Subject, Subjects as Reader};
 use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{Reported, Whose};
 use std::collections::BTreeMap;

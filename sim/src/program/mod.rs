@@ -4,20 +4,20 @@
 //! Workload, attackers who send recorded packets again, faults, figures, and the invariants that hold for whoever decides
 //! about packets come with it.
 
+mod checkers;
 mod delivers;
 mod event;
-mod instrument;
-mod judge;
-mod load;
+mod invariants;
+mod metrics;
 mod peer;
-pub(crate) mod rest;
-mod tally;
+pub(crate) mod settle_time;
+mod workload;
 
 pub use delivers::WITHHELD;
 pub use event::Seen;
-pub use judge::{Accepted, ActedOnce, Explained, Found, Judge, judged};
-pub use load::{Act, Burst, Manner, PutBack, Recorded};
+pub use invariants::{Accepted, ActedOnce, Explained, Found, Judge, judged};
 pub use peer::{Message, Packet, Peer, Told, Work};
+pub use workload::{Act, Burst, Manner, PutBack, Recorded};
 
 /// What most programs and their judges need.
 pub mod prelude {
@@ -48,13 +48,13 @@ use crate::traffic::{self, Traffic};
 use crate::world::network::Frame;
 use crate::world::{DATA_DIRECTORY, Node, World};
 use bytes::Bytes;
+use checkers::Tally;
 use delivers::Delivers;
 use groundhog_engine::host::disk::DiskPath;
 use peer::Kept;
 use prelude::*;
 use serde_json::Value;
 use std::sync::Arc;
-use tally::Tally;
 
 /// What a node does, from boot to death.
 pub trait Program: Send + Sync + 'static {
@@ -86,7 +86,7 @@ pub trait Program: Send + Sync + 'static {
     /// goes on so long after the last message. Unless a program says something else, it saves a record for each, one after the
     /// other.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
-        rest::work_ms(plan, messages, messages)
+        settle_time::work_ms(plan, messages, messages)
     }
 
     /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
@@ -134,12 +134,12 @@ pub fn protected<P: Program>(program: P) -> Protected {
         draw::Time::SECTION,
         draw::machines::Machines::SECTION,
         draw::links::Links::SECTION,
-        load::Load::SECTION,
+        workload::Load::SECTION,
         draw::crashes::Crashes::SECTION,
         draw::disks::Disks::SECTION,
         draw::links::Network::SECTION,
         draw::clocks::Clocks::SECTION,
-        load::Stores::SECTION,
+        workload::Stores::SECTION,
     ];
     let with_effect = |section: &Section| {
         let keys = section.keys.iter().filter(|key| !WITHOUT_EFFECT.contains(&key.path));
@@ -214,13 +214,13 @@ impl<P: Program> Protection for Programmed<P> {
         senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
         draft.links.iter_mut().for_each(|link| link.channels = 1);
         draft.config = config::<P>(|key| draft.roll(key, &mut draft.dice(key.path, 0)));
-        load::draw(draft, &senders);
+        workload::draw(draft, &senders);
         draft.draw_faults();
-        load::draw_stores(draft);
+        workload::draw_stores(draft);
     }
 
     fn at_rest_us(&self, plan: &Plan) -> u64 {
-        rest::at_rest_us(plan, |messages| self.program.work_ms(plan, messages))
+        settle_time::at_rest_us(plan, |messages| self.program.work_ms(plan, messages))
     }
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
@@ -243,7 +243,7 @@ impl<P: Program> Protection for Programmed<P> {
             let what = format_args!("expected `{name}`, an integer from {least} to {most}");
             ensure(is_there, "config", what)?;
         }
-        load::acts_of(plan).map(drop)
+        workload::acts_of(plan).map(drop)
     }
 
     fn told(&self, node: NodeId, act: &Entry) -> String {
@@ -254,7 +254,7 @@ impl<P: Program> Protection for Programmed<P> {
         let invariants =
             invariants(&self.program).filter(|asked| selection.takes(asked.about().id, asked.about().kind));
         Ok(Setup {
-            kept: Box::new(Kept::new(plan, load::acts_of(plan)?)),
+            kept: Box::new(Kept::new(plan, workload::acts_of(plan)?)),
             store_root: DiskPath::new(DATA_DIRECTORY),
             gives_out: EventMask::ALL,
             readers: Readers {
@@ -270,7 +270,7 @@ impl<P: Program> Protection for Programmed<P> {
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        Some(Box::new(instrument::ProgramInstrument(self.program.instrument(plan))))
+        Some(Box::new(metrics::ProgramInstrument(self.program.instrument(plan))))
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {

@@ -3,10 +3,10 @@
 //! Promise: a program is told of a message or a packet once; whatever it holds when its life ends is told as lost.
 
 use super::event::Seen;
-use super::load::{Act, Burst, Manner, PutBack};
+use super::workload::{Act, Burst, Manner, PutBack};
 use crate::accounts::{account, key_pair};
 use crate::draw::{Draws, Purpose};
-use crate::ledger::doer::Task;
+use crate::ledger::actor::Task;
 use crate::ledger::event::{Event, Seen as SeenByWorld};
 use crate::ledger::loss::LossCause;
 use crate::plan::Plan;

@@ -5,9 +5,9 @@
 //! depends on the name of what is asked, or on its place in the plan's list, and never on what the schedule did in between.
 
 use super::World;
+use super::completions::SlotKey;
 use super::disk::{Choice, Disk, PowerLossReport};
 use super::faults::DiskEffect;
-use super::slots::SlotKey;
 use super::timeline::Due;
 use crate::draw::{Draws, Identity, Purpose};
 use crate::ledger::event::Event;
@@ -287,7 +287,7 @@ pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, ch
 mod tests {
     use super::*;
     use crate::plan::Crypto;
-    use crate::streams::yardstick;
+    use crate::protections::streams::workload::yardstick;
     use crate::world::{DATA_DIRECTORY, new_disk};
     use groundhog_engine::host::disk::{DiskAnswer, DiskPath};
 

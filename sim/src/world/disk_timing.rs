@@ -4,9 +4,9 @@
 //! started, because that one need not cover its data. A slowed operation holds its slot for longer; a stuck one holds none.
 
 use super::World;
+use super::completions::SlotKey;
 use super::disk::Disk;
 use super::disk_calls::DiskCallMeta;
-use super::slots::SlotKey;
 use super::timeline::Due;
 use crate::draw::Purpose;
 use crate::plan::disk_model::{DiskModel, QUANTILES};

@@ -6,7 +6,7 @@ use super::clock::{Clock, EPOCH_MS};
 use super::timeline::Due;
 use super::{Shared, World};
 use crate::executor::{self, StdClocks};
-use crate::ledger::doer::Doer;
+use crate::ledger::actor::Doer;
 use crate::outcome::Cut;
 use crate::units::SimTime;
 use std::sync::Arc;

@@ -7,7 +7,7 @@ use super::World;
 use super::clock::{Clock, ClockChange};
 use super::disk::OpFault;
 use super::disk_calls::{DiskCallMeta, survives};
-use super::lives::Status;
+use super::lifecycle::Status;
 use super::timeline::Due;
 use crate::draw::Purpose;
 use crate::ledger::event::Event;

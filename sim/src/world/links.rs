@@ -5,8 +5,8 @@
 //! that a connection has closed, unless the protection has both see it at once.
 
 use super::World;
+use super::completions::SlotKey;
 use super::network::{Connection, Delivery, Frame, FrameHandle, Outgoing, Scheduled, Sent, Unnoticed};
-use super::slots::SlotKey;
 use super::timeline::Due;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;

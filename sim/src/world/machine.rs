@@ -3,12 +3,12 @@
 //! Promise: every call goes to the world at once and in order; once the life is over nothing it asks for happens, and
 //! nothing it waits for completes.
 
+use super::completions::SlotKey;
 use super::processor::cost_ns;
-use super::slots::SlotKey;
 use super::tasks::{LifeState, Polled, ReadyTasks};
 use super::{Shared, World};
 use crate::executor;
-use crate::ledger::doer::Task;
+use crate::ledger::actor::Task;
 use crate::ledger::event::Event;
 use crate::units::{Life, NodeId};
 use futures_util::future::BoxFuture;

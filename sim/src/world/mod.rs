@@ -4,14 +4,15 @@
 //! executor, seeded by the plan, picks ready tasks.
 
 pub mod clock;
+pub(crate) mod completions;
 pub mod disk;
 mod disk_calls;
 mod disk_timing;
 mod drain;
 mod driver;
 mod faults;
+mod lifecycle;
 mod links;
-mod lives;
 mod machine;
 pub mod network;
 pub mod plants;
@@ -19,7 +20,6 @@ pub mod probe;
 pub mod processor;
 mod readiness;
 pub(crate) mod slab;
-pub(crate) mod slots;
 mod tasks;
 pub(crate) mod timeline;
 mod timers;
@@ -30,26 +30,26 @@ pub(crate) mod view;
 pub use crate::compat::paths::world::*;
 
 pub use driver::{bury, drive};
+pub use lifecycle::{Asked, Node, Status};
 pub use links::Direction;
-pub use lives::{Asked, Node, Status};
 pub use machine::Wait;
 
+use self::completions::Slots;
 use self::disk::{Disk, DiskConfig};
 use self::disk_calls::DiskCallMeta;
 use self::disk_timing::DiskQueues;
 use self::drain::Drain;
 use self::faults::ActiveFaults;
-use self::lives::NodeState;
+use self::lifecycle::NodeState;
 use self::network::{Frame, Network, Unnoticed};
 use self::plants::Planted;
 use self::probe::{Probe, Prober};
-use self::slots::Slots;
 use self::tasks::ReadyTasks;
 use self::timeline::{Due, Timeline};
 use self::timers::Timer;
 use self::view::DiskView;
 use crate::executor;
-use crate::ledger::doer::Doer;
+use crate::ledger::actor::Doer;
 use crate::ledger::event::{Event, Seen};
 use crate::ledger::{Ledger, LedgerOptions};
 use crate::metrics::{Gauge, Meter};

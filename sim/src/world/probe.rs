@@ -4,10 +4,10 @@
 //! what it says is left is what a plan with those survivors leaves.
 
 use super::World;
+use super::completions::SlotKey;
 use super::disk::{Ends, Images, State, Unread, changes_the_disk};
 use super::disk_calls::Survival;
-use super::lives::Status;
-use super::slots::SlotKey;
+use super::lifecycle::Status;
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
 use crate::plan::{Death, FaultKind, Phase, Survivors, When};

@@ -4,7 +4,7 @@
 //! of the faults that were on when it was charged; at quiescence, what is left of it takes its cost alone. No core does
 //! two things at once.
 
-use super::slots::SlotKey;
+use super::completions::SlotKey;
 use crate::plan::Costs;
 use crate::units::{FaultId, SimTime};
 use groundhog_engine::host::Work;
@@ -122,7 +122,7 @@ impl Processor {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::slots::Slots;
+    use crate::world::completions::Slots;
 
     const COSTS: Costs = Costs {
         signature_ns: 20_000,

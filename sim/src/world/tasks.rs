@@ -5,7 +5,7 @@
 
 use super::Shared;
 use super::machine::SimMachine;
-use crate::ledger::doer::{Doer, Task};
+use crate::ledger::actor::{Doer, Task};
 use crate::outcome::{Cut, LastPoll};
 use crate::run::caught;
 use crate::units::{Life, NodeId};

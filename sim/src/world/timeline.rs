@@ -5,8 +5,8 @@
 //! Time never goes back, so what is due later needs no order until its time is near: this is a radix heap (Ahuja, Mehlhorn,
 //! Orlin and Tarjan 1990).
 
+use super::completions::SlotKey;
 use super::network::FrameHandle;
-use super::slots::SlotKey;
 use crate::units::{NodeId, SimTime};
 use std::collections::VecDeque;
 

@@ -4,7 +4,7 @@
 //! dead life never ends.
 
 use super::World;
-use super::slots::SlotKey;
+use super::completions::SlotKey;
 use super::timeline::Due;
 use crate::units::{Life, NodeId};
 use groundhog_engine::units::{MonotonicNs, WallMs};

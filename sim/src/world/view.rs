@@ -5,7 +5,7 @@
 //! asked, as an operator asks it.
 
 use super::disk::Disk;
-use super::lives::NodeState;
+use super::lifecycle::NodeState;
 use crate::invariants::{RecordImage, StoreUse, View};
 use crate::units::{NodeId, SimTime};
 use bytes::Bytes;

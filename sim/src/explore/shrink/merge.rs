@@ -56,7 +56,7 @@ fn merged(plan: &Plan, first: usize, second: usize) -> Vec<Plan> {
 mod tests {
     use super::*;
     use crate::plan::Crypto;
-    use crate::streams::yardstick;
+    use crate::protections::streams::workload::yardstick;
     use serde_json::json;
 
     #[test]

@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::plan::{Action, Crypto, Death, Fault, FaultKind, When};
-use crate::streams::{Act, yardstick};
+use crate::protections::streams::Act;
+use crate::protections::streams::workload::yardstick;
 use crate::units::NodeId;
 use proptest::prelude::*;
 use std::collections::BTreeSet;

@@ -1,0 +1,30 @@
+//! The module paths of release 90409bd. The contents of each module here are re-exported from the module of the same
+//! name.
+
+pub mod ledger {
+    pub use crate::ledger::{actor as doer, observer as onlooker};
+}
+
+#[cfg(feature = "streams")]
+pub use crate::protections::streams::ring;
+
+// The release also exported the ring without the `streams` feature.
+#[cfg(not(feature = "streams"))]
+#[path = "../protections/streams/ring/mod.rs"]
+pub mod ring;
+
+#[cfg(feature = "streams")]
+pub mod streams {
+    pub use crate::protections::streams::event::{link as link_event, loss, transaction as passing};
+    pub use crate::protections::streams::metrics::lanes;
+    pub use crate::protections::streams::model::{batches, deliveries as fates, interning as numbers};
+    pub use crate::protections::streams::workload::{acts, yardstick};
+    pub use crate::protections::streams::{checkers as book, metrics as collector, model as known};
+}
+
+#[cfg(feature = "streams")]
+pub mod streams_invariants {
+    pub use crate::protections::streams::invariants::{
+        reference_custody as custody_book, stored_records as reading, universal as of_all,
+    };
+}

@@ -1,0 +1,408 @@
+//! What each node must know of its peers, from what was seen: every decision with what came before it.
+
+use crate::plan::{ClockFault, DiskFault, FaultKind, When};
+use crate::program::Act;
+use crate::program::prelude::*;
+use crate::program::settle_time::packet_bytes;
+use crate::protections::guard::{Config, Observed};
+use crate::world::network::REPLAYED;
+
+/// One decision: a node acts on a message, or refuses it.
+#[derive(Clone, Copy, Debug)]
+pub struct Decision {
+    pub node: NodeId,
+    pub message: MessageId,
+    /// Why it is refused, if it is.
+    pub refused: Option<&'static str>,
+    /// Who signed the message, under which number, and when by its own clock.
+    pub signed: Signed,
+    /// What the receiver's clock said when the message came.
+    pub came_ms: u64,
+    /// When the earliest copy that is still undecided arrived.
+    pub came_at: SimTime,
+    /// The longest that the receiver's processors can have delayed the message.
+    pub busy_ns: u64,
+    /// Whether the receiver's wall clock was set while the message waited.
+    pub was_clock_set: bool,
+    /// Whether an earlier copy of the message was refused as a replay by this boot.
+    pub was_taken_for_copy: bool,
+    /// The number of other senders that the receiver may remember.
+    pub other_senders: usize,
+    /// When this life of the receiver was ready.
+    pub ready: SimTime,
+    /// When the same node acted on the message before.
+    pub before: Option<SimTime>,
+    /// When the copy that it acted on arrived.
+    pub accepted_copy_came_at: Option<SimTime>,
+    /// Whether this life has accepted the message, or may be about to: another copy of it came, and is not refused.
+    pub is_known: bool,
+    /// Whether no copy of it came to this node before.
+    pub is_first: bool,
+    /// Whether an attacker sent it again.
+    pub is_replayed: bool,
+    /// The highest number out of the same counter that came to earlier lives of the receiver, and to this one if it was
+    /// accepted.
+    pub highest_before: Option<u64>,
+    pub highest_accepted: Option<u64>,
+    /// Numbers out of the same counter that this boot may have accepted since this one was overtaken. They can be lower ones.
+    pub newer: usize,
+    /// Whether an operation of the receiver's disk has failed in this life.
+    pub disk_failed: bool,
+    /// Whether records of the receiver may be damaged, or may be older than they were.
+    pub is_damaged: bool,
+    pub is_rolled_back: bool,
+    /// The same of the sender's: it may use numbers again.
+    pub sender_rolled_back: bool,
+    /// Whether the receiver must judge the number by those of another counter, which had come further.
+    pub begins_anew: bool,
+    /// Whether the sender may have to wait until all is stale that this or an earlier release had accepted, and since when.
+    pub may_wait: bool,
+    pub waits_since: SimTime,
+}
+
+/// What a message says of itself.
+#[derive(Clone, Copy, Debug)]
+pub struct Signed {
+    pub by: NodeId,
+    pub sequence: u64,
+    pub stamped_ms: u64,
+    /// The life that the number's counter is of; `None` for the durable one.
+    pub counter_of: Option<Life>,
+}
+
+/// From when on something may be true of nodes.
+#[derive(Debug, Default)]
+pub struct Since(BTreeMap<NodeId, SimTime>);
+
+/// The earliest time at which a fault can begin.
+fn earliest(at: When) -> SimTime {
+    if let When::Time { us } = at { SimTime::from_us(us) } else { SimTime(0) }
+}
+
+impl Since {
+    fn add(&mut self, node: NodeId, at: SimTime) {
+        let before = self.0.entry(node).or_insert(at);
+        *before = at.min(*before);
+    }
+
+    /// Whether it may be true of the node by now.
+    pub fn holds(&self, node: NodeId, now: SimTime) -> bool {
+        self.0.get(&node).is_some_and(|since| *since <= now)
+    }
+
+    /// Of nodes whose disks have a fault of some kind.
+    fn struck(plan: &Plan, strikes: impl Fn(DiskFault) -> bool) -> Self {
+        let mut since = Self::default();
+        for fault in &plan.faults {
+            let from = earliest(fault.at);
+            match fault.kind {
+                FaultKind::Disk { node, fault, .. } if strikes(fault) => since.add(node, from),
+                _ => {}
+            }
+        }
+        since
+    }
+
+    /// A wall clock can lose time after a clock fault, or while its error is corrected once the faults have ended.
+    fn losing_time(plan: &Plan) -> Self {
+        let mut since = Self::default();
+        for node in &plan.nodes {
+            if node.clock.wrong_at_boot_ms != 0 {
+                since.add(node.id, SimTime(0));
+            } else if node.clock.offset_ms > 0 || node.clock.drift_ppm > 0 {
+                since.add(node.id, SimTime::from_us(plan.quiesce_us));
+            }
+        }
+        for fault in &plan.faults {
+            if let FaultKind::Clock { node, .. } = fault.kind {
+                since.add(node, earliest(fault.at));
+            }
+        }
+        since
+    }
+
+    /// Records are older than they were: the disk reported flushes that it had not done, or became what it was.
+    pub fn rolled_back(plan: &Plan) -> Self {
+        let mut since = Self::struck(plan, |fault| fault == DiskFault::LyingFlush);
+        for action in &plan.actions {
+            if let Ok(Act::PutBack(_)) = action.act.read() {
+                since.add(action.node, SimTime::from_us(action.at_us));
+            }
+        }
+        since
+    }
+}
+
+/// See the module.
+#[derive(Debug, Default)]
+pub struct Book {
+    pub(super) config: Config,
+    signed: BTreeMap<MessageId, Signed>,
+    receivers: BTreeMap<NodeId, Receiver>,
+    /// An upper bound on the processor time for one message.
+    work_ns: u64,
+    damaged: Since,
+    /// Nodes whose wall clock may have fallen behind their monotonic clock.
+    pub may_lose_time: Since,
+    rolled_back: Since,
+    /// Whether a machine is paused or its clock runs very wrong: then no time that a node waits is judged.
+    pub is_untimed: bool,
+}
+
+#[derive(Debug, Default)]
+struct Receiver {
+    ready: SimTime,
+    life: Life,
+    /// When one core would finish all work that has arrived so far.
+    busy_until: SimTime,
+    clock_set_at: Option<SimTime>,
+    disk_failed: bool,
+    /// What came out of each counter of each sender.
+    counters: BTreeMap<(NodeId, Option<Life>), Numbers>,
+    /// When this life learned that a sender has a durable counter.
+    durable_since: BTreeMap<NodeId, MigrationWait>,
+    /// Senders who have waited for a change of releases.
+    have_waited: BTreeSet<NodeId>,
+    messages: BTreeMap<MessageId, Copies>,
+    /// For each sender, its arrivals that were not refused because the table was full.
+    senders: BTreeMap<NodeId, u64>,
+}
+
+/// The wait of a sender that has moved to a durable counter.
+#[derive(Debug)]
+struct MigrationWait {
+    /// The latest time at which it can have begun.
+    since: SimTime,
+    /// Whether the sender may still have been serving the wait that began at the receiver's boot.
+    may_restart: bool,
+}
+
+/// The numbers out of one counter at one receiver.
+#[derive(Debug, Default)]
+struct Numbers {
+    /// The highest that came to the receiver's earlier release, and to this one.
+    came_to: [Option<u64>; 2],
+    came_before: Option<u64>,
+    accepted: BTreeSet<u64>,
+    /// Accepted or still undecided. The verdicts of one batch are reported in any order.
+    maybe_accepted: BTreeSet<u64>,
+    /// The highest number so far, after each addition to `maybe_accepted`.
+    running_highest: Vec<u64>,
+}
+
+/// The copies of one message at one receiver.
+#[derive(Debug, Default)]
+struct Copies {
+    came: u32,
+    came_at: SimTime,
+    busy_ns: u64,
+    was_taken_for_copy: bool,
+    came_ms: u64,
+    /// Not decided about yet.
+    open: u32,
+    is_accepted: bool,
+    acted: Option<SimTime>,
+    accepted_came_at: Option<SimTime>,
+}
+
+impl Book {
+    /// That of a run that begins.
+    pub fn of(plan: &Plan) -> Self {
+        let is_off = |ppm: i32| ppm.unsigned_abs() > MOST_DRIFT_PPM;
+        let is_untimed = |kind: &FaultKind| match kind {
+            FaultKind::Clock { fault: ClockFault::Drift { ppm }, .. } => is_off(*ppm),
+            FaultKind::Clock { fault, .. } => *fault == ClockFault::Pause,
+            _ => false,
+        };
+        Self {
+            config: plan.config.said(),
+            work_ns: plan.profile.work_ns((1, 1), packet_bytes(plan)),
+            may_lose_time: Since::losing_time(plan),
+            damaged: Since::struck(plan, |fault| {
+                !matches!(fault, DiskFault::Slow { .. } | DiskFault::WriteBack)
+            }),
+            rolled_back: Since::rolled_back(plan),
+            is_untimed: plan.nodes.iter().any(|node| is_off(node.clock.drift_ppm))
+                || plan.faults.iter().any(|fault| is_untimed(&fault.kind)),
+            ..Self::default()
+        }
+    }
+
+    /// The decision that an event is, if it is one.
+    pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
+        match *event {
+            Event::Ready { node, life } => {
+                let receiver = self.receivers.entry(node).or_default();
+                (receiver.ready, receiver.life) = (at, life);
+            }
+            Event::Died { node, .. } => self.receivers.entry(node).or_default().dies(),
+            Event::ClockSet { node, .. } => self.receivers.entry(node).or_default().clock_set_at = Some(at),
+            Event::Intended { node, .. } => self.receivers.entry(node).or_default().works(at, self.work_ns),
+            Event::DiskAnswered { node, error: Some(_), .. } => {
+                self.receivers.entry(node).or_default().disk_failed = true;
+            }
+            _ => {}
+        }
+        match event.seen::<Observed>() {
+            Some(Observed::Signed { message, node, life, sequence, stamped }) => {
+                let counter_of = self.config.is_earlier(node, life).then_some(life);
+                let signed = Signed { by: node, sequence: sequence.0, stamped_ms: stamped.0, counter_of };
+                self.signed.insert(message, signed);
+            }
+            Some(Observed::Arrived { message, node, life, now, .. }) => {
+                let (signed, is_earlier) = (self.signed[&message], self.config.is_earlier(node, life));
+                let receiver = self.receivers.entry(node).or_default();
+                receiver.works(at, self.work_ns);
+                receiver.arrives(message, &signed, at, now.0, is_earlier);
+            }
+            None => {}
+        }
+        let seen = event.seen::<Seen>()?;
+        let refused = match seen {
+            Seen::Acted { .. } => None,
+            Seen::Refused { why, .. } => Some(why),
+            _ => return None,
+        };
+        Some(self.decided(at, &seen, refused))
+    }
+
+    fn decided(&mut self, at: SimTime, seen: &Seen, refused: Option<&'static str>) -> Decision {
+        let (message, node, _, copy) = seen.subjects();
+        let (signed, config) = (self.signed[&message], self.config);
+        let receiver = self.receivers.entry(node).or_default();
+        let (is_earlier, asks) = (config.is_earlier(node, receiver.life), config.asks(node, receiver.life));
+        let begins_anew = receiver.begins_anew(&signed, is_earlier, asks);
+        let changes = asks || (config.earlier_lives > 0 && !is_earlier);
+        // A rolled-back disk can restore the record from before the wait.
+        let may_wait =
+            changes && (!receiver.have_waited.contains(&signed.by) || self.rolled_back.holds(node, at));
+        // These refusals leave the sender's record unchanged, so they start no wait.
+        let reached_record = !matches!(refused, Some("stale" | "future" | "full" | "not-durable"));
+        if reached_record && signed.counter_of.is_none() && copy != REPLAYED {
+            let came_at = receiver.messages.get(&message).map_or(at, |copies| copies.came_at);
+            receiver.sees_durable(signed.by, came_at, at, config.limits.quarantine_ns());
+        }
+        let waits_since = match receiver.durable_since.get(&signed.by) {
+            Some(wait) if asks => wait.since,
+            _ => receiver.ready,
+        };
+        let numbers = receiver.counters.entry((signed.by, signed.counter_of)).or_default();
+        let copies = receiver.messages.entry(message).or_default();
+        copies.open = copies.open.saturating_sub(1);
+        let overtaken_at = numbers.running_highest.partition_point(|highest| *highest < signed.sequence);
+        let newer = (numbers.running_highest.len() - overtaken_at).min(numbers.maybe_accepted.len());
+        let decision = Decision {
+            node,
+            message,
+            refused,
+            signed,
+            came_ms: copies.came_ms,
+            came_at: copies.came_at,
+            busy_ns: copies.busy_ns,
+            was_clock_set: receiver.clock_set_at >= Some(copies.came_at),
+            was_taken_for_copy: copies.was_taken_for_copy,
+            other_senders: receiver.senders.len().saturating_sub(1),
+            ready: receiver.ready,
+            before: copies.acted,
+            accepted_copy_came_at: copies.accepted_came_at,
+            is_known: copies.is_accepted || copies.open > 0,
+            is_first: copies.came == 1,
+            is_replayed: copy == REPLAYED,
+            highest_before: numbers.came_before,
+            highest_accepted: numbers.accepted.last().copied(),
+            newer,
+            disk_failed: receiver.disk_failed,
+            is_damaged: self.damaged.holds(node, at),
+            is_rolled_back: self.rolled_back.holds(node, at),
+            sender_rolled_back: self.rolled_back.holds(signed.by, at),
+            begins_anew,
+            may_wait,
+            waits_since,
+        };
+        copies.was_taken_for_copy |= refused == Some("replay") && decision.is_first;
+        if refused.is_some() && !decision.is_known {
+            numbers.maybe_accepted.remove(&signed.sequence);
+        }
+        if refused.is_none() {
+            let is_shown = signed.counter_of.is_none() && copy != REPLAYED;
+            if !is_earlier && (is_shown || !asks) {
+                receiver.have_waited.insert(signed.by);
+            }
+            numbers.accepted.insert(signed.sequence);
+            copies.is_accepted = true;
+            copies.acted = Some(at);
+            copies.accepted_came_at = Some(copies.came_at);
+        }
+        if refused == Some("full")
+            && let Some(arrivals @ 2..) = receiver.senders.remove(&signed.by)
+        {
+            receiver.senders.insert(signed.by, arrivals - 1);
+        }
+        decision
+    }
+}
+
+/// Above this a clock's error makes a wait longer by more than a hundredth.
+const MOST_DRIFT_PPM: u32 = 9_900;
+
+impl Receiver {
+    fn arrives(&mut self, message: MessageId, signed: &Signed, at: SimTime, now_ms: u64, is_earlier: bool) {
+        let numbers = self.counters.entry((signed.by, signed.counter_of)).or_default();
+        if numbers.maybe_accepted.insert(signed.sequence) {
+            let highest = numbers.running_highest.last().copied().unwrap_or(0);
+            numbers.running_highest.push(highest.max(signed.sequence));
+        }
+        let came = &mut numbers.came_to[usize::from(!is_earlier)];
+        *came = (*came).max(Some(signed.sequence));
+        let copies = self.messages.entry(message).or_default();
+        copies.came += 1;
+        copies.open += 1;
+        copies.came_ms = now_ms;
+        copies.busy_ns = copies.busy_ns.max(self.busy_until.0 - at.0);
+        if copies.open == 1 {
+            copies.came_at = at;
+        }
+        *self.senders.entry(signed.by).or_default() += 1;
+    }
+
+    /// Who waits because of an earlier release's record shows its durable counter only after that, and then waits once more.
+    fn sees_durable(&mut self, by: NodeId, came_at: SimTime, decided_at: SimTime, quarantine_ns: u64) {
+        let drift_ns = quarantine_ns / 100;
+        let may_restart = came_at < self.ready.plus_ns(quarantine_ns + drift_ns);
+        let may_have_waited = decided_at >= self.ready.plus_ns(quarantine_ns - drift_ns);
+        if self.durable_since.get(&by).is_none_or(|wait| wait.may_restart && may_have_waited) {
+            self.durable_since.insert(by, MigrationWait { since: decided_at, may_restart });
+        }
+    }
+
+    fn works(&mut self, at: SimTime, work_ns: u64) {
+        self.busy_until = self.busy_until.max(at).plus_ns(work_ns);
+    }
+
+    /// A receiver that asks judges numbers out of durable counters by themselves. Each release forgets what the earlier one
+    /// knew.
+    fn begins_anew(&self, signed: &Signed, is_earlier: bool, asks: bool) -> bool {
+        let of_sender = self.counters.range((signed.by, None)..=(signed.by, Some(Life(u32::MAX))));
+        let mut others = of_sender.filter(|((_, counter_of), _)| *counter_of != signed.counter_of);
+        let is_mixed =
+            |counter_of: Option<Life>| !asks || counter_of.is_some() == signed.counter_of.is_some();
+        others.any(|((_, counter_of), numbers)| {
+            is_mixed(*counter_of) && numbers.came_to[usize::from(!is_earlier)] >= Some(signed.sequence)
+        })
+    }
+
+    fn dies(&mut self) {
+        self.disk_failed = false;
+        self.durable_since.clear();
+        for numbers in self.counters.values_mut() {
+            numbers.came_before = numbers.came_to[0].max(numbers.came_to[1]);
+            numbers.accepted.clear();
+            numbers.maybe_accepted.clear();
+            numbers.running_highest.clear();
+        }
+        for copies in self.messages.values_mut() {
+            (copies.open, copies.is_accepted) = (0, false);
+            copies.was_taken_for_copy = false;
+        }
+    }
+}

@@ -1,0 +1,249 @@
+//! Each invariant of a guard is broken by a history that breaks it, and by none that does not.
+
+use super::all;
+use crate::invariants::{RecordImage, StoreUse, View};
+use crate::ledger::event::{Event, Seen as SeenByWorld};
+use crate::plan::{
+    Crypto, Death, DiskFault, DiskProfile, Draw, Fault, FaultKind, Plan, Scenario, When, generate,
+};
+use crate::program::{Seen, protected};
+use crate::protections::guard::{Guard, Observed};
+use crate::units::{ActionId, FaultId, Life, MessageId, NodeId, SimTime};
+use groundhog_engine::guard::record::{SEMANTICS, encode, encode_own};
+use groundhog_engine::guard::regime::Regime;
+use groundhog_engine::host::disk::DiskErrorKind;
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::store::name::record_name;
+use groundhog_engine::units::{Sequence, WallMs};
+use std::any::Any;
+use std::collections::BTreeMap;
+
+const SENDER: NodeId = NodeId(0);
+const HERE: NodeId = NodeId(1);
+
+/// Disks on which every record covers numbers up to this one.
+struct Covered(u64);
+
+impl View for Covered {
+    fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
+    fn surviving_images(&self, _: NodeId, record: RecordName) -> Vec<RecordImage> {
+        let is_own = record == record_name(groundhog_engine::guard::record::OWN_KEY);
+        let value = match is_own {
+            true => encode_own(SEMANTICS, self.0),
+            false => encode(SEMANTICS, Regime::Unproven, Sequence(self.0)),
+        };
+        vec![RecordImage::Whole { generation: 1, value }]
+    }
+    fn visible_image(&self, _: NodeId, _: RecordName) -> RecordImage {
+        RecordImage::Absent
+    }
+    fn visible_records(&self, _: NodeId) -> Vec<(RecordName, bool)> {
+        Vec::new()
+    }
+    fn visible_orphan_markers(&self, _: NodeId) -> Vec<RecordName> {
+        Vec::new()
+    }
+    fn store_use(&self, _: NodeId) -> StoreUse {
+        StoreUse::default()
+    }
+    fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
+        None
+    }
+}
+
+/// One thing that happens; the sender's messages have their numbers as ordinals.
+#[derive(Clone, Copy)]
+enum Step {
+    /// The sender signs a message, as this number.
+    Signs(u32, u64),
+    /// A copy comes so many seconds after it was signed, and is accepted.
+    Accepts(u32),
+    /// Or refused.
+    Refuses(u32, u64, &'static str),
+    /// The sender receives it itself, and acts on it.
+    ActsOnOwn(u32),
+    Blames(u32),
+    /// The receiver dies, and starts again.
+    Restarts,
+    DiskFails,
+    /// So many seconds pass.
+    Passes(u64),
+}
+use Step::{Accepts, ActsOnOwn, Blames, DiskFails, Passes, Refuses, Restarts, Signs};
+
+/// A plan with two nodes, whose receiver's disk has this fault.
+fn plan(fault: Option<DiskFault>) -> Plan {
+    let scenario = Scenario {
+        name: "test".to_owned(),
+        about: String::new(),
+        protection: protected(Guard),
+        nodes: 2,
+        counts_for: 2,
+        crypto: vec![(Crypto::KeyedHash, 1)],
+        disk: vec![(DiskProfile::Strict, 1)],
+        draws: [("load.replays", Draw::Fixed(0))].into(),
+        seeds_per_thousand: 1_000,
+        deviations: BTreeMap::new(),
+        may_rise_percent: BTreeMap::new(),
+    };
+    let of_disk = |fault| Fault {
+        id: FaultId(0),
+        at: When::Time { us: 0 },
+        kind: FaultKind::Disk { node: HERE, fault, operations: Vec::new(), skip: 0, count: 0 },
+        until_us: Some(1),
+    };
+    Plan { faults: fault.map(of_disk).into_iter().collect(), ..generate(&scenario, 0) }
+}
+
+/// What a history breaks, and what is tolerated of it.
+fn judged(plan: &Plan, covered: u64, steps: &[Step]) -> (Vec<&'static str>, Vec<&'static str>) {
+    let view = Covered(covered);
+    let (mut broken, mut tolerated) = (Vec::new(), BTreeMap::new());
+    for mut invariant in all() {
+        invariant.begin(plan);
+        let (mut now, mut lives) = (SimTime(0), 0);
+        let mut tell = |now: SimTime, event: &Event<'_>| invariant.event(now, event, &view, &mut broken);
+        tell(now, &Event::Ready { node: HERE, life: Life(0) });
+        for step in steps {
+            now = now.plus_ns(1_000_000);
+            let (life, copy) = (Life(lives), 0);
+            let id = |ordinal| MessageId { action: ActionId(0), ordinal };
+            let mut see = |seen: &dyn SeenByWorld| tell(now, &Event::Seen { event: seen });
+            let wall = |after_s: u64| WallMs(1_000_000 + after_s * 1_000);
+            let arrived = |message, node, after_s| Observed::Arrived {
+                message: id(message),
+                node,
+                life,
+                copy,
+                now: wall(after_s),
+            };
+            let acted = |message, node| Seen::Acted {
+                message: id(message),
+                node,
+                life,
+                copy,
+                intended_ns: 0,
+                sent_ns: 0,
+            };
+            match *step {
+                Signs(message, sequence) => {
+                    let (message, sequence) = (id(message), Sequence(sequence));
+                    see(&Observed::Signed {
+                        message,
+                        node: SENDER,
+                        life: Life(0),
+                        sequence,
+                        stamped: wall(0),
+                    });
+                }
+                Accepts(message) => {
+                    see(&arrived(message, HERE, 0));
+                    see(&acted(message, HERE));
+                }
+                Refuses(message, after_s, why) => {
+                    see(&arrived(message, HERE, after_s));
+                    let message = id(message);
+                    see(&Seen::Refused { message, node: HERE, life, copy, in_order: false, why });
+                }
+                ActsOnOwn(message) => {
+                    see(&arrived(message, SENDER, 0));
+                    see(&acted(message, SENDER));
+                }
+                Blames(message) => {
+                    see(&Seen::Blamed { message: id(message), node: HERE, life, copy, what: "replay" });
+                }
+                Restarts => {
+                    let (death, during) = (Death::Process, None);
+                    tell(
+                        now,
+                        &Event::Died { node: HERE, life, death, gathering: false, fault: None, during },
+                    );
+                    lives += 1;
+                    tell(now, &Event::Ready { node: HERE, life: Life(lives) });
+                }
+                DiskFails => tell(
+                    now,
+                    &Event::DiskAnswered {
+                        node: HERE,
+                        life,
+                        number: 0,
+                        operation: crate::plan::DiskOperation::Flush,
+                        bytes: 0,
+                        error: Some(DiskErrorKind::Io),
+                        injected: true,
+                    },
+                ),
+                Passes(seconds) => now = now.plus_ns(seconds * 1_000_000_000),
+            }
+        }
+        invariant.end(now, &view, &mut broken);
+        invariant.deviations(&mut tolerated);
+    }
+    (broken.iter().map(|violation| violation.invariant).collect(), tolerated.into_keys().collect())
+}
+
+const TEN: Step = Signs(10, 10);
+const ELEVEN: Step = Signs(11, 11);
+const REFUSAL: &str = "guard/true-refusal";
+
+#[test]
+fn each_invariant_is_broken_by_what_breaks_it_and_by_nothing_else() {
+    let quarantined = |of| Refuses(of, 0, "quarantined");
+    for (invariant, wrong, right) in [
+        (
+            "guard/acted-once",
+            vec![TEN, Accepts(10), Accepts(10)],
+            vec![TEN, ELEVEN, Accepts(10), Accepts(11)],
+        ),
+        ("guard/acted-once", vec![TEN, Accepts(10), Restarts, Accepts(10)], vec![TEN, Restarts, Accepts(10)]),
+        ("guard/acted-once", vec![TEN, ActsOnOwn(10)], vec![TEN, Accepts(10)]),
+        ("guard/new-numbers", vec![TEN, Signs(11, 10)], vec![TEN, ELEVEN]),
+        ("guard/durable-first", vec![Signs(51, 51)], vec![Signs(50, 50)]),
+        ("guard/durable-first", vec![Signs(51, 51), Accepts(51)], vec![TEN, Accepts(10)]),
+        ("guard/blames-nobody", vec![TEN, Blames(10)], vec![TEN, Accepts(10)]),
+        (
+            "guard/wait-ends",
+            vec![TEN, Restarts, Passes(620), quarantined(10)],
+            vec![TEN, Restarts, Passes(600), quarantined(10)],
+        ),
+        (REFUSAL, vec![TEN, Refuses(10, 0, "replay")], vec![TEN, Accepts(10), Refuses(10, 0, "replay")]),
+        (
+            REFUSAL,
+            vec![TEN, DiskFails, Refuses(10, 0, "not-durable"), Refuses(10, 0, "replay")],
+            vec![TEN, DiskFails, Refuses(10, 0, "not-durable"), Accepts(10)],
+        ),
+        (
+            REFUSAL,
+            vec![TEN, Refuses(10, 0, "not-durable")],
+            vec![TEN, DiskFails, Refuses(10, 0, "not-durable")],
+        ),
+        (
+            REFUSAL,
+            vec![TEN, ELEVEN, Accepts(10), Restarts, Refuses(11, 0, "floor")],
+            vec![TEN, ELEVEN, Accepts(10), Restarts, Refuses(10, 0, "floor"), Accepts(11)],
+        ),
+        (REFUSAL, vec![Signs(0, 0), Refuses(0, 0, "floor")], vec![TEN, Accepts(10)]),
+        (REFUSAL, vec![TEN, Refuses(10, 290, "stale")], vec![TEN, Refuses(10, 301, "stale")]),
+        (REFUSAL, vec![TEN, quarantined(10)], vec![TEN]),
+    ] {
+        assert!(judged(&plan(None), 50, &wrong).0.contains(&invariant), "{invariant} holds");
+        let broken = judged(&plan(Some(DiskFault::FlippedBit)), 50, &right).0;
+        assert!(!broken.contains(&invariant), "{invariant} is broken");
+    }
+}
+
+#[test]
+fn what_a_disk_or_a_restart_makes_unavoidable_is_tolerated_and_counted() {
+    let late = [TEN, ELEVEN, Accepts(11)];
+    for (deviation, fault, steps) in [
+        (
+            "acted-again-after-rollback",
+            Some(DiskFault::LyingFlush),
+            vec![TEN, Accepts(10), Restarts, Accepts(10)],
+        ),
+        ("refused-late-after-restart", None, [&late[..], &[Restarts, Refuses(10, 0, "floor")]].concat()),
+        ("taken-for-copy", None, [&late[..], &[Refuses(10, 0, "replay")]].concat()),
+    ] {
+        assert_eq!(judged(&plan(fault), 50, &steps), (vec![], vec![deviation]));
+    }
+}

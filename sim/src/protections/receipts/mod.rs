@@ -1,0 +1,123 @@
+//! Receipts in the world: devices that tell each other that a message arrived, and then do what it asks for (seed 004).
+
+mod invariants;
+mod metrics;
+mod node;
+mod timing;
+
+use crate::metrics::Instrument;
+use crate::plan::scenario::{PER_MILLE, TIME_MS};
+use crate::program::WITHHELD;
+use crate::program::prelude::*;
+use groundhog_engine::receipts::ReceiptsConfig;
+use serde::Deserialize;
+use std::num::{NonZeroU32, NonZeroUsize};
+
+crate::section! {
+    /// What devices are like that send each other messages and receipts.
+    RECEIPTS Keys receipts {
+        /// How long the handler of a message works, in milliseconds.
+        handler_ms = 0, TIME_MS;
+        /// How many handlers of a node run at once; 0 for any number.
+        handlers = 0, 0..=1_000_000;
+        /// How many of 1,000 handlers fail in the end. As many audit records are not written.
+        failing_per_mille = 0, PER_MILLE;
+        /// How many of 1,000 handlers never end, where any number can run at once.
+        hanging_per_mille = 0, PER_MILLE;
+        /// How many of 1,000 messages open an introduction.
+        openings_per_mille = 0, PER_MILLE;
+        /// How many of 1,000 messages are ordinary ones. All others carry an introduction back.
+        ordinary_per_mille = 0, PER_MILLE;
+        /// Nodes that cannot read receipts, as mobile ones: the first so many.
+        mobile_nodes = 0, 0..=65_536;
+        /// Sends of a node that may wait for receipts.
+        waits = 256, 1..=1_000_000;
+        /// Attempts that a node remembers.
+        seen_capacity = 1_024, 1..=1_000_000;
+        /// Messages that a node holds until their senders are introduced.
+        deferred_capacity = 64, 0..=1_000_000;
+        /// Introductions that a node takes a second, whoever they are from.
+        introductions_per_s = 8, 1..=1_000_000;
+    }
+}
+
+/// What the keys of a scenario say.
+#[derive(Clone, Copy, Debug, Deserialize)]
+struct Config {
+    handler_ms: u64,
+    handlers: u32,
+    failing_per_mille: u64,
+    hanging_per_mille: u64,
+    openings_per_mille: u64,
+    ordinary_per_mille: u64,
+    mobile_nodes: u32,
+    waits: usize,
+    seen_capacity: NonZeroUsize,
+    deferred_capacity: usize,
+    introductions_per_s: NonZeroU32,
+    #[serde(flatten)]
+    timing: timing::Timing,
+}
+
+impl Config {
+    /// The limits of a node's receipts.
+    fn limits(&self, peer: &Peer) -> ReceiptsConfig {
+        let mut bugs = peer.bugs();
+        if self.timing.is_receipt_after_handler() {
+            // The engine has this ordering only as an injected bug. As a setting, the invariants allow for it.
+            bugs = bugs.with(Bug::ReceiptAfterHandler);
+        }
+        ReceiptsConfig {
+            waits: self.waits,
+            seen_capacity: self.seen_capacity,
+            deferred_capacity: self.deferred_capacity,
+            introductions_per_s: self.introductions_per_s,
+            handlers: NonZeroU32::new(self.handlers).unwrap_or(NonZeroU32::MAX),
+            reads_receipts: u32::from(peer.id().0) >= self.mobile_nodes,
+            introduction_window_ms: self.timing.introduction_window_ms,
+            ordinary_window_ms: self.timing.ordinary_window_ms,
+            introduction_burst: self.timing.introduction_burst,
+            deferred_ceiling_ms: self.timing.deferred_ceiling_ms,
+            bugs,
+            ..ReceiptsConfig::SEED
+        }
+    }
+}
+
+/// The protection.
+pub struct Receipts;
+
+impl Program for Receipts {
+    const ID: &'static str = "receipts";
+    const SECTIONS: &'static [Section] = &[Keys::SECTION];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[timing::TimingKeys::SECTION];
+    const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
+    const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
+    const COVERAGE: &'static [Point] = invariants::COVERAGE;
+    // These follow from a limit or from a failed introduction, not from a fault.
+    const EXPECTED_REFUSALS: &'static [&'static str] = &[
+        WITHHELD,
+        "introduction-rate-exhausted",
+        "introduction-abandoned",
+        "held-too-long",
+        "deferred-queue-full",
+    ];
+
+    fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
+        let Config { handler_ms, handlers, .. } = plan.config.said();
+        let in_a_row = if handlers == 0 { 1 } else { messages.div_ceil(handlers.into()) };
+        handler_ms.saturating_mul(in_a_row)
+    }
+
+    fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(metrics::ReceiptsInstrument::new(plan.config.said())))
+    }
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        Box::pin(node::live(peer))
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        invariants::all()
+    }
+}

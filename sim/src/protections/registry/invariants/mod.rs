@@ -1,0 +1,385 @@
+//! What must hold for a registry, from what is seen of its node: what it decides, how much it holds, and that it answers. And
+//! what it costs to keep or to release the ids of rejected messages. No word of its engine is believed.
+
+mod model;
+#[cfg(test)]
+mod tests;
+
+use crate::plan::{ClockFault, FaultKind};
+use crate::program::prelude::*;
+use crate::protections::registry::{Config, Observed};
+use crate::words::counted;
+use model::{Book, Decision, State};
+
+/// The injected bugs, each with the invariant that it breaks.
+pub(super) const BUGS: &[(Bug, &str)] = &[
+    (Bug::NoRegistry, HandledOnce::ID),
+    (Bug::RegistryPerConnection, HandledOnce::ID),
+    (Bug::NotAtomic, HandledOnce::ID),
+    (Bug::ReservedAfterHandler, HandledOnce::ID),
+    (Bug::ForgottenAtExpiry, HandledOnce::ID),
+    (Bug::ForgottenWithinTheSecond, HandledOnce::ID),
+    (Bug::NeverMakesRoom, TrueRefusal::ID),
+    (Bug::FullBeforeDuplicate, TrueRefusal::ID),
+    (Bug::EvictsOldest, Limit::ID),
+    (Bug::ReservedBeforeAuthentication, TrueRefusal::ID),
+    (Bug::ZeroIsUnlimited, Limit::ID),
+    (Bug::NegativeIsUsual, Limit::ID),
+    (Bug::CertificateBeforeDuplicate, TrueRefusal::ID),
+    (Bug::LifetimeUnchecked, Valid::ID),
+    (Bug::LateEndFreesNewer, HandledOnce::ID),
+    (Bug::PanicKeepsId, TrueRefusal::ID),
+    (Bug::CertificateWithoutReservation, TrueRefusal::ID),
+    (Bug::LifetimeCheckedOnce, Valid::ID),
+];
+
+/// The worst to break first.
+pub(super) fn all() -> Vec<Box<dyn Invariant>> {
+    vec![
+        judged(HandledOnce::default()),
+        judged(Valid::default()),
+        judged(TrueRefusal::default()),
+        judged(Limit::default()),
+        judged(OneAnswer::default()),
+        judged(Explained::default()),
+    ]
+}
+
+/// What many seeds must reach.
+pub(super) const COVERAGE: &[Point] = &[
+    Point {
+        id: "registry/copy-while-handled",
+        says: "A copy of a message comes while its handler runs, and is refused.",
+        scenarios: &["same-id-everywhere"],
+        per_thousand_seeds: 500,
+    },
+    Point {
+        id: "registry/copy-in-last-second",
+        says: "A copy of a message comes in the last second in which it is valid, and is refused.",
+        scenarios: &["expiry-second"],
+        per_thousand_seeds: 500,
+    },
+    Point {
+        id: "registry/room-again",
+        says: "A message is handled that a full registry had refused before.",
+        scenarios: &["registry-full"],
+        per_thousand_seeds: 500,
+    },
+];
+
+/// Tells the coverage point that a decision reaches.
+fn reach(decision: &Decision, found: &mut Found<'_>) {
+    let is_running = decision.before.is_some_and(|before| before.state == State::Running);
+    let place = match decision.refused {
+        Some("already-received") if is_running => 0,
+        Some("already-received") if decision.now_s == decision.expires_at_s => 1,
+        None if decision.found_full => 2,
+        _ => return,
+    };
+    found.reached(COVERAGE[place].id);
+}
+
+/// What the rules tolerate.
+pub(super) const DEVIATIONS: &[Deviation] = &[
+    Deviation {
+        id: "handled-again-after-restart",
+        means: "A restart empties the registry, so a message that was handled before is handled again if a copy comes while it is valid.",
+        invariants: &[HandledOnce::ID],
+    },
+    Deviation {
+        id: "handled-again-after-clock-step",
+        means: "A clock that ran ahead and was set back made the registry forget a message that is valid again.",
+        invariants: &[HandledOnce::ID],
+    },
+    Deviation {
+        id: "handled-again-after-rejection",
+        means: "The registry releases the ids of rejected messages, so a rejected one reaches the handler again when it is sent again.",
+        invariants: &[HandledOnce::ID],
+    },
+];
+
+/// No message is handled twice. It tells, too, which coverage points are reached.
+#[derive(Debug, Default)]
+pub struct HandledOnce(Book);
+
+impl Judge for HandledOnce {
+    const ID: &'static str = "registry/handled-once";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str =
+        "One delivery of a message reaches the handler, over all connections, while the message is valid.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.0 = Book::of(plan);
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let Some(decision) = self.0.event(found.at, event) else { return };
+        reach(&decision, found);
+        found.checked();
+        let (Some(before), None) = (decision.before, decision.refused) else { return };
+        let was_forgotten = decision.was_forgotten() && decision.now_s <= decision.expires_at_s;
+        match before.state {
+            _ if before.life != decision.life => found.tolerated("handled-again-after-restart"),
+            State::Free => found.tolerated("handled-again-after-rejection"),
+            State::Reserved if was_forgotten => found.tolerated("handled-again-after-clock-step"),
+            State::Running | State::Reserved => {
+                let (node, message, at) = (decision.node, decision.message, before.at);
+                let meanwhile =
+                    if before.state == State::Running { ", whose handler was still running" } else { "" };
+                found.did_wrong(node, format!("handled message {message} again (first t={at}){meanwhile}"));
+            }
+        }
+    }
+}
+
+/// Nothing is handled that is not valid.
+#[derive(Debug, Default)]
+pub struct Valid(Book);
+
+impl Judge for Valid {
+    const ID: &'static str = "registry/valid";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str =
+        "What reaches a handler is signed by its author, has not expired, and does not expire too far ahead.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.0 = Book::of(plan);
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let Some(decision) = self.0.event(found.at, event) else { return };
+        let Decision { node, message, expires_at_s, now_s, lifetime_s, .. } = decision;
+        let None = decision.refused else { return };
+        found.checked();
+        let wrong = if !decision.authentic {
+            "which its author did not sign".to_owned()
+        } else if now_s > expires_at_s {
+            format!("which expired {} s before", now_s - expires_at_s)
+        } else if expires_at_s > now_s + lifetime_s {
+            format!("which is valid for {} s, {lifetime_s} s is allowed", expires_at_s - now_s)
+        } else {
+            return;
+        };
+        found.did_wrong(node, format!("handled message {message}, {wrong}"));
+    }
+}
+
+/// No refusal is for a reason that is not there.
+#[derive(Debug, Default)]
+pub struct TrueRefusal(Book);
+
+impl Judge for TrueRefusal {
+    const ID: &'static str = "registry/true-refusal";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "A refusal is true: a duplicate was handled before, a full registry is full, and nobody else's forgery or refused message counts.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.0 = Book::of(plan);
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let Some(decision) = self.0.event(found.at, event) else { return };
+        let Some(why) = decision.refused else { return };
+        let Decision { node, message, expires_at_s, now_s, held, entries, .. } = decision;
+        // What a clock that went back has made the registry forget is new to it.
+        let is_known = decision.is_known() && !decision.was_forgotten();
+        if why == "full" && !is_known && held < entries && decision.clock_went_back() {
+            // The registry may still hold ids that had expired before the clock went back.
+            return found.skipped();
+        }
+        found.checked();
+        let is_true = match why {
+            "expired" => now_s > expires_at_s,
+            "too-far" => expires_at_s > now_s + decision.lifetime_s,
+            "invalid" => !decision.authentic,
+            "already-received" => decision.is_known(),
+            "full" => !is_known && held >= entries,
+            "old-certificate" => !is_known && decision.newest > Some(decision.certificate),
+            _ => false,
+        };
+        if !is_true {
+            let known = if is_known { "it has handled it before" } else { "it has never handled it" };
+            let did = format!(
+                "refused message {message} as {why}: {known}, and holds {held} of {entries} other ids"
+            );
+            found.did_wrong(node, did);
+        }
+    }
+}
+
+/// A registry never holds more than it may.
+#[derive(Debug, Default)]
+pub struct Limit {
+    book: Book,
+    limit: u64,
+    /// For each server and author, whether each message was handled that was handled or found the registry full.
+    met: BTreeMap<NodeId, BTreeMap<NodeId, BTreeMap<MessageId, bool>>>,
+    is_full: bool,
+}
+
+impl Limit {
+    fn count(&mut self, decision: &Decision) {
+        let is_handled = decision.refused.is_none();
+        self.limit = decision.entries as u64;
+        if is_handled || decision.refused == Some("full") {
+            let of_author = self.met.entry(decision.node).or_default().entry(decision.author).or_default();
+            *of_author.entry(decision.message).or_default() |= is_handled;
+            self.is_full |= !is_handled;
+        }
+    }
+
+    /// What became of the messages of each server's busiest author, and of all others.
+    fn row(&self) -> Vec<Cell> {
+        let mut row = [0; 4];
+        for authors in self.met.values() {
+            let busiest = authors.iter().max_by_key(|(_, messages)| messages.len()).map(|(author, _)| author);
+            for (author, messages) in authors {
+                let handled = messages.values().filter(|is_handled| **is_handled).count();
+                let place = if Some(author) == busiest { 0 } else { 2 };
+                row[place] += handled as u64;
+                row[place + 1] += (messages.len() - handled) as u64;
+            }
+        }
+        row.map(Cell::Count).to_vec()
+    }
+}
+
+impl Judge for Limit {
+    const ID: &'static str = "registry/limit";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str =
+        "A registry never holds more ids than its limit, and forgets none that is valid to make room.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.book = Book::of(plan);
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let Some(decision) = self.book.event(found.at, event) else { return };
+        self.count(&decision);
+        if decision.refused.is_none() {
+            found.checked();
+        }
+        let Decision { node, message, held, entries, .. } = decision;
+        if decision.refused.is_none() && held >= entries {
+            let held = counted(held as u64, "other id");
+            let did = format!("handled message {message} with {held} reserved; its limit is {entries}");
+            found.did_wrong(node, did);
+        }
+    }
+
+    fn figures(&mut self) -> Vec<(&'static str, Figure)> {
+        const COLUMNS: &[&str] =
+            &["busiest: handled", "busiest: refused", "others: handled", "others: refused"];
+        let mut figures = Vec::new();
+        if self.is_full {
+            let rows = [(self.limit, self.row())].into();
+            let note = "Messages of each server's busiest client, and of all others. Refused: the registry was full each time. It has \
+                        no shares for clients, so whoever fills it takes the place of everybody.";
+            let figure =
+                Figure::new("Full registries", "limit of ids", Shape::Table { columns: COLUMNS, rows });
+            figures.push(("full-registries", Figure { note, ..figure }));
+        }
+        figures
+    }
+}
+
+/// Each submission gets one answer.
+#[derive(Debug, Default)]
+pub struct OneAnswer {
+    /// When each submission was taken that is not answered yet.
+    due: BTreeMap<(NodeId, MessageId), Vec<SimTime>>,
+    longest_us: u64,
+    /// A handler can be paused until this time.
+    paused_until_us: u64,
+    /// What the handlers of each message answered, for the registry that keeps the ids of rejected messages and for the one
+    /// that releases them.
+    handled: BTreeMap<(NodeId, MessageId), [Handled; 2]>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Handled {
+    accepted: u64,
+    rejected: u64,
+}
+
+/// How much longer a handler may take than it is to: its node may be paused, and its clock slow.
+const SLACK_US: u64 = 2_000_000;
+
+impl Judge for OneAnswer {
+    const ID: &'static str = "registry/one-answer";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "Each submission gets exactly one answer, unless its server dies first.";
+
+    fn begin(&mut self, plan: &Plan) {
+        let Config { handler_ms, .. } = plan.config.said();
+        self.longest_us = 2_000 * handler_ms + SLACK_US;
+        for fault in &plan.faults {
+            if let FaultKind::Clock { fault: ClockFault::Pause, .. } = fault.kind {
+                self.paused_until_us = self.paused_until_us.max(fault.until_us.unwrap_or(plan.quiesce_us));
+            }
+        }
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::Died { node, .. } = event {
+            self.due.retain(|(of, _), _| of != node);
+        }
+        if let Some(Seen::Acted { message, node, .. } | Seen::Refused { message, node, .. }) =
+            event.seen::<Seen>()
+        {
+            self.due.entry((node, message)).or_default().push(found.at);
+        }
+        let Some(Observed::Answered { message, node, releases, answer, .. }) = event.seen::<Observed>()
+        else {
+            return;
+        };
+        found.checked();
+        if self.due.get_mut(&(node, message)).and_then(Vec::pop).is_none() {
+            let did = format!("answered {answer} to message {message}, which had its answers already");
+            found.did_wrong(node, did);
+        }
+        let handled = &mut self.handled.entry((node, message)).or_default()[usize::from(releases)];
+        handled.accepted += u64::from(answer == "accept");
+        handled.rejected += u64::from(answer == "rejected");
+    }
+
+    fn end(&mut self, found: &mut Found<'_>) {
+        let end_us = found.at.as_us();
+        let late = |since: &&SimTime| since.as_us().max(self.paused_until_us) + self.longest_us < end_us;
+        for since in self.due.values().flatten() {
+            found.checked_if(late(&since));
+        }
+        let late = self.due.iter().find_map(|(of, due)| Some((*of, *due.iter().find(late)?)));
+        if let Some(((node, message), since)) = late {
+            found.did_wrong(node, format!("never answered message {message}, which it took at t={since}"));
+        }
+    }
+
+    fn figures(&mut self) -> Vec<(&'static str, Figure)> {
+        const COLUMNS: &[&str] = &[
+            "messages",
+            "accepted if kept",
+            "accepted if released",
+            "handled if kept",
+            "handled if released",
+        ];
+        let mut rows = BTreeMap::new();
+        for [keeps, releases] in self.handled.values() {
+            // Only what came to both registries can be compared.
+            let runs = [keeps, releases].map(|handled| handled.accepted + handled.rejected);
+            if runs.iter().all(|runs| *runs > 0) {
+                let numbers = [1, keeps.accepted, releases.accepted, runs[0], runs[1]];
+                add_row(&mut rows, releases.rejected, numbers.map(Cell::Count).to_vec());
+            }
+        }
+        if rows.is_empty() {
+            return Vec::new();
+        }
+        let note = "The same messages to two registries: one keeps the id of a message that its handler rejected, one releases \
+                    it. Kept, a message that is rejected once is never accepted. Released, its handler runs again.";
+        let figure =
+            Figure::new("What a rejection costs", "times rejected", Shape::Table { columns: COLUMNS, rows });
+        vec![("rejections", Figure { note, ..figure })]
+    }
+}

@@ -1,0 +1,150 @@
+//! The registry in the world: nodes submit messages to each other, and each handles a message once.
+//!
+//! A node is a server, with one registry that all its connections share, and a client of the nodes that it is linked to.
+
+mod invariants;
+mod metrics;
+mod node;
+
+pub use node::server::Observed;
+
+use crate::metrics::Instrument;
+use crate::plan::draw::clocks::TOLERANCE_MS;
+use crate::program::prelude::*;
+use node::client::Client;
+use node::server::Server;
+use serde::Deserialize;
+use std::sync::Arc;
+
+crate::section! {
+    /// The registry of each node, and who submits to it.
+    REGISTRY Keys registry {
+        /// Most message ids that a registry holds at one time. 0 stands for 10,000; below 0 every message is refused.
+        max_entries = 0, -1..=1_000_000;
+        /// How far ahead messages may expire, in seconds. 0 stands for 1,800.
+        max_lifetime_s = 0, 0..=1_000_000;
+        /// Ids of rejected messages: 0 keeps them, 1 releases them, 2 sends each message to a registry of either kind.
+        when_rejected = 0, 0..=2;
+        /// How long messages are valid, in seconds.
+        valid_for_s = 60, 0..=1_000_000;
+        /// Connections over which a client submits each message at the same time.
+        connections = 1, 1..=64;
+        /// How often a client submits a message at most: again after no answer, and where it was refused for now.
+        tries = 3, 1..=1_000;
+        /// How long a client waits before it submits a message again, in milliseconds.
+        again_ms = 200, 1..=604_800_000;
+        /// Copies that a client submits from the beginning of a message's last second on, half a second apart.
+        late_copies = 0, 0..=1_000;
+        /// How many of 1,000 messages are overtaken by a forged copy.
+        forged_per_mille = 0, 0..=1_000;
+        /// Messages that a client signs before it changes to its next certificate.
+        certificate_messages = 1_000, 1..=1_000_000;
+        /// How long it takes at most to authenticate a message, in milliseconds.
+        authentication_ms = 0, 0..=604_800_000;
+        /// How long the handler of a message runs at most, in milliseconds.
+        handler_ms = 10, 0..=604_800_000;
+        /// How many of 1,000 messages the handler rejects at first, once or twice.
+        rejected_per_mille = 0, 0..=1_000;
+        /// How many of 1,000 such handlers panic instead.
+        panics_per_mille = 0, 0..=1_000;
+        /// By how much any two clocks may differ, in milliseconds.
+        clock_tolerance_ms = 1_000, TOLERANCE_MS;
+    }
+}
+
+/// The specified defaults. They are repeated here so that the invariants notice a change in the engine.
+const SPECIFIED_ENTRIES: usize = 10_000;
+const SPECIFIED_LIFETIME_S: u32 = 1_800;
+
+/// Time between two late copies of a message.
+const LATE_COPY_INTERVAL_MS: u64 = 500;
+
+/// What the keys say, of the whole run.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+struct Config {
+    max_entries: i64,
+    max_lifetime_s: u32,
+    when_rejected: u8,
+    valid_for_s: u64,
+    connections: u64,
+    tries: u64,
+    again_ms: u64,
+    late_copies: u64,
+    forged_per_mille: u64,
+    certificate_messages: u64,
+    authentication_ms: u64,
+    handler_ms: u64,
+    rejected_per_mille: u64,
+    panics_per_mille: u64,
+}
+
+impl Config {
+    /// Most ids that a registry may hold.
+    fn entries(&self) -> usize {
+        match self.max_entries {
+            ..0 => 0,
+            0 => SPECIFIED_ENTRIES,
+            entries => usize::try_from(entries).unwrap_or(usize::MAX),
+        }
+    }
+
+    /// How far ahead messages may expire, in seconds.
+    const fn lifetime_s(&self) -> u64 {
+        (if self.max_lifetime_s == 0 { SPECIFIED_LIFETIME_S } else { self.max_lifetime_s }) as u64
+    }
+
+    /// The registries that each node has, each by whether it releases the ids of rejected messages.
+    const fn registries(&self) -> &'static [bool] {
+        match self.when_rejected {
+            0 => &[false],
+            1 => &[true],
+            _ => &[false, true],
+        }
+    }
+}
+
+/// The registry.
+#[derive(Clone, Copy, Debug)]
+pub struct Registry;
+
+impl Program for Registry {
+    const ID: &'static str = "registry";
+    const SECTIONS: &'static [Section] = &[Keys::SECTION];
+    const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
+    const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
+    const COVERAGE: &'static [Point] = invariants::COVERAGE;
+    // `registry/true-refusal` checks each of these.
+    const EXPECTED_REFUSALS: &'static [&'static str] =
+        &["expired", "too-far", "invalid", "full", "old-certificate"];
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        invariants::all()
+    }
+
+    fn work_ms(&self, plan: &Plan, _: u64) -> u64 {
+        let Config { tries, again_ms, authentication_ms, handler_ms, late_copies, valid_for_s, .. } =
+            plan.config.said();
+        let late_copies_ms =
+            if late_copies == 0 { 0 } else { valid_for_s * 1_000 + late_copies * LATE_COPY_INTERVAL_MS };
+        tries.saturating_mul(again_ms).max(late_copies_ms).saturating_add(authentication_ms + handler_ms)
+    }
+
+    fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(metrics::RegistryInstrument(plan.config.said())))
+    }
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let config = peer.config();
+            let (mut server, client) = (Server::new(&peer, config), Arc::new(Client::new(&peer, config)));
+            peer.start("answers", Arc::clone(&client).hears());
+            peer.ready();
+            loop {
+                match peer.next().await {
+                    Work::Send(message) => client.submits(message),
+                    Work::Packet(packet) => server.receives(packet),
+                }
+            }
+        })
+    }
+}

@@ -1,0 +1,81 @@
+//! A node as a client: it signs messages, submits them, and tries again where that can help.
+
+use super::server::word;
+use super::submission::Submission;
+use crate::program::{Message, Peer};
+use crate::protections::registry::{Config, LATE_COPY_INTERVAL_MS};
+use groundhog_engine::host::Work;
+use groundhog_engine::identity::signing::{KeyPair, Signature};
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+pub(crate) struct Client {
+    peer: Peer,
+    config: Config,
+    keys: KeyPair,
+    signed: AtomicU64,
+    /// Messages whose answers leave nothing to try, each by its number and the registry that it is for.
+    settled: Mutex<BTreeSet<(u64, bool)>>,
+}
+
+impl Client {
+    pub fn new(peer: &Peer, config: Config) -> Self {
+        let signed = AtomicU64::new(Submission::first_number(peer.id(), peer.life()));
+        Self { peer: peer.clone(), config, keys: peer.key_pair(), signed, settled: Mutex::default() }
+    }
+
+    /// Hears what servers answer.
+    pub async fn hears(self: Arc<Self>) {
+        loop {
+            let answer = self.peer.next_told().await.bytes;
+            let (number, answer) = answer.split_first_chunk().expect("servers answer with a number first");
+            let (releases, answer) = answer.split_first().expect("and name their registry");
+            // What is full or rejected now may be accepted later; all else is final.
+            if !matches!(answer, b"full" | b"rejected") {
+                let message = (u64::from_be_bytes(*number), *releases == 1);
+                self.settled.lock().expect("nothing panics here").insert(message);
+            }
+        }
+    }
+
+    /// Submits a message of the workload, to each registry of its server.
+    pub fn submits(self: &Arc<Self>, message: Message) {
+        let number = self.signed.fetch_add(1, Ordering::Relaxed);
+        for releases in self.config.registries() {
+            self.peer.start("client", Arc::clone(self).submit(message, number, *releases));
+        }
+    }
+
+    async fn submit(self: Arc<Self>, message: Message, number: u64, releases: bool) {
+        let Config { valid_for_s, certificate_messages, tries, again_ms, late_copies, .. } = self.config;
+        let host = self.peer.host();
+        let expires_at_s = host.wall_now().0 / 1_000 + valid_for_s;
+        host.charge(Work { signatures: 1, ..Work::default() }).await;
+        let (crypto, certificate) = (self.peer.crypto(), number / certificate_messages);
+        let signed = Submission::sign(crypto, &self.keys, number, expires_at_s as u32, certificate);
+        let signed = Submission { releases, ..signed };
+        if word(&signed, 0) % 1_000 < self.config.forged_per_mille {
+            let forged = Submission { signature: Signature([0; 64]), ..signed };
+            self.peer.send(&message, forged.encode(message.bytes));
+        }
+        for tried in 0..tries {
+            if tried > 0 {
+                host.sleep(Duration::from_millis(again_ms)).await;
+            }
+            if self.settled.lock().expect("nothing panics here").contains(&(number, releases)) {
+                break;
+            }
+            for connection in 0..self.config.connections {
+                self.peer.send(&message, Submission { connection, ..signed }.encode(message.bytes));
+            }
+        }
+        for copy in 0..late_copies {
+            let due_ms =
+                (expires_at_s * 1_000 + copy * LATE_COPY_INTERVAL_MS).saturating_sub(host.wall_now().0);
+            host.sleep(Duration::from_millis(due_ms)).await;
+            self.peer.send(&message, signed.encode(message.bytes));
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! The limits of the engines in a plan.
+
+use super::workload::acts::is_zero;
+use super::workload::draft::prelude::*;
+use super::workload::{link_features, mail};
+use super::{LinksPlan, MailPlan};
+use crate::plan::check::within;
+use crate::plan::draw::clocks::TOLERANCE_MS;
+use crate::plan::{Entry, PlanError};
+use groundhog_engine::streams::Tuning;
+use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
+use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
+use serde::{Deserialize, Serialize};
+use std::num::NonZero;
+
+/// The protection's limits, all inlined so that a change of a default moves no old plan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Config {
+    /// The overlay's id.
+    pub network_id: u32,
+    /// Hard limit of each table, in streams.
+    pub stream_capacity: u32,
+    /// Budget of the record store in bytes.
+    pub store_budget_bytes: u64,
+    /// Lifetime of a delegation, in milliseconds of the delegator's wall clock.
+    pub delegation_lifetime_ms: u64,
+    /// Lifetime of a transaction (its `ttl_ms`).
+    pub transaction_lifetime_ms: u64,
+    /// Clock tolerance sigma, in milliseconds.
+    pub clock_tolerance_ms: u64,
+    /// How much an origin may send; absent where nothing limits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quota: Option<Quota>,
+    /// Limits of connection slots; absent for the seed's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slots: Option<SlotLimits>,
+    /// What connections carry beside plain frames.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub links: LinksPlan,
+    /// How mail is held for nodes that are away; absent where none is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mail: Option<MailPlan>,
+}
+
+/// What a scenario says where it says nothing.
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            network_id: 1,
+            stream_capacity: 16_384,
+            store_budget_bytes: 40 << 20,
+            delegation_lifetime_ms: 30 * 86_400_000,
+            transaction_lifetime_ms: 600_000,
+            clock_tolerance_ms: 3_000,
+            quota: None,
+            slots: None,
+            links: LinksPlan::default(),
+            mail: None,
+        }
+    }
+}
+
+impl Config {
+    /// The limits of every node's slots: the seed's where the plan says nothing.
+    pub fn slot_limits(&self) -> SlotLimits {
+        self.slots.unwrap_or(SlotLimits::for_successors(DEFAULT_SUCCESSORS))
+    }
+}
+
+/// How much each origin may send to a node in each class, by the node's monotonic clock. None of it is zero.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Quota {
+    /// Messages gained in a second.
+    pub messages_per_s: u64,
+    /// Messages at once, after a silence.
+    pub message_burst: u64,
+    /// Bytes of data gained in a second.
+    pub bytes_per_s: u64,
+    /// Bytes of data at once, after a silence.
+    pub byte_burst: u64,
+    /// Streams of a class that have buckets at one time.
+    pub records: u32,
+}
+
+impl Quota {
+    /// The engine's configuration: the same limits for every class.
+    ///
+    /// # Errors
+    /// [`ZeroLimit`] names a limit that is zero.
+    pub fn config(&self) -> Result<QuotaConfig, ZeroLimit> {
+        let Self { messages_per_s, message_burst, bytes_per_s, byte_burst, records } = *self;
+        let records = records as usize;
+        QuotaConfig::new([LaneQuota { messages_per_s, message_burst, bytes_per_s, byte_burst, records }; 4])
+    }
+}
+
+section! {
+    /// The engines' limits.
+    CONFIG ConfigKeys config {
+        /// Id of the network.
+        network_id = 1, 0..=4_294_967_295;
+        /// Most streams in each table.
+        stream_capacity = 16_384, 1..=16_384;
+        /// Most bytes in the record store.
+        store_budget_bytes = 41_943_040, 1_024..=1_099_511_627_776;
+        /// Lifetime of a delegation in milliseconds.
+        delegation_lifetime_ms = 2_592_000_000, 1..=31_536_000_000;
+        /// Lifetime of a transaction in milliseconds.
+        transaction_lifetime_ms = 600_000, 1..=6_000_000;
+        /// How far two clocks may differ, in milliseconds.
+        clock_tolerance_ms = 3_000, TOLERANCE_MS;
+        /// Messages of each class that an origin may send per second; 0 for no quota at all.
+        quota_messages_per_s = 0, COUNT;
+        /// Messages that an origin may send at once after a pause.
+        quota_message_burst = 32, 1..=1_000_000;
+        /// Bytes of data that an origin may send per second.
+        quota_bytes_per_s = 4_194_304, 1..=1_099_511_627_776;
+        /// Bytes of data that an origin may send at once after a pause.
+        quota_byte_burst = 67_108_864, 1..=1_099_511_627_776;
+        /// Origins of a class whose quotas are kept at one time.
+        quota_records = 1_024, 1..=1_000_000;
+        /// Connection slots of a node; 0 to compute them from its successors.
+        slots = 0, 0..=10_000;
+        /// Successors that a node keeps.
+        successors = 3, 0..=255;
+        /// Streams that are guaranteed to each slot, which is its floor.
+        slot_floor = 32, 0..=16_384;
+        /// Streams that all slots together may have above their floors, which is the pool.
+        slot_pool = 3_328, 0..=16_384;
+        /// Streams for mail from a node's own relay inbox.
+        inbox_share = 768, 0..=16_384;
+        /// Streams for a node's own out-of-band signalling.
+        self_share = 1_024, 0..=16_384;
+        /// Sequence numbers that a sender reserves with one write, and that one crash may skip.
+        lease_length = 64, 1..=1_000_000;
+        /// Mails that a node keeps in custody until its application takes them. One stream has at most 64 of them.
+        custody_entries = 64, 1..=4_096;
+    }
+}
+
+/// The limits of one seed.
+pub(super) fn draw(draft: &plan::Draft) -> Config {
+    let mut dice = draft.dice("engines", 0);
+    Config {
+        network_id: draft.roll(&CONFIG.network_id, &mut dice),
+        stream_capacity: draft.roll(&CONFIG.stream_capacity, &mut dice),
+        store_budget_bytes: draft.roll(&CONFIG.store_budget_bytes, &mut dice),
+        delegation_lifetime_ms: draft.roll(&CONFIG.delegation_lifetime_ms, &mut dice),
+        transaction_lifetime_ms: draft.roll(&CONFIG.transaction_lifetime_ms, &mut dice),
+        clock_tolerance_ms: draft.roll(&CONFIG.clock_tolerance_ms, &mut dice),
+        quota: quota(draft),
+        slots: slots(draft),
+        links: link_features::plan(draft),
+        mail: mail::plan(draft),
+    }
+}
+
+/// The `config` of a plan. The tuning is written only if it is not the default.
+pub(super) fn entry(draft: &plan::Draft, config: &Config) -> Entry {
+    let mut dice = draft.dice("tuning", 0);
+    let mut tuning = Tuning::default();
+    tuning.lease_length =
+        NonZero::new(draft.roll(&CONFIG.lease_length, &mut dice)).expect("its range excludes 0");
+    tuning.custody_entries =
+        NonZero::new(draft.roll(&CONFIG.custody_entries, &mut dice)).expect("its range excludes 0");
+    let entry = Entry::of(config);
+    if tuning == Tuning::default() { entry } else { entry.with_options(&tuning) }
+}
+
+/// Reads and validates the tuning of a plan.
+pub(super) fn tuning_of(plan: &plan::Plan) -> Result<Tuning, PlanError> {
+    let options = plan.config.options().map_err(|error| PlanError::wrong("config.options", error))?;
+    let tuning: Tuning = options.unwrap_or_default();
+    let check = |key: &Key, value| within(key.path, value, 1, key.range.end().unsigned_abs());
+    check(&CONFIG.lease_length, tuning.lease_length.get())?;
+    check(&CONFIG.custody_entries, tuning.custody_entries.get() as u64)?;
+    Ok(tuning)
+}
+
+/// Absent where every figure is the seed's.
+fn slots(draft: &plan::Draft) -> Option<SlotLimits> {
+    let mut dice = draft.dice("slots", 0);
+    let of_successors = SlotLimits::for_successors(draft.roll(&CONFIG.successors, &mut dice));
+    let slots = draft.roll(&CONFIG.slots, &mut dice);
+    if slots > 0 {
+        draft.unused(&[CONFIG.successors.path], "set config.slots to 0");
+    }
+    let drawn = SlotLimits {
+        slots: if slots == 0 { of_successors.slots } else { slots },
+        floor: draft.roll(&CONFIG.slot_floor, &mut dice),
+        pool: draft.roll(&CONFIG.slot_pool, &mut dice),
+        inbox: draft.roll(&CONFIG.inbox_share, &mut dice),
+        self_share: draft.roll(&CONFIG.self_share, &mut dice),
+    };
+    (drawn != SlotLimits::for_successors(DEFAULT_SUCCESSORS)).then_some(drawn)
+}
+
+fn quota(draft: &plan::Draft) -> Option<Quota> {
+    let mut dice = draft.dice("quota", 0);
+    let quota = Quota {
+        messages_per_s: draft.roll(&CONFIG.quota_messages_per_s, &mut dice),
+        message_burst: draft.roll(&CONFIG.quota_message_burst, &mut dice),
+        bytes_per_s: draft.roll(&CONFIG.quota_bytes_per_s, &mut dice),
+        byte_burst: draft.roll(&CONFIG.quota_byte_burst, &mut dice),
+        records: draft.roll(&CONFIG.quota_records, &mut dice),
+    };
+    (quota.messages_per_s > 0).then_some(quota)
+}

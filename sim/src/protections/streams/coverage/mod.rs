@@ -1,0 +1,260 @@
+//! Coverage points: places and states that a run over many seeds must reach, so that a scenario that no longer tests
+//! what it was written for is seen.
+//!
+//! Promise: every coverage point has an id, a sentence, the scenarios that must reach it and how often. It is counted once
+//! for each time that its sentence comes true, from events alone but for one that looks at the store.
+
+mod restarts;
+mod single_events;
+mod slots;
+mod stalls;
+mod stores;
+mod windows;
+
+use super::invariants::prelude::*;
+use super::model::batches::BatchPhase;
+use crate::invariants::Point;
+use crate::plan::Death;
+pub use single_events::DELEGATION_EXPIRED;
+
+macro_rules! coverage {
+    ($($name:ident = $id:literal, $scenarios:expr, $least:literal, $says:literal;)*) => {
+        /// A coverage point.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[expect(missing_docs, reason = "each coverage point's sentence is in its text")]
+        #[repr(u8)]
+        pub enum CoveragePoint {
+            $($name,)*
+        }
+
+        impl CoveragePoint {
+            const ALL: &[Self] = &[$(Self::$name,)*];
+        }
+
+        /// Every coverage point, in the order of [`CoveragePoint`].
+        pub const COVERAGE_POINTS: &[Point] = &[
+            $(Point { id: $id, says: $says, scenarios: &$scenarios, per_thousand_seeds: $least },)*
+        ];
+    };
+}
+
+coverage! {
+    ProcessSenderGathering = "death/process/sender/gathering", ["crash-mid-batch"], 50,
+        "A process crashed while sender records waited for the next batch and nothing was being written.";
+    ProcessSenderTemporaries = "death/process/sender/temporaries", ["crash-mid-batch"], 50,
+        "A process crashed while the temporary files of a batch with sender records were written and flushed.";
+    ProcessSenderRenames = "death/process/sender/renames", ["crash-mid-batch"], 50,
+        "A process crashed after all temporary files of a batch with sender records were flushed and before all were renamed.";
+    ProcessSenderDirectoryFlush = "death/process/sender/directory-flush", ["crash-mid-batch"], 50,
+        "A process crashed after all files of a batch with sender records were renamed and before the batch was durable.";
+    ProcessSenderBeforeRelease = "death/process/sender/before-release", ["crash-mid-batch"], 50,
+        "A process crashed after a batch with sender records was durable and before any of its results was returned.";
+    ProcessReceiverGathering = "death/process/receiver/gathering", ["crash-mid-batch"], 50,
+        "A process crashed while receiver records waited for the next batch and nothing was being written.";
+    ProcessReceiverTemporaries = "death/process/receiver/temporaries", ["crash-mid-batch"], 50,
+        "A process crashed while the temporary files of a batch with receiver records were written and flushed.";
+    ProcessReceiverRenames = "death/process/receiver/renames", ["crash-mid-batch"], 50,
+        "A process crashed after all temporary files of a batch with receiver records were flushed and before all were renamed.";
+    ProcessReceiverDirectoryFlush = "death/process/receiver/directory-flush", ["crash-mid-batch"], 50,
+        "A process crashed after all files of a batch with receiver records were renamed and before the batch was durable.";
+    ProcessReceiverBeforeRelease = "death/process/receiver/before-release", ["crash-mid-batch"], 50,
+        "A process crashed after a batch with receiver records was durable and before any of its results was returned.";
+    PowerSenderGathering = "death/power/sender/gathering", ["crash-mid-batch"], 50,
+        "The power failed while sender records waited for the next batch and nothing was being written.";
+    PowerSenderTemporaries = "death/power/sender/temporaries", ["crash-mid-batch"], 50,
+        "The power failed while the temporary files of a batch with sender records were written and flushed.";
+    PowerSenderRenames = "death/power/sender/renames", ["crash-mid-batch"], 50,
+        "The power failed after all temporary files of a batch with sender records were flushed and before all were renamed.";
+    PowerSenderDirectoryFlush = "death/power/sender/directory-flush", ["crash-mid-batch"], 50,
+        "The power failed after all files of a batch with sender records were renamed and before the batch was durable.";
+    PowerSenderBeforeRelease = "death/power/sender/before-release", ["crash-mid-batch"], 50,
+        "The power failed after a batch with sender records was durable and before any of its results was returned.";
+    PowerReceiverGathering = "death/power/receiver/gathering", ["crash-mid-batch"], 50,
+        "The power failed while receiver records waited for the next batch and nothing was being written.";
+    PowerReceiverTemporaries = "death/power/receiver/temporaries", ["crash-mid-batch"], 50,
+        "The power failed while the temporary files of a batch with receiver records were written and flushed.";
+    PowerReceiverRenames = "death/power/receiver/renames", ["crash-mid-batch"], 50,
+        "The power failed after all temporary files of a batch with receiver records were flushed and before all were renamed.";
+    PowerReceiverDirectoryFlush = "death/power/receiver/directory-flush", ["crash-mid-batch"], 50,
+        "The power failed after all files of a batch with receiver records were renamed and before the batch was durable.";
+    PowerReceiverBeforeRelease = "death/power/receiver/before-release", ["crash-mid-batch"], 50,
+        "The power failed after a batch with receiver records was durable and before any of its results was returned.";
+    DeathWhileOpening = "death/while-opening", ["crash-mid-batch"], 1,
+        "A node died after it had booted and before its store was open.";
+    FailedWithAnother = "batch/failed-with-another-gathering", ["crash-mid-batch"], 50,
+        "A batch failed while transitions were already waiting for the next one.";
+    FailedBatchLanded = "store/failed-batch-landed", ["crash-mid-batch"], 1,
+        "A batch failed, but one of its records was on the disk all the same.";
+    OpenMarked = "open/marked-unmarked-record", ["crash-mid-batch"], 1,
+        "A node opened its store, found a record without its marker, and created the marker.";
+    OpenRemovedTemporary = "open/removed-temporary", ["crash-mid-batch"], 1,
+        "A node opened its store and removed a temporary file that was left from before a crash.";
+    LeaseGap = "lease/gap-after-crash", ["crash-mid-batch"], 1,
+        "After a restart a node skipped sequence numbers of a stream.";
+    ReplayAfterRestart = "replay/refused-after-restart", ["crash-mid-batch"], 1,
+        "A message that a node had dispatched before its restart came again and was refused as a replay.";
+    FrameReordered = "frame/reordered-within-class", ["lane-interleaving"], 1,
+        "A frame was delivered after one that its lane had sent later.";
+    WindowLate = "window/late", ["lane-interleaving"], 1,
+        "A transaction was admitted below the highest sequence of its window, in a slot that was still empty.";
+    AdvanceOverGap = "window/advance-over-gap", ["lane-interleaving"], 1,
+        "A window moved on past a sequence number that had not arrived.";
+    StalledHandlerPassed = "lane/stalled-while-others-moved", ["lane-interleaving"], 1,
+        "A handler finished a message while the handler of another class at the same node was stalled with work to do.";
+    StalledChannelPassed = "channel/stalled-while-others-moved", ["lane-interleaving"], 1,
+        "A frame was sent and delivered while another channel between the same two nodes was stalled.";
+    ClockBack = "clock/stepped-back", ["skewed-clocks"], 1,
+        "A wall clock was set to an earlier time.";
+    BootClockCorrected = "clock/wrong-at-boot-corrected", ["skewed-clocks"], 1,
+        "A wall clock that was wrong at boot was corrected.";
+    BootBeforeEarlierLife = "clock/boot-before-earlier-life", ["skewed-clocks"], 1,
+        "A node booted with its wall clock at an earlier time than at its previous boot.";
+    StreamRetired = "stream/retired", ["skewed-clocks"], 1,
+        "A stream was removed because everything that it had admitted had expired.";
+    CustodyRefused = "custody/65th-delivery", ["custody-stall"], 1,
+        "Mail was refused because custody was full.";
+    CustodyFull = "custody/stall-begun", ["custody-stall"], 1,
+        "Custody became full.";
+    CustodyOver = "custody/stall-ended", ["custody-stall"], 1,
+        "Custody was full, and then had room again.";
+    CustodyExpired = "custody/expired", ["custody-stall"], 1,
+        "Mail in custody expired before the application took it.";
+    RedeliveredBelow = "custody/redelivered-below-window", ["custody-churn"], 1,
+        "Mail in custody was dispatched again, though its sequence number lay below the window of its stream.";
+    DiedBeforeTaking = "custody/died-before-taking", ["custody-churn"], 1,
+        "A node died before the application had taken mail that was dispatched to it.";
+    InboxShareMet = "inbox/share-met", ["mail-flood"], 1,
+        "A new stream was refused because the relay inbox had used up its share of the table.";
+    DelegationExpired = "delegation/expired-refused", ["skewed-clocks"], 1,
+        "A transaction was refused because its delegation had expired by the clock of the node that verified it.";
+    LinkWindowUsed = "link/window-used", ["link-generations"], 1_000,
+        "A transaction was admitted by a window that its connection keeps in memory.";
+    LinkGenerationEnded = "link/generation-ended-with-window", ["link-generations"], 500,
+        "After a reconnect, a new window in memory admitted a transaction of a stream that the old connection had a window for.";
+    LinkLocalRelayed = "link/relayed-copy-of-link-local", ["link-generations"], 500,
+        "A transaction of the namespace came over a relay or a closed connection, and was judged by the window on disk.";
+    SecondActRefused = "namespace/second-act-refused", ["link-generations"], 500,
+        "The namespace received a payload that it had already acted on, and did not act again.";
+    OtherEpochRefused = "namespace/other-epoch-refused", ["link-generations"], 1,
+        "The namespace received a payload that was meant for it before its restart, and did not act on it.";
+    DroppedAfterAdmission = "mailbox/dropped-after-admission", ["link-generations"], 1,
+        "A transaction was admitted but not dispatched, because the mailbox of the application was full.";
+    ReferenceSent = "reference/sent", ["reference-misses"], 1_000,
+        "A frame was sent with a reference to a delegation instead of the delegation itself.";
+    ReferenceResolved = "reference/resolved", ["reference-misses"], 1_000,
+        "A receiver found the delegations that a frame referred to.";
+    ReferenceDisclaimed = "reference/disclaimed", ["reference-misses"], 100,
+        "A receiver had no room to keep a delegation and told the sender so.";
+    ReferenceMissed = "reference/missed", ["reference-misses"], 1,
+        "A frame was dropped because its receiver no longer kept a delegation that it referred to.";
+    ChunksReassembled = "chunk/reassembled", ["chunked-transfers"], 1_000,
+        "A message was put together from its chunks.";
+    PartialExpired = "chunk/partial-expired", ["chunked-transfers"], 1,
+        "A message expired while some of its chunks were missing.";
+    TombstoneOverflow = "chunk/tombstone-overflow", ["chunked-transfers"], 1,
+        "A node forgot too early that it had put a message together from chunks, because there were too many such messages.";
+    ClaimCut = "slots/claim-cut-by-another-flooder", ["origin-flood"], 500,
+        "A new stream was refused at the fair share of its slot, which was smaller because another slot used the pool too.";
+    PoolFull = "slots/pool-full", ["origin-flood"], 100,
+        "A new stream was refused because the slots above their floors had used up the pool.";
+    FloorCrossed = "slots/floor-crossed", ["origin-flood"], 500,
+        "A slot went above its floor.";
+    SelfShareMet = "slots/self-share-met", ["origin-flood"], 100,
+        "An out-of-band signal was refused because the node had used up its own share of the table.";
+    TableFull = "slots/table-full", ["sender-table-full"], 100,
+        "A new stream was refused because the whole table was full.";
+    SlotInheritedDirty = "slots/inherited-dirty", ["connection-rotation", "newcomer-after-rotation"], 500,
+        "A new connection got a slot that was still charged with streams from before.";
+    QuotaMessages = "quota/message-bound-met", ["quota-burst"], 500,
+        "A message was refused because its origin had used up its quota of messages.";
+    QuotaBytes = "quota/byte-bound-met", ["quota-burst"], 100,
+        "A message was refused because its origin had used up its quota of bytes.";
+    QuotaRecords = "quota/record-bound-met", ["quota-burst"], 100,
+        "A message was refused because there was no room to keep a quota for its origin.";
+    QuotaVictim = "quota/victim-evicted", ["quota-burst"], 100,
+        "The quota record of a new origin replaced one that had recovered completely.";
+    RelayedThrice = "ring/relayed-thrice", ["ring-churn"], 100,
+        "A message took its fourth hop on the ring.";
+    StaleHop = "ring/stale-hop", ["ring-churn"], 1_000,
+        "A member forwarded a message by an outdated view of the ring.";
+    LeftWithHandOff = "ring/left-with-hand-off", ["ring-churn"], 1_000,
+        "A member left the ring and handed over what it was responsible for.";
+    LeftWithoutHandOff = "ring/left-without-hand-off", ["ring-churn"], 1_000,
+        "A member left the ring without telling the others.";
+    Rejoined = "ring/rejoined", ["ring-churn"], 1_000,
+        "A node that had left the ring joined it again, with its old store.";
+    RetiredUnderWay = "ring/retired-under-way", ["ring-churn"], 20,
+        "A working connection was closed while something was under way on it.";
+    SelfCharged = "ring/self-charged", ["ring-churn"], 1_000,
+        "An out-of-band signal arrived, which counts towards the node's own share of the table.";
+    MailHandedOff = "ring/mail-handed-off", ["ring-churn"], 100,
+        "A member took over the mail of an absent node, because the ring had changed.";
+    AdversaryRelayed = "ring/adversary-relayed", ["ring-churn"], 1_000,
+        "A member relayed a frame of an attacker.";
+    NoRoute = "ring/no-route", ["ring-churn"], 1_000,
+        "A message was lost because no member nearer to its destination was known.";
+    HopBudgetSpent = "ring/hop-budget", ["ring-churn"], 100,
+        "A message was lost because it had used up its hops.";
+    RecordRemoved = "store/record-removed", ["bad-records"], 700,
+        "A record was removed, and the node reported it as missing when it opened its store.";
+    MissingRefused = "store/missing-refused", ["bad-records"], 5_000,
+        "A call was refused because the record of its stream was missing.";
+    MarkerRemoved = "store/marker-removed", ["bad-records"], 250,
+        "The marker of a record was removed, and the node created a marker again when it opened its store.";
+    RecordRenamed = "store/record-renamed", ["bad-records"], 230,
+        "A record took the file name of another, and the node reported a misfiled record when it opened its store.";
+    RecordInUpperCase = "store/record-in-upper-case", ["bad-records"], 150,
+        "A record's file name was changed to upper case, and the node reported a missing record when it opened its store.";
+    RecordsSwapped = "store/records-swapped", ["bad-records"], 250,
+        "Two records changed places, and the node reported a misfiled record when it opened its store.";
+    RecordTruncated = "store/record-truncated", ["bad-records"], 700,
+        "A record was cut short, and the node reported an undecodable record when it opened its store.";
+    BitFlipped = "store/record-bit-flipped", ["bad-records"], 450,
+        "A bit of a record was flipped, and the node reported an undecodable record when it opened its store.";
+    RecordUnreadable = "store/record-unreadable", ["bad-records"], 230,
+        "A sector of a record went bad, and the node reported an unreadable record when it opened its store.";
+    ScanFailed = "store/scan-failed", ["bad-records"], 300,
+        "A node could not open its store because of an error of the disk.";
+    BudgetLowered = "store/budget-lowered", ["bad-records"], 240,
+        "A node could not open its store, because it held more than its lowered budget.";
+    StoreRemoved = "store/store-removed", ["bad-records", "operator-clear", "hard-cutover"], 190,
+        "A store was removed, and its node found nothing when it opened it.";
+    AdmittedAgain = "store/admitted-again-after-clear", ["operator-clear"], 1_000,
+        "A message was admitted a second time after the receiver's record of its stream had been removed.";
+    SenderBeganAgain = "store/sender-began-again-after-clear", ["operator-clear"], 1_300,
+        "A sender signed sequence 0 again after the record of its stream had been removed.";
+    RecordWithoutCharge = "store/record-without-charge", ["hard-cutover"], 1_400,
+        "A node opened its store and reported a record of an older build, which charged streams to nobody.";
+    SharedSnapshot = "store/shared-snapshot", ["hard-cutover"], 700,
+        "A node opened its store and reported the snapshot of all streams that an older build had written.";
+    RetirementCut = "retirement/cut-by-a-death", ["retirement"], 370,
+        "A node died while a batch that removes expired streams was not durable yet.";
+    RetirementUndone = "retirement/undone-with-its-batch", ["retirement"], 200,
+        "A batch that removes expired streams failed.";
+    RetiredBeganAgain = "retirement/began-again", ["retirement"], 8_000,
+        "A stream that had been removed as expired admitted a transaction again.";
+    TwoAtOnce = "allocator/two-at-once", ["two-allocators"], 1_000,
+        "Two running copies of a node signed the same sequence number.";
+    CustodyReset = "custody/stall-ended-by-reset", ["custody-stall-reset"], 900,
+        "Mail was admitted again after the store had been removed while custody was full.";
+}
+
+impl CoveragePoint {
+    /// That of a death. These stand first, by kind, role and phase.
+    pub(super) const fn of_death(death: Death, is_receiver: bool, phase: BatchPhase) -> Self {
+        let phases = BatchPhase::BeforeRelease as usize + 1;
+        Self::ALL[(death as usize * 2 + is_receiver as usize) * phases + phase as usize]
+    }
+}
+
+/// What counts coverage points in one run.
+pub(super) fn monitors() -> Vec<Box<dyn Monitor>> {
+    vec![
+        Box::new(single_events::SingleEvents),
+        Box::new(restarts::Lives::default()),
+        Box::new(windows::Windows::default()),
+        Box::new(slots::Slots::default()),
+        Box::new(stores::Stores::default()),
+        Box::new(stalls::Stalls::default()),
+    ]
+}

@@ -1,0 +1,102 @@
+//! Coverage points that one event shows by itself.
+
+use crate::protections::streams::event::Freed;
+use crate::protections::streams::invariants::prelude::*;
+use groundhog_engine::host::observe::Step;
+use groundhog_engine::streams::events::{CustodyChange, CustodyStall};
+use groundhog_engine::streams::slots::CapacityLimit;
+
+/// The reason of `Event::Seen { event: &Seen::Unverified }` for a delegation that has expired by the verifier's clock.
+pub const DELEGATION_EXPIRED: &str = "delegation-expired";
+
+/// See the module.
+#[derive(Default)]
+pub struct SingleEvents;
+
+impl Monitor for SingleEvents {
+    reads!(
+        World { ClockSet NotSent FrameLost }
+        Seen { Unverified Answered Link Relayed Routed Arrived Left HandedOff ConnectionRetired }
+        Commit { Step LoadFailed }
+        Engine { Retired LimitMet Custody CustodyStall }
+    );
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        found.reached(match event {
+            Event::World(World::ClockSet { from, to, .. }) if to < from => Point::ClockBack,
+            Event::World(World::NotSent { cause: LossCause::NO_ROUTE, .. }) => Point::NoRoute,
+            Event::World(World::NotSent { cause: LossCause::HOP_BUDGET, .. }) => Point::HopBudgetSpent,
+            Event::World(World::FrameLost { cause: LossCause::REFERENCE_MISS, .. }) => Point::ReferenceMissed,
+            Event::World(_) => return,
+            Event::Seen(event) => match event {
+                Seen::Link { event, .. } => return of_link(event, found),
+                Seen::Routed { hops, stale, .. } => {
+                    found.reached_if(*stale, Point::StaleHop);
+                    return found.reached_if(*hops == 4, Point::RelayedThrice);
+                }
+                Seen::Arrived { message, introducer, .. } => {
+                    let has_namespace = now.plan.config.links.namespace.is_some() && now.link.is_none();
+                    let burst = message.filter(|_| has_namespace).and_then(|message| now.burst(message));
+                    let of_namespace = burst.is_some_and(|(_, burst)| burst.envelopes > 0);
+                    found.reached_if(of_namespace, Point::LinkLocalRelayed);
+                    return found.reached_if(*introducer == Introducer::Own, Point::SelfCharged);
+                }
+                Seen::Unverified { reason: DELEGATION_EXPIRED, .. } => Point::DelegationExpired,
+                Seen::Answered { answer: Answer::Refused(reason), .. } => match *reason {
+                    "message-rate-exhausted" => Point::QuotaMessages,
+                    "byte-rate-exhausted" => Point::QuotaBytes,
+                    "quota-table-capacity-exhausted" => Point::QuotaRecords,
+                    _ => return,
+                },
+                Seen::Relayed { message: None, .. } => Point::AdversaryRelayed,
+                Seen::Left { hand_off: true, .. } => Point::LeftWithHandOff,
+                Seen::Left { .. } => Point::LeftWithoutHandOff,
+                Seen::HandedOff { mails: 1.., .. } => Point::MailHandedOff,
+                Seen::ConnectionRetired { freed: Freed { under_way: 1.., .. }, .. } => Point::RetiredUnderWay,
+                _ => return,
+            },
+            Event::Engine { event: Report::Commit(event), .. } => match event {
+                CommitEvent::Step { step: Step::OpenMarked, .. } => Point::OpenMarked,
+                CommitEvent::Step { step: Step::OpenTemporaryRemoved, .. } => Point::OpenRemovedTemporary,
+                CommitEvent::LoadFailed { reason: "disk" } => Point::ScanFailed,
+                _ => return,
+            },
+            Event::Engine { event: Report::Own(event), .. } => match event {
+                EngineEvent::Retired { .. } => Point::StreamRetired,
+                EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. } => Point::CustodyExpired,
+                EngineEvent::CustodyStall { stall, .. } => match stall {
+                    CustodyStall::Full { .. } => Point::CustodyFull,
+                    CustodyStall::Refused { .. } => Point::CustodyRefused,
+                    CustodyStall::Over => Point::CustodyOver,
+                },
+                EngineEvent::LimitMet { introducer, limit, .. } => match limit {
+                    CapacityLimit::Claim { over_floor: 2.., .. } => Point::ClaimCut,
+                    CapacityLimit::Pool { .. } => Point::PoolFull,
+                    CapacityLimit::Table { .. } => Point::TableFull,
+                    CapacityLimit::Inbox { .. } => Point::InboxShareMet,
+                    _ if *introducer == Introducer::Own => Point::SelfShareMet,
+                    // A slot alone at its claim has filled the pool, and only a node without one has nothing above the floors.
+                    _ => return,
+                },
+                _ => return,
+            },
+        });
+    }
+}
+
+fn of_link(event: &LinkEvent, found: &mut Found) {
+    found.reached(match *event {
+        LinkEvent::Acted { refused: Some("already-acted"), .. } => Point::SecondActRefused,
+        LinkEvent::Acted { refused: Some("other-epoch"), .. } => Point::OtherEpochRefused,
+        LinkEvent::Referenced { .. } => Point::ReferenceSent,
+        LinkEvent::Resolved { .. } => Point::ReferenceResolved,
+        LinkEvent::Told { known: false, .. } => Point::ReferenceDisclaimed,
+        LinkEvent::Dropped { .. } => Point::DroppedAfterAdmission,
+        LinkEvent::Chunk { outcome, expired, overflowed, .. } => {
+            found.reached_if(outcome == "complete", Point::ChunksReassembled);
+            found.reached_if(expired > 0, Point::PartialExpired);
+            return found.reached_if(overflowed > 0, Point::TombstoneOverflow);
+        }
+        LinkEvent::Acted { .. } | LinkEvent::Told { .. } => return,
+    });
+}

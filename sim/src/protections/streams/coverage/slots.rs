@@ -1,0 +1,48 @@
+//! Coverage points of slots and quotas: whose charges and records others met.
+
+use crate::protections::streams::invariants::prelude::*;
+
+/// What is known of a node.
+#[derive(Default)]
+pub struct Node {
+    /// Slots above their floors when they were last looked at.
+    over: BTreeSet<Introducer>,
+    /// Streams that were charged to quotas in this life, by class.
+    charged: [FxHashSet<StreamKey>; 4],
+}
+
+/// See the module.
+pub type Slots = PerNode<Node>;
+
+impl Monitor for Slots {
+    reads!(World { Booted } Seen { ConnectionAdmitted Answered } Engine { Quota });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        match *event {
+            Event::World(World::Booted { node, .. }) => self.at(node).charged = Default::default(),
+            Event::Engine { node, event: Report::Own(EngineEvent::Quota { stream, charge, .. }), .. } => {
+                let charged = &mut self.at(node).charged[stream.class.index()];
+                let is_new = charge.refused.is_none() && charged.insert(stream);
+                let records = now.plan.config.quota.map_or(usize::MAX, |quota| quota.records as usize);
+                found.reached_if(is_new && charged.len() > records, Point::QuotaVictim);
+            }
+            Event::Seen(Seen::ConnectionAdmitted { node, slot, .. }) => {
+                let charged =
+                    now.slots.get(node).and_then(|slots| slots.surely().get(&Introducer::Slot(slot)));
+                found.reached_if(charged.is_some_and(|charged| *charged > 0), Point::SlotInheritedDirty);
+            }
+            Event::Seen(Seen::Answered { node, answer: Answer::Verdict(VerdictKind::First), .. }) => {
+                let floor = u64::from(now.limits.floor);
+                let charged = now.slots.get(node).into_iter().flat_map(|slots| slots.surely());
+                let is_over = |(introducer, charged): &(&Introducer, &u64)| {
+                    matches!(introducer, Introducer::Slot(_)) && **charged > floor
+                };
+                let over: BTreeSet<_> = charged.filter(is_over).map(|(introducer, _)| *introducer).collect();
+                let before = &mut self.at(node).over;
+                found.reached_if(!over.is_subset(before), Point::FloorCrossed);
+                *before = over;
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! `streams/conservation`: sent = dispatched + lost, each loss with exactly one cause, and nothing unexplained at the end.
+
+use super::prelude::*;
+use crate::protections::streams::model::deliveries::Ending;
+
+/// The tolerated deviation that stands for messages whose caller gave up.
+pub const CANCELLED_CALLER: &str = "cancelled-caller";
+
+/// See the module.
+#[derive(Default)]
+pub struct Conservation;
+
+impl Monitor for Conservation {
+    reads!();
+
+    fn event(&mut self, _: &Event<'_>, _: &Now<'_>, _: &mut Found) {}
+
+    fn end(&mut self, now: &Now<'_>, found: &mut Found) {
+        let mut unexplained = Vec::new();
+        for (message, ending) in now.fates.endings() {
+            if ending != Ending::NotIntended {
+                found.checked();
+            }
+            match ending {
+                Ending::Unexplained => unexplained.push(message),
+                Ending::Lost(LossCause::CALLER_GONE) => found.tolerated(CANCELLED_CALLER),
+                Ending::NotIntended | Ending::Dispatched | Ending::Held | Ending::Lost(_) => {}
+            }
+        }
+        if let Some(first) = unexplained.first() {
+            let saw = format!(
+                "message {first} was neither dispatched nor lost for a known cause; {} such in all",
+                unexplained.len()
+            );
+            found.broken(None::<NodeId>, saw);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::event::{Seen, World};
+    use crate::protections::streams::invariants::fake::{Ledger, message, plan_of_a_burst, transaction};
+    use crate::units::{Life, NodeId};
+    use groundhog_engine::streams::key::Class;
+    use groundhog_engine::streams::window::VerdictKind;
+
+    fn intended(ledger: &mut Ledger, ordinal: u32) {
+        let (node, to, class) = (NodeId(1), NodeId(3), Class::Application);
+        ledger.event(&Event::World(World::Intended {
+            message: message(ordinal),
+            node,
+            to,
+            lane: class.into(),
+        }));
+    }
+
+    #[test]
+    fn every_message_is_dispatched_or_lost_by_a_cause() {
+        let mut ledger = Ledger::over(Conservation::ID, plan_of_a_burst(1, 3, 3));
+        ledger.restarted(1);
+        (0..3).for_each(|ordinal| intended(&mut ledger, ordinal));
+        let sent = transaction(1, 3, 0, 1);
+        let verdict = VerdictKind::First;
+        let (message_0, node, life) = (Some(message(0)), NodeId(3), Life(0));
+        let (intended_ns, sent_ns) = (0, 0);
+        ledger.event(&Event::Seen(Seen::Dispatched {
+            message: message_0,
+            node,
+            life,
+            transaction: sent,
+            verdict,
+            intended_ns,
+            sent_ns,
+        }));
+        ledger.event(&Event::World(World::NotSent {
+            message: message(1),
+            node: NodeId(1),
+            cause: LossCause::CALLER_GONE,
+        }));
+        let saw = ledger.finish();
+        assert_eq!(saw, ["message 0#2 was neither dispatched nor lost for a known cause; 1 such in all"]);
+    }
+
+    #[test]
+    fn a_caller_that_gave_up_is_a_counted_deviation() {
+        let mut ledger = Ledger::over(Conservation::ID, plan_of_a_burst(1, 3, 1));
+        intended(&mut ledger, 0);
+        ledger.event(&Event::World(World::NotSent {
+            message: message(0),
+            node: NodeId(1),
+            cause: LossCause::CALLER_GONE,
+        }));
+        let (saw, deviations) = ledger.finish_with_deviations();
+        assert_eq!((saw.len(), deviations.get(CANCELLED_CALLER)), (0, Some(&1)));
+    }
+}

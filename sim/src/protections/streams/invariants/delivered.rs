@@ -1,0 +1,291 @@
+//! `streams/delivered`: what is intended once every fault has ended is dispatched by the end of the run.
+//!
+//! Judged are messages between two nodes that are ready, as is a relay between them, when they are intended. What a
+//! message may still be lost by is what is no fault: frames lost by a link that always loses some, a caller that gives
+//! up, a typed refusal, and, on a way through a relay, a window that other copies of its stream have moved on.
+
+use super::deviations::TWO_ALLOCATORS;
+use super::licences::Licences;
+use super::lifespan::CLOCK_TOLERANCE_MS;
+use super::prelude::*;
+use crate::plan::{Fault, FaultKind};
+use crate::protections::streams::model::deliveries::{Ending, STILL_HELD};
+use crate::protections::streams::world::SET_UP_BEFORE_MS;
+
+/// The tolerated deviation that stands for honest delegations that a wrong clock made look expired or unborn.
+pub const EXPIRED_BY_CLOCK: &str = "expired-by-clock";
+
+/// The tolerated deviation that stands for what a cleared sender's stream signs below its receiver's window.
+pub const CLEARED_SENDER: &str = "cleared-sender";
+
+/// A batch that failed at the last moment takes what gathers on top of it along until it is undone: some disk operations.
+const SETTLING_NS: u64 = 10_000_000;
+
+/// A message that must be dispatched.
+struct Due {
+    message: MessageId,
+    ends: Ends,
+    intended: SimTime,
+    relay: Option<NodeId>,
+}
+
+/// See the module.
+#[derive(Default)]
+pub struct Delivered {
+    /// When every fault had ended, and what the last ones did was undone.
+    settled: Option<SimTime>,
+    due: Vec<Due>,
+    /// Messages that failed while their node's store was at its byte budget.
+    over_budget: BTreeSet<MessageId>,
+    /// When and why each message last failed verification or reassembly.
+    rejected: BTreeMap<MessageId, (SimTime, &'static str)>,
+}
+
+impl Delivered {
+    /// Whether the specification requires the rejection that the message met before its admission.
+    fn is_rightly_rejected(&self, due: &Due, plan: &Plan, found: &mut Found) -> bool {
+        let Some(&(at, reason)) = self.rejected.get(&due.message) else { return false };
+        let (from, to, _) = due.ends;
+        // On a ring, any member may sign and verify a hop.
+        let is_on_path =
+            |node: &NodeId| plan.ring.is_some() || [Some(from), Some(to), due.relay].contains(&Some(*node));
+        let path: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).filter(is_on_path).collect();
+        // How far clocks must differ for the rejection to be right.
+        let at_ms = at.as_us().div_ceil(1_000);
+        let margin_ms = match reason {
+            "too-many-messages" | "peer-full" | "reassembly-full" => {
+                return plan.config.links.chunks.is_some();
+            }
+            "expired" => {
+                (due.intended.as_us() / 1_000 + plan.config.transaction_lifetime_ms).saturating_sub(at_ms)
+            }
+            "delegation-expired" => {
+                let signers = path.iter().filter(|node| **node != to);
+                let ends_ms = signers.map(|signer| delegation_end_ms(*signer, due.intended, plan));
+                ends_ms.min().unwrap_or(u64::MAX).saturating_sub(at_ms)
+            }
+            "from-the-future" | "delegation-not-yet" => CLOCK_TOLERANCE_MS,
+            _ => return false,
+        };
+        if margin_ms == 0 {
+            return true;
+        }
+        let skew_ms = path.iter().map(|node| clock_error_ms(*node, at, plan)).fold(0, u64::saturating_add);
+        if skew_ms >= margin_ms {
+            found.tolerated(EXPIRED_BY_CLOCK);
+        }
+        skew_ms >= margin_ms
+    }
+}
+
+/// When the delegation that `signer` uses at `at` expires, in milliseconds since the run began.
+fn delegation_end_ms(signer: NodeId, at: SimTime, plan: &Plan) -> u64 {
+    let lifetime_ms = plan.config.delegation_lifetime_ms;
+    let mut earlier = plan.actions.iter().rev().filter(|action| action.at_us <= at.as_us());
+    match earlier.find(|action| action.node == signer && matches!(action.act, Act::RotateDelegatee {})) {
+        Some(rotation) => rotation.at_us / 1_000 + lifetime_ms,
+        None => lifetime_ms.saturating_sub(SET_UP_BEFORE_MS),
+    }
+}
+
+/// Whether what a message was lost by is no fault of the protection.
+fn is_no_fault(due: &Due, cause: LossCause, plan: &Plan, found: &mut Found) -> bool {
+    let (from, to, _) = due.ends;
+    let is_end = |node: NodeId| [from, to].contains(&node);
+    let deviation = match cause {
+        LossCause::CALLER_GONE | LossCause::REFUSED | LossCause::LANE_FULL => return true,
+        LossCause::DROP_AFTER_ADMISSION => return plan.config.links.mailbox_messages > 0,
+        LossCause::LINK_LOSS => {
+            let mut links = plan.links.iter().filter(|link| is_end(link.a) || is_end(link.b));
+            let on_ring = plan.ring.as_ref().is_some_and(|ring| ring.links.loss_per_mille > 0);
+            return on_ring || links.any(|link| link.loss_per_mille > 0);
+        }
+        LossCause::VERDICT if is_cleared(due.ends, plan) => CLEARED_SENDER,
+        // What it signs may be known already.
+        LossCause::VERDICT if Licences::of(plan).has_two_allocators(from) => TWO_ALLOCATORS,
+        LossCause::VERDICT => {
+            return plan.actions.iter().any(|action| match &action.act {
+                Act::Send(burst) => (action.node, burst.to, burst.class) == due.ends && burst.is_relayed(),
+                _ => false,
+            });
+        }
+        LossCause::FAILED_BATCH => {
+            let mut acts = plan.store_acts().filter(|(_, node, ..)| is_end(*node));
+            return plan.profile.disk_capacity_bytes > 0
+                || acts.any(|(_, _, act, stopped_us)| *act == StoreAct::RemoveStore && stopped_us == 0);
+        }
+        // Greedy hops pass each member once at most: a budget of one less than there are members is never spent.
+        LossCause::HOP_BUDGET => {
+            let enough = plan.nodes.len() - 1;
+            return plan.ring.as_ref().is_some_and(|ring| usize::from(ring.hop_budget) < enough);
+        }
+        // A member whose slots are all taken cannot connect to its successors.
+        LossCause::NO_ROUTE => {
+            return plan.ring.is_some()
+                && usize::from(plan.config.slot_limits().slots) < plan.nodes.len() - 1;
+        }
+        _ => return false,
+    };
+    found.tolerated(deviation);
+    true
+}
+
+/// Whether an act of the plan takes the record of the message's sender away.
+fn is_cleared((from, to, class): Ends, plan: &Plan) -> bool {
+    plan.store_acts().any(|(_, node, act, _)| match act {
+        StoreAct::Clear { of } => {
+            of.table == Table::Sender && (of.origin, of.destination, of.class) == (from, to, class)
+        }
+        StoreAct::RemoveStore => node == from,
+        _ => false,
+    })
+}
+
+/// An upper bound on the error of a node's wall clock until `at`. There is none if the plan has a fault of that clock.
+fn clock_error_ms(node: NodeId, at: SimTime, plan: &Plan) -> u64 {
+    let is_of_clock = |fault: &Fault| matches!(fault.kind, FaultKind::Clock { node: of, .. } if of == node);
+    if plan.faults.iter().any(is_of_clock) {
+        return u64::MAX;
+    }
+    let clock = &plan.nodes[node.index()].clock;
+    let drift_ms = (at.as_us() / 1_000 * u64::from(clock.drift_ppm.unsigned_abs())).div_ceil(1_000_000);
+    clock.offset_ms.unsigned_abs() + clock.wrong_at_boot_ms.unsigned_abs() + drift_ms
+}
+
+impl Monitor for Delivered {
+    reads!(World { Quiesced Intended } Seen { Unverified Answered ReserveAnswered });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        match event {
+            Event::World(World::Quiesced) => {
+                // On a ring, until every view has been renewed.
+                let passes_ns = now.plan.ring.as_ref().map_or(0, |ring| 2 * ring.maintenance_ms * 1_000_000);
+                self.settled = Some(now.at.plus_ns(SETTLING_NS.max(passes_ns)));
+            }
+            Event::World(World::Intended { message, node, to, lane })
+                if self.settled.is_some_and(|settled| settled <= now.at) =>
+            {
+                let relay = now.burst(*message).and_then(|(_, burst)| burst.via);
+                if [Some(*node), Some(*to), relay].into_iter().flatten().all(|node| now.ready.contains(&node))
+                {
+                    let (message, ends) = (*message, (*node, *to, (*lane).into()));
+                    self.due.push(Due { message, ends, intended: now.at, relay });
+                } else {
+                    found.skipped();
+                }
+            }
+            Event::World(World::Intended { .. }) if self.settled.is_some() => found.skipped(),
+            Event::Seen(Seen::Unverified { message: Some(message), reason, .. })
+                if self.settled.is_some() =>
+            {
+                self.rejected.insert(*message, (now.at, reason));
+            }
+            Event::Seen(Seen::Answered {
+                message: Some(message), node, answer: Answer::FailedBatch, ..
+            })
+            | Event::Seen(Seen::ReserveAnswered { message, node, refusal: Some(_), .. })
+                if self.settled.is_some()
+                    && now.budget.may_exceed(*node, now.plan.config.store_budget_bytes, now.view) =>
+            {
+                self.over_budget.insert(*message);
+            }
+            _ => {}
+        }
+    }
+
+    fn end(&mut self, now: &Now<'_>, found: &mut Found) {
+        for due in std::mem::take(&mut self.due) {
+            found.checked();
+            let lost_by = match now.fates.ending(due.message) {
+                Ending::NotIntended | Ending::Dispatched => continue,
+                Ending::Held => STILL_HELD,
+                Ending::Lost(LossCause::UNVERIFIED) if self.is_rightly_rejected(&due, &now.plan, found) => {
+                    continue;
+                }
+                Ending::Lost(LossCause::FAILED_BATCH) if self.over_budget.contains(&due.message) => continue,
+                Ending::Lost(cause) if is_no_fault(&due, cause, &now.plan, found) => continue,
+                Ending::Lost(cause) => cause.id(),
+                Ending::Unexplained => "no known cause",
+            };
+            let Due { message, ends: (from, to, class), .. } = due;
+            let saw = "was not dispatched, though it was due after all faults had ended";
+            found.broken(to, format!("{class} message {message} from {from} to {to} {saw}: {lost_by}"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::Config;
+    use crate::protections::streams::event::Seen;
+    use crate::protections::streams::invariants::fake::{Ledger, message, plan_of_a_burst, transaction};
+    use groundhog_engine::streams::window::VerdictKind;
+
+    fn after_quiescence(ending: impl FnOnce(&mut Ledger)) -> Vec<String> {
+        of_plan(plan_of_a_burst(1, 3, 3), ending)
+    }
+
+    fn of_plan(plan: crate::plan::Plan, ending: impl FnOnce(&mut Ledger)) -> Vec<String> {
+        let mut ledger = Ledger::over(Delivered::ID, plan);
+        ledger.restarted(1);
+        ledger.restarted(3);
+        let (node, to, class) = (NodeId(1), NodeId(3), Class::Application);
+        ledger.event(&Event::World(World::Intended { message: message(0), node, to, lane: class.into() }));
+        ledger.event(&Event::World(World::Quiesced));
+        ledger.event(&Event::World(World::Intended { message: message(2), node, to, lane: class.into() }));
+        ledger.wait_us(SETTLING_NS / 1_000);
+        ledger.event(&Event::World(World::Intended { message: message(1), node, to, lane: class.into() }));
+        ending(&mut ledger);
+        ledger.finish()
+    }
+
+    #[test]
+    fn a_message_of_quiet_times_is_dispatched_or_lost_by_no_fault() {
+        let sent = transaction(1, 3, 0, 1);
+        let dispatched = |ledger: &mut Ledger| {
+            let (message, node, life) = (Some(message(1)), NodeId(3), ledger.life(3));
+            let verdict = VerdictKind::First;
+            ledger.event(&Event::Seen(Seen::Dispatched {
+                message,
+                node,
+                life,
+                transaction: sent,
+                verdict,
+                intended_ns: 0,
+                sent_ns: 0,
+            }));
+        };
+        assert_eq!(after_quiescence(dispatched), Vec::<String>::new());
+        let not_sent = |cause| {
+            move |ledger: &mut Ledger| {
+                ledger.event(&Event::World(World::NotSent { message: message(1), node: NodeId(1), cause }));
+            }
+        };
+        assert_eq!(after_quiescence(not_sent(LossCause::CALLER_GONE)), Vec::<String>::new());
+        assert_eq!(after_quiescence(not_sent(LossCause::FAILED_BATCH)).len(), 1);
+        assert_eq!(after_quiescence(not_sent(LossCause::UNVERIFIED)).len(), 1);
+        let saw = after_quiescence(|_| ());
+        assert_eq!(saw.len(), 1, "messages of before quiescence, or at once after it, are not judged");
+        assert!(saw[0].starts_with("application message 0#1 from node 1 to node 3 was not"), "{saw:?}");
+    }
+
+    #[test]
+    fn a_delegation_that_ends_while_a_message_is_under_way_is_no_fault() {
+        for (lifetime_ms, reason, breaks) in [
+            (SET_UP_BEFORE_MS + 5, "delegation-expired", 0),
+            (SET_UP_BEFORE_MS + 900, "delegation-expired", 1),
+            (SET_UP_BEFORE_MS + 5, "expired", 1),
+            (SET_UP_BEFORE_MS + 5, "bad-signature", 1),
+        ] {
+            let mut plan = plan_of_a_burst(1, 3, 3);
+            plan.config.change(|config: &mut Config| config.delegation_lifetime_ms = lifetime_ms);
+            let unverified = |ledger: &mut Ledger| {
+                let message = Some(message(1));
+                let life = ledger.life(3);
+                ledger.event(&Event::Seen(Seen::Unverified { message, node: NodeId(3), life, reason }));
+            };
+            assert_eq!(of_plan(plan, unverified).len(), breaks, "{lifetime_ms}");
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! `streams/honest`: the first arrival of an honest transaction is never refused by its stream's window.
+//!
+//! The premise is the world's to establish ([`crate::protections::streams::event::transaction::Passage::honest`]): pushed in signing order, one link
+//! generation, one channel, straight from its origin, the original copy. A stream that the plan sends over more than one
+//! way has no one lane that keeps its order, and is not judged. Nor is what is stale because somebody else brought a frame
+//! of the stream so far ahead of its own lane that the window had moved on: the window is meant to follow what is authentic,
+//! whoever brings it.
+
+use super::prelude::*;
+use super::stored_records::WINDOW_SLOTS;
+
+/// See the module.
+#[derive(Default)]
+pub struct Honest {
+    /// Whether the first arrival of a transaction at its destination was the honest one.
+    first_was_honest: Each<TransactionNumber, Option<bool>>,
+    /// The highest sequence of a stream whose first arrival at its destination was not the honest one.
+    brought_ahead: Each<RecordNumber, Option<u64>>,
+    /// Origin, destination and class of streams that are sent over more than one way.
+    mixed: BTreeSet<Ends>,
+}
+
+impl Monitor for Honest {
+    reads!(Seen { Arrived Answered });
+
+    fn begin(&mut self, plan: &Plan) -> bool {
+        let (accounts, mut ways) = (plan.accounts(), BTreeMap::new());
+        for action in &plan.actions {
+            let Act::Send(burst) = &action.act else { continue };
+            let stream = (accounts.of(action.node), accounts.of(burst.to), burst.class);
+            if *ways.entry(stream).or_insert(burst.via) != burst.via {
+                self.mixed.insert(stream);
+            }
+        }
+        true
+    }
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        match event {
+            Event::Seen(Seen::Arrived { transaction, passage, .. }) => {
+                let first = self.first_was_honest.at(now.transaction());
+                if first.is_none() && !passage.honest {
+                    let ahead = self.brought_ahead.at(now.record());
+                    *ahead = (*ahead).max(Some(transaction.sequence.0));
+                }
+                first.get_or_insert(passage.honest);
+            }
+            Event::Seen(Seen::Answered { node, transaction, passage, answer, .. }) if passage.honest => {
+                let Answer::Verdict(verdict) = answer else { return };
+                if verdict.dispatches() {
+                    return found.checked();
+                }
+                // Only one arrival of a transaction is honest, so an honest answer is the first arrival's iff that was
+                // honest.
+                let is_first = *self.first_was_honest.at(now.transaction()) == Some(true);
+                let ends = now.names.ends(&transaction.stream);
+                let is_mixed = ends.is_some_and(|ends| self.mixed.contains(&ends));
+                // Whether somebody else moved the window past this transaction.
+                let ahead = self.brought_ahead.at(now.record());
+                let behind = ahead.and_then(|ahead| ahead.checked_sub(transaction.sequence.0));
+                let is_overtaken =
+                    *verdict == VerdictKind::Stale && behind.is_some_and(|behind| behind >= WINDOW_SLOTS);
+                if is_first && found.checked_if(!is_mixed && !is_overtaken) {
+                    let (name, verdict) = (now.names.transaction(transaction), verdict.id());
+                    let saw = "at its first arrival, though its sender is honest";
+                    found.broken(*node, format!("{node} refused {name} as {verdict} {saw}"));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::invariants::fake::{COPY, HONEST, Ledger, plan_of_a_burst, transaction};
+
+    #[test]
+    fn an_honest_first_arrival_may_not_be_refused_by_verdict() {
+        for verdict in [VerdictKind::Stale, VerdictKind::Fork, VerdictKind::Replay] {
+            let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
+            ledger.arrived(3, &transaction(1, 3, 41, 7), HONEST);
+            ledger.answered(3, &transaction(1, 3, 41, 7), HONEST, Answer::Verdict(verdict));
+            assert_eq!(ledger.finish().len(), 1, "{verdict:?}");
+        }
+    }
+
+    #[test]
+    fn copies_and_originals_overtaken_by_a_copy_are_not_judged() {
+        let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
+        ledger.arrived(3, &transaction(1, 3, 41, 7), HONEST);
+        ledger.answered(3, &transaction(1, 3, 41, 7), HONEST, Answer::Verdict(VerdictKind::Advance));
+        ledger.arrived(3, &transaction(1, 3, 41, 7), COPY);
+        ledger.answered(3, &transaction(1, 3, 41, 7), COPY, Answer::Verdict(VerdictKind::Replay));
+        ledger.arrived(3, &transaction(1, 3, 42, 8), COPY);
+        ledger.arrived(3, &transaction(1, 3, 42, 8), HONEST);
+        ledger.answered(3, &transaction(1, 3, 42, 8), HONEST, Answer::Verdict(VerdictKind::Replay));
+        assert_eq!(ledger.finish(), Vec::<String>::new());
+    }
+
+    #[test]
+    fn what_somebody_else_overtook_by_a_window_may_be_stale_and_nothing_else_of_it() {
+        for (ahead, verdict, breaks) in [
+            (WINDOW_SLOTS, VerdictKind::Stale, 0),
+            (WINDOW_SLOTS - 1, VerdictKind::Stale, 1),
+            (WINDOW_SLOTS, VerdictKind::Fork, 1),
+        ] {
+            let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
+            ledger.admitted(3, &transaction(1, 3, 41 + ahead, 8), COPY, VerdictKind::Advance);
+            ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, verdict);
+            assert_eq!(ledger.finish().len(), breaks, "{ahead} ahead, {verdict:?}");
+        }
+        let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
+        ledger.admitted(3, &transaction(1, 3, 141, 8), HONEST, VerdictKind::Advance);
+        ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, VerdictKind::Stale);
+        assert_eq!(ledger.finish().len(), 1, "its own lane overtook nothing");
+    }
+
+    #[test]
+    fn a_stream_of_two_ways_is_not_judged() {
+        for (via, breaks) in [(None, true), (Some(NodeId(2)), false)] {
+            let mut plan = plan_of_a_burst(1, 3, 1);
+            let mut other = plan.actions[0].clone();
+            other.act.change(|act: &mut Act| {
+                let Act::Send(burst) = act else { unreachable!("the plan is one burst") };
+                burst.via = via;
+            });
+            plan.actions.push(other);
+            let mut ledger = Ledger::over(Honest::ID, plan);
+            ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, VerdictKind::Stale);
+            assert_eq!(ledger.finish().len(), usize::from(breaks), "{via:?}");
+        }
+    }
+}

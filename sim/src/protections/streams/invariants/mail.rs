@@ -1,0 +1,173 @@
+//! `streams/mail`: held mail is taken at most once, and what is not taken is somewhere, or lost by one named cause.
+//!
+//! Out of an inbox comes what was admitted and not taken as a redelivery, whatever its window says: any other refusal loses
+//! mail that was in custody. Its holder has admitted it before, as its record shows. Where a take was begun and nobody was
+//! told its end, the mail may be gone with it.
+
+use super::prelude::*;
+use super::reference_custody::{Delivery, Memory};
+use crate::protections::streams::event::transaction::MailGone;
+
+/// Carriers that are asked to hold each mail at least: the owner and a successor, where there is one (facts 6.1). More are
+/// asked where more are up.
+const ASKED: usize = 2;
+
+/// One mail for one node.
+struct Held {
+    node: NodeId,
+    transaction: Transaction,
+    /// Carriers that were asked to hold it.
+    asked: u8,
+    /// The fewest carriers that its holder could have asked.
+    available: usize,
+    gone: Option<MailGone>,
+    stored: bool,
+    /// The last thing that its destination said of it, if that refused it for good.
+    refused: bool,
+}
+
+/// See the module.
+#[derive(Default)]
+pub struct Mail {
+    held: IndexMap<TransactionNumber, Held, FxBuildHasher>,
+}
+
+impl Mail {
+    fn stepped(
+        &mut self,
+        node: NodeId,
+        transaction: &Transaction,
+        step: MailStep,
+        now: &Now<'_>,
+        found: &mut Found,
+    ) -> Option<&'static str> {
+        let number = now.transaction();
+        match step {
+            MailStep::Held { owner, asked, .. } => {
+                let transaction = *transaction;
+                let is_admitted = is_admitted(owner, &transaction, now);
+                let available = available_carriers(node, now);
+                let new =
+                    Held { node, transaction, asked, available, gone: None, stored: false, refused: false };
+                let held = self.held.entry(number).or_insert(new);
+                (held.gone, held.asked) = (None, held.asked.max(asked));
+                let can_judge = is_admitted || !is_record_disturbed(owner, &transaction, now);
+                return (found.checked_if(can_judge) && !is_admitted)
+                    .then_some("is held, but its holder has not admitted it");
+            }
+            MailStep::Gone { why } => self.held.get_mut(&number)?.gone = Some(why),
+            MailStep::Stored => self.held.get_mut(&number)?.stored = true,
+            MailStep::NotTaken { .. } => self.held.get_mut(&number)?.refused = true,
+            MailStep::Taken if now.custody.get(node, number).is_none_or(|delivery| delivery.taken) => {
+                return Some("was taken twice, or without being delivered");
+            }
+            MailStep::HoldRefused { .. } | MailStep::Taking | MailStep::Taken => {}
+        }
+        None
+    }
+}
+
+/// The carriers that can hold mail for `destination` now. On a ring, a holder's view may show only itself.
+fn available_carriers(destination: NodeId, now: &Now<'_>) -> usize {
+    if now.plan.ring.is_some() {
+        return 1;
+    }
+    now.ready.iter().filter(|node| **node != destination).count()
+}
+
+/// Whether a node's record says that it has admitted this.
+fn is_admitted(node: NodeId, transaction: &Transaction, now: &Now<'_>) -> bool {
+    let name = record_name_of(Table::Receiver, &transaction.stream);
+    let Some(window) = window_in(&now.view.visible_image(node, name)) else { return false };
+    let word = DigestKey::word(&transaction.digest);
+    matches!(window.classify(transaction.sequence.0, word), VerdictKind::Replay | VerdictKind::Stale)
+}
+
+/// Whether a fault or an operator has changed the holder's record, so that it no longer shows what was admitted.
+fn is_record_disturbed(node: NodeId, transaction: &Transaction, now: &Now<'_>) -> bool {
+    let name = record_name_of(Table::Receiver, &transaction.stream);
+    let image = now.view.visible_image(node, name);
+    let is_damaged = image != RecordImage::Absent && !is_in_place(name, &image);
+    is_damaged || now.begun_again(node, &transaction.stream, Table::Receiver) > 0
+}
+
+/// What is wrong with an answer to a delivery out of the inbox.
+fn misjudged(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'static str> {
+    let delivery = now.custody.get(node, now.transaction())?;
+    match verdict {
+        VerdictKind::Replay => {
+            let other_way = now.custody.other_way.get(now.transaction()) == Some(&true);
+            let explained = delivery.taking || other_way || delivery.wall > delivery.spent;
+            (!explained).then_some("as a replay, though nobody had taken it")
+        }
+        VerdictKind::Stale => delivery.is_held(delivery.wall).then_some("as stale, though it was in custody"),
+        _ if verdict.admits() => {
+            (delivery.taken && delivery.memory == Memory::Kept).then_some("as new, though it had been taken")
+        }
+        _ => None,
+    }
+}
+
+impl Held {
+    /// Why it is nowhere at the end, if that is so.
+    fn lost(&self, number: TransactionNumber, now: &Now<'_>) -> Option<&'static str> {
+        let delivery = now.custody.get(self.node, number);
+        let has_come = |delivery: &Delivery| delivery.taken || delivery.dispatched || delivery.taking;
+        if self.stored || delivery.is_some_and(has_come) {
+            return None;
+        }
+        match self.gone {
+            None => Some("it was not taken, no carrier holds it, and no cause is known"),
+            Some(MailGone::Fetched) => {
+                (!self.refused).then_some("its destination had it removed without taking or refusing it")
+            }
+            Some(MailGone::CarrierLost) => (usize::from(self.asked) < ASKED.min(self.available))
+                .then_some("one carrier lost it, and no other had been asked to hold it"),
+            Some(MailGone::PushedOut | MailGone::Expired | MailGone::LostEverywhere) => None,
+        }
+    }
+}
+
+impl Monitor for Mail {
+    reads!(Seen { Answered Mail });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        let (node, transaction, saw) = match event {
+            Event::Seen(Seen::Answered { node, transaction, passage, answer, .. })
+                if passage.is_from_inbox() =>
+            {
+                let Answer::Verdict(verdict) = answer else { return };
+                if let Some(held) = self.held.get_mut(&now.transaction()) {
+                    held.refused |= !verdict.dispatches();
+                }
+                let wrong = misjudged(*node, *verdict, now);
+                let saw = wrong.map(|wrong| format!("came out of the relay inbox and was judged {wrong}"));
+                (*node, transaction, saw)
+            }
+            Event::Seen(Seen::Mail { node, transaction, step, .. }) => {
+                (*node, transaction, self.stepped(*node, transaction, *step, now, found).map(str::to_owned))
+            }
+            _ => return,
+        };
+        if !matches!(event, Event::Seen(Seen::Mail { step: MailStep::Held { .. }, .. })) {
+            found.checked();
+        }
+        let named = |saw| format!("mail {} for {node} {saw}", now.names.transaction(transaction));
+        found.broken(node, saw.map(named));
+    }
+
+    fn end(&mut self, now: &Now<'_>, found: &mut Found) {
+        for (number, held) in &self.held {
+            let (name, node) = (now.names.transaction(&held.transaction), held.node);
+            let is_single_copy_lost =
+                held.gone == Some(MailGone::CarrierLost) && usize::from(held.asked) < ASKED;
+            found.checked_if(!is_single_copy_lost || now.plan.ring.is_none());
+            let why = held.lost(*number, now);
+            found.broken(node, why.map(|why| format!("mail {name} for {node}: {why}")));
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "mail_tests.rs"]
+mod tests;

@@ -1,0 +1,245 @@
+//! `store/markers`: after a loss of power no marker stands without its record, and no record that later batches followed
+//! stands without its marker.
+//!
+//! That a batch was written later is read off admissions: one that arrived after a record's answer was released, and was
+//! itself accepted and released, was written by a later batch of the same life, whose directory flush covers the marker.
+//! A record that may be retired may stand unmarked: its marker goes first.
+
+use super::prelude::*;
+
+/// Epochs that a record's marker may take to become certain: the next batch's.
+const EPOCHS_TO_MARK: u64 = 1;
+
+/// The same after an error of the disk: the batch that fails, the one that repairs, the one after it.
+const EPOCHS_TO_REPAIR: u64 = 3;
+
+/// What is known of a node.
+#[derive(Default)]
+pub struct Node {
+    /// Rises by one whenever an admission is accepted that arrived after the last rise.
+    epoch: u64,
+    /// Arrivals without an answer, with the epoch that they arrived in.
+    pending: FxHashMap<TransactionNumber, u64>,
+    /// Records with the epoch by whose beginning their batch was durable.
+    durable_by: FxHashMap<RecordName, u64>,
+    /// The epoch of the last error of the disk.
+    error_at: Option<u64>,
+    told: FxHashSet<RecordName>,
+    /// Records that were damaged before they were marked.
+    damaged: FxHashSet<RecordName>,
+}
+
+/// See the module.
+pub type Markers = PerNode<Node>;
+
+impl Markers {
+    /// An open marks a damaged record but must not rewrite it, so it cannot make the record's name durable.
+    fn booted(&mut self, node: NodeId, now: &Now<'_>) {
+        let state = self.at(node);
+        state.error_at = None;
+        if now.boots_from_backup {
+            state.durable_by.clear();
+        }
+        for (record, marked) in now.view.visible_records(node) {
+            if !marked && !is_in_place(record, &now.view.visible_image(node, record)) {
+                state.damaged.insert(record);
+            }
+        }
+    }
+
+    /// An open has marked every record and flushed the directory before it is ready.
+    fn opened(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
+        let state = self.at(node);
+        let had_errors = state.error_at.is_some();
+        let damaged = std::mem::take(&mut state.damaged);
+        *state =
+            Node { damaged, told: std::mem::take(&mut state.told), epoch: EPOCHS_TO_MARK, ..Node::default() };
+        for (record, marked) in now.view.visible_records(node) {
+            found.checked_if(marked || !had_errors);
+            if marked {
+                state.durable_by.insert(record, 0);
+            } else if !had_errors && is_whole(now, node, record) && state.told.insert(record) {
+                let saw = format!("{node} opened its store but left record {record} without a marker");
+                found.broken(node, saw);
+            }
+        }
+    }
+
+    fn lost_power(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
+        let state = self.at(node);
+        let after = format!("after a power failure {node} has");
+        for record in now.view.visible_orphan_markers(node) {
+            if found.checked_if(!state.damaged.contains(&record)) && state.told.insert(record) {
+                found.broken(node, format!("{after} the marker of record {record} but not the record"));
+            }
+        }
+        let is_repaired = state.error_at.is_none_or(|error| state.epoch >= error + EPOCHS_TO_REPAIR);
+        let may_be_retired = |record| now.lifespans.may_be_retired(node, now.numbers.of_name(node, record));
+        for (record, marked) in now.view.visible_records(node) {
+            let durable_by = state.durable_by.get(&record);
+            found.checked_if(marked || is_repaired && !state.told.contains(&record));
+            if !marked
+                && is_repaired
+                && durable_by.is_some_and(|durable_by| state.epoch >= durable_by + EPOCHS_TO_MARK)
+                && is_whole(now, node, record)
+                && !may_be_retired(record)
+                && state.told.insert(record)
+            {
+                let saw = "without its marker, though later batches were durable";
+                found.broken(node, format!("{after} record {record} {saw}"));
+            }
+        }
+    }
+}
+
+fn is_whole(now: &Now<'_>, node: NodeId, record: RecordName) -> bool {
+    matches!(now.view.visible_image(node, record), RecordImage::Whole { .. })
+}
+
+impl Monitor for Markers {
+    reads!(World { FaultBegan Booted Ready PowerLost DiskAnswered } Seen { Arrived Answered });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        match event {
+            Event::Seen(Seen::Arrived { node, .. }) => {
+                let state = self.at(*node);
+                state.pending.entry(now.transaction()).or_insert(state.epoch);
+            }
+            Event::Seen(Seen::Answered { node, record, answer, .. }) => {
+                let state = self.at(*node);
+                let arrived = state.pending.remove(&now.transaction());
+                if answer.dispatches() {
+                    let durable_by = state.durable_by.entry(*record).or_insert(state.epoch + 1);
+                    // The record may have been removed before: then it begins anew.
+                    if now.lifespans.may_be_retired(*node, Some(now.record())) {
+                        *durable_by = state.epoch + 1;
+                    }
+                    state.epoch += u64::from(arrived == Some(state.epoch));
+                }
+            }
+            Event::World(World::DiskAnswered { node, error: Some(_), .. }) => {
+                let state = self.at(*node);
+                state.error_at = Some(state.epoch);
+            }
+            // What somebody did to a record or its marker is not the engine's to answer for.
+            Event::World(World::FaultBegan { fault }) => {
+                if let Some(touch) = now.acts.get(fault) {
+                    self.at(touch.node).told.extend(touch.records.iter().map(|(name, ..)| *name));
+                }
+            }
+            // From here to readiness errors are those of the open.
+            Event::World(World::Booted { node, .. }) => self.booted(*node, now),
+            Event::World(World::Ready { node, .. }) => self.opened(*node, now, found),
+            Event::World(World::PowerLost { node, .. }) => self.lost_power(*node, now, found),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::{Death, DiskOperation};
+    use crate::protections::streams::event::transaction::Transaction;
+    use crate::protections::streams::invariants::fake::{
+        HONEST, Image, Ledger, brief, receiver_record, record_of, transaction,
+    };
+    use groundhog_engine::host::disk::DiskErrorKind;
+    use groundhog_engine::streams::window::VerdictKind;
+    use groundhog_engine::units::WallMs;
+
+    fn ledger() -> Ledger {
+        Ledger::over(Markers::ID, Ledger::plan())
+    }
+
+    fn admitted(ledger: &mut Ledger, origin: u16, sequence: u64) {
+        let tag = u8::try_from(u64::from(origin) * 16 + sequence).unwrap();
+        ledger.admitted(3, &transaction(origin, 3, sequence, tag), HONEST, VerdictKind::Advance);
+    }
+
+    fn disk_error(ledger: &mut Ledger) {
+        let (node, life, number, operation, bytes) =
+            (NodeId(3), ledger.life(3), 9, DiskOperation::FlushDirectory, 0);
+        let error = Some(DiskErrorKind::Io);
+        ledger.event(&Event::World(World::DiskAnswered {
+            node,
+            life,
+            number,
+            operation,
+            bytes,
+            error,
+            injected: true,
+        }));
+    }
+
+    /// Node 3 has admitted a new stream and then `later` messages of another; its disk may fail in between.
+    fn unmarked_after(later: u64, error: bool) -> usize {
+        let mut ledger = ledger();
+        admitted(&mut ledger, 1, 0);
+        if error {
+            disk_error(&mut ledger);
+        }
+        (0..later).for_each(|sequence| admitted(&mut ledger, 2, sequence));
+        ledger.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 16)]), false);
+        ledger.died_unopened(3, Death::Power);
+        ledger.finish().len()
+    }
+
+    #[test]
+    fn a_record_has_its_marker_once_a_later_batch_was_durable() {
+        assert_eq!((unmarked_after(0, false), unmarked_after(1, false)), (0, 1));
+        assert_eq!((unmarked_after(1, true), unmarked_after(4, true)), (0, 1));
+    }
+
+    /// Node 3 has admitted a stream that is spent after 4,000 ms, read its clock at a later admission, admitted these of the
+    /// same stream and then `later` messages of another; and holds the stream's record without its marker.
+    fn unmarked_at(clock: u64, again: bool, later: u64) -> usize {
+        let mut ledger = ledger();
+        ledger.admitted(3, &brief(1, 3, 1), HONEST, VerdictKind::First);
+        admitted(&mut ledger, 2, 0);
+        ledger.clock_shows(clock);
+        if again {
+            let again = Transaction { expires: WallMs(50_000), ..brief(1, 3, 2) };
+            ledger.admitted(3, &again, HONEST, VerdictKind::First);
+        }
+        (1..=later).for_each(|sequence| admitted(&mut ledger, 2, sequence));
+        let image = Image::Brief(1, (1, 3), vec![(1, 1)]);
+        ledger.view.visible(3, record_of(&brief(1, 3, 1)), image, false);
+        ledger.died_unopened(3, Death::Power);
+        ledger.finish().len()
+    }
+
+    #[test]
+    fn a_record_that_may_be_retired_stands_unmarked_until_it_begins_anew_and_is_marked() {
+        assert_eq!((unmarked_at(4_000, false, 1), unmarked_at(4_001, false, 1)), (1, 0));
+        assert_eq!((unmarked_at(4_000, true, 0), unmarked_at(4_001, true, 0)), (1, 0));
+        assert_eq!(unmarked_at(4_001, true, 1), 1, "a later batch was durable");
+    }
+
+    #[test]
+    fn a_batch_that_may_be_the_records_own_says_nothing_of_its_marker() {
+        let mut ledger = ledger();
+        let (first, second) = (transaction(1, 3, 0, 1), transaction(2, 3, 0, 2));
+        ledger.arrived(3, &first, HONEST);
+        ledger.arrived(3, &second, HONEST);
+        ledger.answered(3, &first, HONEST, Answer::Verdict(VerdictKind::First));
+        ledger.answered(3, &second, HONEST, Answer::Verdict(VerdictKind::First));
+        ledger.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 1)]), false);
+        ledger.view.visible(3, receiver_record(2, 3), Image::Window(1, (2, 3), vec![(0, 2)]), false);
+        ledger.died_unopened(3, Death::Power);
+        assert_eq!(ledger.finish(), Vec::<String>::new());
+    }
+
+    #[test]
+    fn no_marker_stands_without_its_record_and_none_is_missing_after_an_open() {
+        let mut orphan = ledger();
+        orphan.view.orphans.push((NodeId(3), receiver_record(1, 3)));
+        orphan.died_unopened(3, Death::Power);
+        assert!(orphan.finish()[0].contains("but not the record"));
+
+        let mut unmarked = ledger();
+        unmarked.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 16)]), false);
+        unmarked.restarted(3);
+        assert!(unmarked.finish()[0].contains("opened its store but left record"));
+    }
+}

@@ -1,0 +1,51 @@
+//! `streams/namespace-once`: a namespace that delegates its replays acts on a payload at most once, over connections,
+//! generations, envelopes and restarts.
+
+use super::prelude::*;
+
+/// See the module.
+#[derive(Default)]
+pub struct NamespaceOnce {
+    acted: FxHashMap<(NodeId, [u8; 32]), SimTime>,
+}
+
+impl Monitor for NamespaceOnce {
+    reads!(Seen { Link });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        let Event::Seen(Seen::Link { node, event, .. }) = event else { return };
+        if let LinkEvent::Acted { .. } = event {
+            found.checked();
+        }
+        if let LinkEvent::Acted { payload, refused: None, .. } = event
+            && let Some(before) = self.acted.insert((*node, *payload), now.at)
+        {
+            let ([a, b, c, d, ..], at) = (payload, now.at);
+            let saw = format!("acted twice on payload {a:02x}{b:02x}{c:02x}{d:02x} (t={before}, t={at})");
+            found.broken(*node, format!("the namespace at {node} {saw}"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::invariants::fake::Ledger;
+    use crate::units::Life;
+
+    fn seen(acts: &[(u16, u32, u8, Option<&'static str>)]) -> usize {
+        let mut ledger = Ledger::over(NamespaceOnce::ID, Ledger::plan());
+        for (node, life, payload, refused) in acts {
+            let event = LinkEvent::Acted { message: None, payload: [*payload; 32], refused: *refused };
+            ledger.event(&Event::Seen(Seen::Link { node: NodeId(*node), life: Life(*life), event }));
+        }
+        ledger.finish().len()
+    }
+
+    #[test]
+    fn a_second_act_breaks_it_in_whatever_life_and_a_refusal_does_not() {
+        assert_eq!(seen(&[(3, 0, 1, None), (3, 1, 1, Some("other-epoch")), (2, 0, 1, None)]), 0);
+        assert_eq!(seen(&[(3, 0, 1, None), (3, 0, 1, None)]), 1);
+        assert_eq!(seen(&[(3, 0, 1, None), (3, 1, 1, None)]), 1);
+    }
+}

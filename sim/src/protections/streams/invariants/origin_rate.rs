@@ -1,0 +1,275 @@
+//! `streams/origin-rate`: no origin gets more messages through than its quota, and none is refused for a quota that it has
+//! not used.
+//!
+//! Seen from outside, since an origin's first arrival in a life of the receiver: what is dispatched of a stream is at most a
+//! burst and what the rate has gained, by the fastest clock that the plan allows the node.
+
+use super::lifespan::drifts;
+use super::prelude::*;
+use crate::protections::streams::Quota;
+use groundhog_engine::identity::Did;
+
+const MILLION: u128 = 1_000_000;
+
+#[derive(Clone, Copy)]
+struct Stream {
+    first_arrival: SimTime,
+    /// Arrivals that may have been charged: all that were not answered by what charges nothing.
+    arrivals: u64,
+    dispatched: u64,
+}
+
+/// What is known of a node.
+#[derive(Default)]
+pub struct Node {
+    /// An origin has one allowance per class at a node, whichever destination it signs for.
+    streams: FxHashMap<(Did, Class), Stream>,
+    /// Streams that arrived, by class.
+    of_class: [u64; 4],
+}
+
+/// See the module.
+pub type OriginRate = PerNode<Node>;
+
+const fn payer(stream: &StreamKey) -> (Did, Class) {
+    (stream.origin, stream.class)
+}
+
+impl OriginRate {
+    fn dispatched(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) -> Option<String> {
+        let Quota { messages_per_s, message_burst, .. } = now.plan.config.quota?;
+        let seen = self.at(node).streams.get_mut(&payer(stream))?;
+        seen.dispatched += 1;
+        if seen.dispatched <= message_burst {
+            return None;
+        }
+        let elapsed_ns = u128::from(now.at.0 - seen.first_arrival.0) * fastest_ppm(&now.plan, node) / MILLION;
+        let gained = u128::from(messages_per_s) * elapsed_ns / 1_000_000_000;
+        (u128::from(seen.dispatched) > u128::from(message_burst) + gained).then(|| {
+            let (stream, dispatched) = (now.names.stream(stream), seen.dispatched);
+            format!("{node} dispatched {dispatched} messages of {stream}, but its quota allows {message_burst} at once and {gained} more by now")
+        })
+    }
+
+    fn refused(&mut self, node: NodeId, stream: &StreamKey, reason: &str, now: &Now<'_>) -> Option<String> {
+        let state = self.at(node);
+        let arrivals = state.streams.get(&payer(stream)).map_or(0, |stream| stream.arrivals);
+        let streams = state.of_class[stream.class.index()];
+        let why = match (now.plan.config.quota, reason) {
+            (_, "quota-clock-regressed") => "the monotonic clock never goes back".to_owned(),
+            (None, "message-rate-exhausted" | "byte-rate-exhausted" | "quota-table-capacity-exhausted") => {
+                "no quota is set".to_owned()
+            }
+            (Some(Quota { message_burst, .. }), "message-rate-exhausted") if arrivals <= message_burst => {
+                format!(
+                    "at most {arrivals} of its messages were charged, this one included, and {message_burst} may come at once"
+                )
+            }
+            (Some(Quota { records, .. }), "quota-table-capacity-exhausted")
+                if streams <= u64::from(records) && sees_every_origin(stream.class, &now.plan) =>
+            {
+                format!("only {streams} streams of its class have arrived, and there is room for {records}")
+            }
+            (Some(Quota { byte_burst, .. }), "byte-rate-exhausted") => {
+                let charged = arrivals.saturating_mul(largest_charge(&now.plan)?);
+                if charged > byte_burst {
+                    return None;
+                }
+                format!(
+                    "it was charged at most {charged} bytes, including this message, and the burst is {byte_burst}"
+                )
+            }
+            _ => return None,
+        };
+        Some(format!("{node} refused {} as {reason}, but {why}", now.names.stream(stream)))
+    }
+}
+
+/// Traffic with a delegated message limit is not shown to this invariant, but it takes quota records too.
+fn sees_every_origin(class: Class, plan: &Plan) -> bool {
+    class != Class::Application
+        || plan.config.links.namespace.is_none_or(|namespace| !namespace.delegates_message_limit)
+}
+
+/// How fast the node's oscillator runs at most: all that the plan adds to it at once.
+fn fastest_ppm(plan: &Plan, node: NodeId) -> u128 {
+    let faster = |speed: u128, (_, ppm): (NodeId, i32)| {
+        speed * (MILLION + u128::from(ppm.unsigned_abs())) / MILLION + 1
+    };
+    drifts(plan).filter(|(of, ppm)| *of == node && *ppm > 0).fold(MILLION, faster)
+}
+
+/// An upper bound on the bytes that one arrival is charged. `None` if the plan has traffic that is charged by other
+/// rules or on behalf of another destination.
+fn largest_charge(plan: &Plan) -> Option<u64> {
+    if plan.config.links.namespace.is_some() || plan.config.mail.is_some() || plan.ring.is_some() {
+        return None;
+    }
+    let mut largest = None;
+    for action in &plan.actions {
+        let bytes = match &action.act {
+            Act::Send(burst) => burst.bytes,
+            Act::Flood(flood) => flood.bytes,
+            Act::Signalling { .. } => return None,
+            _ => continue,
+        };
+        // Every message has at least the byte that holds its kind.
+        largest = largest.max(Some(u64::from(bytes.max(1))));
+    }
+    largest
+}
+
+impl Monitor for OriginRate {
+    reads!(World { Booted } Seen { Arrived Answered Dispatched });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        match event {
+            Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
+            Event::Seen(Seen::Arrived { node, transaction, .. }) if now.plan.config.quota.is_some() => {
+                let Node { streams, of_class } = self.at(*node);
+                let seen = streams.entry(payer(&transaction.stream)).or_insert_with(|| {
+                    of_class[transaction.stream.class.index()] += 1;
+                    Stream { first_arrival: now.at, arrivals: 0, dispatched: 0 }
+                });
+                seen.arrivals += 1;
+            }
+            // Mail in custody was charged when it was first admitted.
+            Event::Seen(Seen::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
+            Event::Seen(Seen::Dispatched { node, transaction, .. }) => {
+                if now.plan.config.quota.is_some() {
+                    found.checked();
+                }
+                found.broken(*node, self.dispatched(*node, &transaction.stream, now));
+            }
+            Event::Seen(Seen::Answered { node, transaction, answer, .. }) if !answer.dispatches() => {
+                if let Answer::Refused(reason) = answer {
+                    match *reason {
+                        "message-rate-exhausted" => found.checked(),
+                        "quota-table-capacity-exhausted" => {
+                            found.checked_if(sees_every_origin(transaction.stream.class, &now.plan));
+                        }
+                        // Sizes are not observed here; `streams/quota` judges the byte bucket.
+                        // The plan's largest message only gives an upper bound, so this case counts as skipped.
+                        "byte-rate-exhausted" => found.skipped(),
+                        _ => {}
+                    }
+                    found.broken(*node, self.refused(*node, &transaction.stream, reason, now));
+                }
+                // A replay, a fork, what is stale and what is refused pays nothing, and a failed batch gives back what it was
+                // charged.
+                if let Some(seen) = self.at(*node).streams.get_mut(&payer(&transaction.stream)) {
+                    seen.arrivals = seen.arrivals.saturating_sub(1);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::Config;
+    use crate::protections::streams::invariants::fake::{COPY, Ledger, transaction};
+    use groundhog_engine::streams::window::VerdictKind;
+
+    const LIMITS: Quota =
+        Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
+
+    fn ledger(quota: Option<Quota>) -> Ledger {
+        let mut plan = Ledger::plan();
+        plan.config.change(|config: &mut Config| config.quota = quota);
+        Ledger::over(OriginRate::ID, plan)
+    }
+
+    fn dispatch(ledger: &mut Ledger, sequence: u64) {
+        let transaction = transaction(1, 3, sequence, 1);
+        ledger.admitted(3, &transaction, COPY, VerdictKind::Advance);
+        ledger.dispatched(3, &transaction);
+    }
+
+    #[test]
+    fn what_is_dispatched_is_at_most_a_burst_and_what_the_rate_gained() {
+        for (wait_us, breaks) in [(990_000, 1), (1_000_000, 0)] {
+            let mut ledger = ledger(Some(LIMITS));
+            dispatch(&mut ledger, 1);
+            dispatch(&mut ledger, 2);
+            ledger.wait_us(wait_us);
+            dispatch(&mut ledger, 3);
+            assert_eq!(ledger.finish().len(), breaks, "after {wait_us} us");
+        }
+    }
+
+    #[test]
+    fn a_restart_begins_anew_and_without_limits_there_are_none() {
+        let mut restarted = ledger(Some(LIMITS));
+        let mut without = ledger(None);
+        for life in 0..2 {
+            (1..3).for_each(|sequence| dispatch(&mut restarted, 2 * life + sequence));
+            restarted.restarted(3);
+        }
+        (0..9).for_each(|sequence| dispatch(&mut without, sequence));
+        assert_eq!((restarted.finish().len(), without.finish().len()), (0, 0));
+    }
+
+    #[test]
+    fn a_refusal_for_a_quota_that_was_not_used_breaks_it() {
+        let refused = |quota, origins: &[u16], arrivals: u64, reason| {
+            let mut ledger = ledger(quota);
+            let mut last = transaction(1, 3, 1, 1);
+            for origin in origins {
+                for sequence in 0..arrivals {
+                    last = transaction(*origin, 3, sequence, 1);
+                    ledger.arrived(3, &last, COPY);
+                }
+            }
+            ledger.answered(3, &last, COPY, Answer::Refused(reason));
+            ledger.finish().len()
+        };
+        let limits = Some(LIMITS);
+        assert_eq!(refused(limits, &[1], 2, "message-rate-exhausted"), 1);
+        assert_eq!(refused(limits, &[1], 3, "message-rate-exhausted"), 0);
+        assert_eq!(refused(limits, &[1], 3, "quota-table-capacity-exhausted"), 1);
+        assert_eq!(refused(limits, &[1, 2], 1, "quota-table-capacity-exhausted"), 0);
+        assert_eq!(refused(limits, &[1], 9, "quota-clock-regressed"), 1);
+        assert_eq!(refused(limits, &[1], 1, "byte-rate-exhausted"), 0);
+        assert_eq!(refused(None, &[1], 9, "byte-rate-exhausted"), 1);
+        assert_eq!(refused(None, &[1], 9, "stream-capacity-exceeded"), 0);
+    }
+
+    #[test]
+    fn a_byte_refusal_within_the_burst_is_a_violation() {
+        for (arrivals, violations) in [(LIMITS.byte_burst, 1), (LIMITS.byte_burst + 1, 0)] {
+            let mut one_byte_messages =
+                crate::protections::streams::invariants::fake::plan_of_a_burst(1, 3, 1);
+            one_byte_messages.config.change(|config: &mut Config| config.quota = Some(LIMITS));
+            let mut ledger = Ledger::over(OriginRate::ID, one_byte_messages);
+            for sequence in 1..=arrivals {
+                ledger.arrived(3, &transaction(1, 3, sequence, 1), COPY);
+            }
+            ledger.answered(3, &transaction(1, 3, arrivals, 1), COPY, Answer::Refused("byte-rate-exhausted"));
+            assert_eq!(ledger.finish().len(), violations, "{arrivals} arrivals");
+        }
+    }
+
+    #[test]
+    fn the_fastest_clock_of_the_plan_counts() {
+        use crate::plan::{ClockFault, Fault, FaultKind, NodePlan, When};
+        use crate::units::FaultId;
+        let mut plan = Ledger::plan();
+        let clock = crate::plan::ClockPlan { drift_ppm: 500_000, ..Default::default() };
+        plan.nodes = (0..2).map(|id| NodePlan { id: NodeId(id), cores: 1, clock }).collect();
+        let drift = |id, ppm| Fault {
+            id: FaultId(id),
+            at: When::Time { us: 0 },
+            until_us: Some(1),
+            kind: FaultKind::Clock { node: NodeId(1), fault: ClockFault::Drift { ppm } },
+        };
+        plan.faults = vec![drift(0, 500_000), drift(1, -500_000)];
+        let plan =
+            crate::protections::streams::Plan::of(&std::sync::Arc::new(plan)).expect("a plan of streams");
+        assert_eq!(fastest_ppm(&plan, NodeId(0)), 1_500_001);
+        assert_eq!(fastest_ppm(&plan, NodeId(1)), 2_250_002);
+        assert_eq!(fastest_ppm(&plan, NodeId(2)), 1_000_000);
+    }
+}

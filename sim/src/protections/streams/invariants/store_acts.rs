@@ -1,0 +1,63 @@
+//! The acts of a plan on its nodes' stores, as invariants need them: which records each touches.
+//!
+//! Promise: what an act touches stands in the plan, and nothing that an engine says adds to it.
+
+use super::prelude::*;
+use crate::protections::streams::RecordOf;
+
+/// One act.
+#[derive(Clone, Debug)]
+pub struct Touch {
+    /// Whose store.
+    pub node: NodeId,
+    /// What is done.
+    pub act: StoreAct,
+    /// Whether the node runs meanwhile.
+    pub while_it_runs: bool,
+    /// The records that it names; none where it touches all, or none.
+    pub records: Vec<(RecordName, StreamKey, Table)>,
+    /// Whether it has begun.
+    pub has_begun: bool,
+}
+
+impl Touch {
+    /// Whether every record of the node is gone.
+    pub const fn is_of_all(&self) -> bool {
+        matches!(self.act, StoreAct::RemoveStore)
+    }
+
+    /// Whether what the records hold is another thing afterwards.
+    pub const fn changes_records(&self) -> bool {
+        !matches!(
+            self.act,
+            StoreAct::RemoveMarker { .. } | StoreAct::LowerBudget { .. } | StoreAct::SharedSnapshot
+        )
+    }
+
+    /// Whether this stream begins again in a table of the node.
+    pub fn forgets(&self, node: NodeId, stream: &StreamKey, table: Table) -> bool {
+        self.node == node && self.act.forgets() && (self.is_of_all() || self.names(stream, table))
+    }
+
+    /// Whether the act names this stream's record in a table.
+    pub(super) fn names(&self, stream: &StreamKey, table: Table) -> bool {
+        self.records.iter().any(|(_, of, in_table)| (of, *in_table) == (stream, table))
+    }
+}
+
+/// The acts of one plan, by the faults that they are.
+pub type StoreActs = BTreeMap<FaultId, Touch>;
+
+/// Those of a run that has not begun.
+pub fn of_run(plan: &Plan, names: &Names) -> StoreActs {
+    let accounts = plan.accounts();
+    let key = |of: &RecordOf| -> Option<(RecordName, StreamKey, Table)> {
+        let stream = names.key(plan, (accounts.of(of.origin), accounts.of(of.destination), of.class))?;
+        Some((record_name_of(of.table, &stream), stream, of.table))
+    };
+    let touches = plan.store_acts().map(|(fault, node, act, stopped_us)| {
+        let records = act.records().iter().filter_map(key).collect();
+        (fault, Touch { node, act: *act, while_it_runs: stopped_us == 0, records, has_begun: false })
+    });
+    touches.collect()
+}

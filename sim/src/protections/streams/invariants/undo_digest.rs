@@ -1,0 +1,207 @@
+//! `commit/undo-digest`: after a failed batch an engine's tables are those of the last durable value of each record.
+//!
+//! The engine reports a digest of its tables: the sum of SHA-256 over its records' values and over its quota's records,
+//! in four little-endian words. It is built anew here from the disk, and the quota from what was released. Where the
+//! failed batch has landed over a record so that the value before it can no longer be seen, that failure is not judged;
+//! nor is one of a life in which custody has expired in memory alone.
+
+use super::prelude::*;
+use super::reference_quota::ReferenceQuota;
+use groundhog_engine::streams::events::CustodyChange;
+use sha2::{Digest as _, Sha256};
+
+/// What is known of a node.
+#[derive(Default)]
+pub struct Node {
+    /// The batch that wrote each record's last durable value.
+    durable: IndexMap<RecordName, u64, FxBuildHasher>,
+    /// Custody expired in memory, and stands in records until they are written again.
+    custody_expired: bool,
+    /// Records that this life could not restore, whole as they may be: a disk may refuse to read them.
+    unrestorable: Vec<RecordName>,
+}
+
+/// See the module.
+pub type UndoDigest = PerNode<Node>;
+
+/// The digest of tables with these records and this quota; `None` where one of them can no longer be seen.
+fn digest(
+    node: NodeId,
+    records: &IndexMap<RecordName, u64, FxBuildHasher>,
+    quota: Option<&ReferenceQuota>,
+    view: &dyn View,
+) -> Option<[u8; 32]> {
+    let mut words = [0u64; 4];
+    let mut add = |value: &[u8]| {
+        for (word, part) in words.iter_mut().zip(Sha256::digest(value).chunks_exact(8)) {
+            *word = word.wrapping_add(u64::from_le_bytes(part.try_into().expect("eight bytes")));
+        }
+    };
+    if let Some(quota) = quota {
+        quota.encoded()?.for_each(|record| add(&record));
+    }
+    for (record, batch) in records {
+        let value_of = |image: RecordImage| match image {
+            RecordImage::Whole { generation, value } if generation == *batch => Some(value),
+            _ => None,
+        };
+        let surviving = || view.surviving_images(node, *record).into_iter().find_map(value_of);
+        add(&value_of(view.visible_image(node, *record)).or_else(surviving)?);
+    }
+    Some(words.map(u64::to_le_bytes).concat().try_into().expect("four words of eight bytes"))
+}
+
+impl Monitor for UndoDigest {
+    reads!(Commit { Opened BatchDurable BatchFailed } Engine { Custody Unrestorable });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        let Event::Engine { node, event, .. } = event else { return };
+        let state = self.at(*node);
+        match event {
+            Report::Commit(CommitEvent::Opened { .. }) => {
+                let unrestorable = std::mem::take(&mut state.unrestorable);
+                let restored = |(record, _)| {
+                    let image = now.view.visible_image(*node, record);
+                    // What is filed under a name that is not its own is in no table.
+                    let restores = is_in_place(record, &image) && !unrestorable.contains(&record);
+                    match image {
+                        RecordImage::Whole { generation, .. } if restores => Some((record, generation)),
+                        _ => None,
+                    }
+                };
+                let durable = now.view.visible_records(*node).into_iter().filter_map(restored).collect();
+                *state = Node { durable, ..Node::default() };
+            }
+            Report::Commit(CommitEvent::BatchDurable { batch }) => {
+                for (record, is_written) in now.batches.records(*node) {
+                    if *is_written {
+                        state.durable.insert(*record, batch.0);
+                    } else {
+                        state.durable.swap_remove(record);
+                    }
+                }
+            }
+            Report::Own(EngineEvent::Unrestorable { record, .. }) => state.unrestorable.push(*record),
+            Report::Own(EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. }) => {
+                state.custody_expired = true;
+            }
+            Report::Commit(CommitEvent::BatchFailed { .. }) if state.custody_expired => found.skipped(),
+            Report::Commit(CommitEvent::BatchFailed { batch, state_digest, .. }) => {
+                let rebuilt = digest(*node, &state.durable, now.quotas.get(*node), now.view);
+                found.checked_if(rebuilt.is_some());
+                if rebuilt.is_some_and(|rebuilt| rebuilt != *state_digest) {
+                    let saw = "but its tables do not match what was durable before it";
+                    found.broken(*node, format!("{node} undid batch {}, {saw}", batch.0));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::invariants::fake::{
+        Image, Ledger, receiver_record, sender_record, stream,
+    };
+    use crate::protections::streams::{Config, Quota};
+    use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
+    use groundhog_engine::streams::events::Decision;
+    use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
+    use groundhog_engine::units::MonotonicNs;
+
+    fn digest_of(ledger: &Ledger, records: &[RecordName]) -> [u8; 32] {
+        let records = records.iter().map(|record| (*record, 1)).collect();
+        digest(NodeId(3), &records, None, &ledger.view).unwrap()
+    }
+
+    fn opened() -> Report<'static> {
+        Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(2) })
+    }
+
+    #[test]
+    fn tables_after_an_undo_are_those_of_the_last_durable_values() {
+        let records = [receiver_record(1, 3), sender_record(3, 1)];
+        for (tables, is_read, breaks) in
+            [(&records[..], true, false), (&records[..1], true, true), (&records[..1], false, false)]
+        {
+            let mut ledger = Ledger::over(UndoDigest::ID, Ledger::plan());
+            ledger.view.certain(3, records[0], Image::Window(1, (1, 3), vec![(5, 5)]));
+            ledger.view.certain(3, records[1], Image::Lease(1, (3, 1), 63));
+            let state_digest = digest_of(&ledger, tables);
+            if !is_read {
+                let (record, reason, spells) = (records[1], "unreadable", None);
+                ledger.engine(3, Report::Own(EngineEvent::Unrestorable { record, reason, spells }));
+            }
+            ledger.engine(3, opened());
+            let (batch, written) = (BatchNumber(2), [(records[0], Some(9))]);
+            ledger.engine(
+                3,
+                Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
+            );
+            ledger.engine(3, Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }));
+            assert_eq!(ledger.finish().len(), usize::from(breaks));
+        }
+    }
+
+    #[test]
+    fn quotas_after_an_undo_are_those_of_what_was_released() {
+        let limits =
+            Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
+        for (is_kept, breaks) in [(true, 0), (false, 1)] {
+            let mut plan = Ledger::plan();
+            plan.config.change(|config: &mut Config| config.quota = Some(limits));
+            let mut ledger = Ledger::over(UndoDigest::ID, plan);
+            let (transition, stream) = (TransitionNumber(0), stream(1, 3));
+            let (at, limit) = (MonotonicNs(5), MessageLimit::Enforced);
+            let charge = QuotaCharge { at, data_bytes: 10, limit, refused: None };
+            let decision = Decision::Refused { reason: "any" };
+            let mut quota = ReferenceQuota::default();
+            for event in [
+                opened(),
+                Report::Own(EngineEvent::Quota { transition, stream, charge }),
+                Report::Own(EngineEvent::LinkLocal { transition, stream, decision }),
+            ] {
+                quota.event(&event, &limits);
+                ledger.engine(3, event);
+            }
+            let quota = is_kept.then_some(&quota);
+            let state_digest = digest(NodeId(3), &IndexMap::default(), quota, &ledger.view).unwrap();
+            let batch = BatchNumber(2);
+            ledger
+                .engine(3, Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }));
+            ledger.engine(3, Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }));
+            assert_eq!(ledger.finish().len(), breaks, "kept: {is_kept}");
+        }
+    }
+
+    #[test]
+    fn a_durable_batch_moves_the_reference_and_a_landed_one_that_hides_it_is_not_judged() {
+        let record = receiver_record(1, 3);
+        for (visible, breaks) in [(1, false), (2, true), (3, false)] {
+            let mut ledger = Ledger::over(UndoDigest::ID, Ledger::plan());
+            ledger.engine(3, opened());
+            for batch in [2, 3] {
+                let (batch, written) = (BatchNumber(batch), [(record, Some(9))]);
+                ledger.engine(
+                    3,
+                    Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
+                );
+                if batch.0 == 2 {
+                    ledger.engine(3, Report::Commit(CommitEvent::BatchDurable { batch }));
+                }
+            }
+            ledger.view.certain(3, record, Image::Generation(visible));
+            ledger.engine(
+                3,
+                Report::Commit(CommitEvent::BatchFailed {
+                    batch: BatchNumber(3),
+                    undone: 1,
+                    state_digest: [0; 32],
+                }),
+            );
+            assert_eq!(ledger.finish().len(), usize::from(breaks), "batch {visible} is visible");
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! `engine/no-panic` and `engine/no-thread`: what holds for whatever protects a node.
+
+use super::prelude::*;
+use crate::invariants::Invariant;
+
+/// One of these invariants, as a monitor.
+#[derive(Default)]
+pub struct OfAll<I>(pub I);
+
+impl<I: Invariant> Monitor for OfAll<I> {
+    reads!(World { Booted Panicked ThreadStarted });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        if let Event::World(World::Booted { .. }) = event {
+            found.checked();
+        }
+        let mut broken = Vec::new();
+        if let Event::World(event) = event {
+            self.0.event(now.at, event, now.view, &mut broken);
+        }
+        broken.into_iter().for_each(|violation| found.broken(violation.node, violation.saw));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::actor::Task;
+    use crate::protections::streams::invariants::fake::Ledger;
+
+    #[test]
+    fn a_panic_and_a_thread_each_break_their_own_and_a_death_neither() {
+        let task = Task::Program { does: "sender", of: "control", peer: None };
+        for (id, saw) in [
+            ("engine/no-panic", "a task of node 2 panicked in life 1: a window with no top"),
+            (
+                "engine/no-thread",
+                "an operating-system thread was started by task `sender of control`, in life 1",
+            ),
+        ] {
+            let mut ledger = Ledger::over(id, Ledger::plan());
+            ledger.restarted(2);
+            let (node, life, message) = (NodeId(2), ledger.life(2), "a window with no top");
+            ledger.event(&Event::World(World::Panicked { node, life, message }));
+            ledger.event(&Event::World(World::ThreadStarted { node, life, task }));
+            assert_eq!(ledger.finish(), [saw]);
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! Deliveries, refusals, leases and limits of streams. The gauges of the receiver's table are in `collector/usage.rs`.
+
+use super::NO_LATENCY;
+use crate::figures::{ByName, Figure, Shape};
+use crate::latency::Latency;
+use crate::ledger::event::Event;
+use crate::metrics::leases::{LEASE, Leases};
+use crate::metrics::token_bucket::TokenBucket;
+use crate::metrics::{Gauge, Instrument, Metrics};
+use crate::protections::streams::Config;
+use crate::protections::streams::config::CONFIG;
+use crate::protections::streams::event::Seen;
+use crate::protections::streams::event::link::LinkEvent;
+use crate::protections::streams::event::transaction::{Answer, MailStep};
+use crate::protections::streams::workload::link_features::PEERS;
+use crate::protections::streams::workload::mail::MAIL;
+use crate::units::NodeId;
+use groundhog_engine::streams::events::{Decision, EngineEvent};
+use groundhog_engine::streams::key::StreamKey;
+use groundhog_engine::streams::quota::LaneQuota;
+use groundhog_engine::streams::{RELAY_INBOX_MAX_MS, Tuning};
+use std::any::Any;
+use std::collections::BTreeMap;
+
+const SENDER_TABLE: Gauge = Gauge::new("sender-table", "sender table", "streams");
+const SLOTS: Gauge = Gauge::new("connection-slots", "connection slots", "slots");
+const QUOTA_BURST: Gauge = Gauge::new("quota-messages", "quota burst", "messages");
+const QUOTA_BYTES: Gauge = Gauge::new("quota-bytes", "quota byte burst", "bytes");
+
+/// The upper bound that the engine's memory test enforces.
+const MEMORY_PER_STREAM: u64 = 2_048;
+
+pub(crate) struct StreamsInstrument {
+    config: Config,
+    tuning: Tuning,
+    leases: Leases<StreamKey>,
+    /// Kept here because the table survives a crash, and a gauge's reading does not.
+    sender_streams: BTreeMap<NodeId, u64>,
+    /// The bucket of messages and the bucket of bytes of each stream.
+    quotas: BTreeMap<NodeId, BTreeMap<StreamKey, [TokenBucket; 2]>>,
+    mail_latency: Latency,
+}
+
+impl StreamsInstrument {
+    pub fn new(config: Config, tuning: Tuning) -> Self {
+        Self {
+            config,
+            tuning,
+            leases: Leases::new(),
+            sender_streams: BTreeMap::new(),
+            quotas: BTreeMap::new(),
+            mail_latency: Latency::default(),
+        }
+    }
+
+    fn declare_limits(&self, metrics: &mut Metrics) {
+        let config = &self.config;
+        let slots = config.slot_limits();
+        metrics.limit(&CONFIG.stream_capacity, config.stream_capacity.into());
+        metrics.limit(&CONFIG.store_budget_bytes, config.store_budget_bytes);
+        metrics.limit(&CONFIG.delegation_lifetime_ms, config.delegation_lifetime_ms);
+        metrics.limit(&CONFIG.transaction_lifetime_ms, config.transaction_lifetime_ms);
+        metrics.limit(&CONFIG.clock_tolerance_ms, config.clock_tolerance_ms);
+        metrics.limit_against(
+            &CONFIG.slots,
+            slots.slots.into(),
+            Config::default().slot_limits().slots.into(),
+        );
+        metrics.limit(&CONFIG.slot_floor, slots.floor.into());
+        metrics.limit(&CONFIG.slot_pool, slots.pool.into());
+        metrics.limit(&CONFIG.inbox_share, slots.inbox.into());
+        metrics.limit(&CONFIG.self_share, slots.self_share.into());
+        metrics.limit(&CONFIG.lease_length, self.tuning.lease_length.get());
+        metrics.limit(&CONFIG.custody_entries, self.tuning.custody_entries.get() as u64);
+        let rate = config.quota.map_or(0, |quota| quota.messages_per_s);
+        metrics.limit_against(&CONFIG.quota_messages_per_s, rate, LaneQuota::SEED.messages_per_s);
+        if let Some(quota) = config.quota {
+            metrics.limit(&CONFIG.quota_message_burst, quota.message_burst);
+            metrics.limit(&CONFIG.quota_bytes_per_s, quota.bytes_per_s);
+            metrics.limit(&CONFIG.quota_byte_burst, quota.byte_burst);
+            metrics.limit(&CONFIG.quota_records, quota.records.into());
+        }
+        if let Some(references) = config.links.references {
+            metrics.limit(&PEERS.references_received, references.received.into());
+        }
+        if let Some(chunks) = config.links.chunks {
+            metrics.limit(&PEERS.pending_messages, chunks.pending_messages.into());
+            metrics.limit(&PEERS.reassembly_bytes, chunks.cost_bytes);
+            metrics.limit(&PEERS.peer_reassembly_bytes, chunks.peer_cost_bytes);
+            metrics.limit(&PEERS.tombstones, chunks.tombstones.into());
+        }
+        metrics.limit(&PEERS.mailbox_messages, config.links.mailbox_messages.into());
+        if let Some(mail) = config.mail {
+            metrics.limit_against(&MAIL.lifetime_ms, mail.lifetime_ms, RELAY_INBOX_MAX_MS);
+            metrics.limit(&MAIL.carrier_bytes, mail.carrier_bytes);
+        }
+    }
+
+    fn seen(&mut self, seen: &Seen, metrics: &mut Metrics) {
+        match *seen {
+            Seen::Dispatched { message: Some(message), intended_ns, .. } => {
+                if let Some(latency_ns) = metrics.delivered(message)
+                    && intended_ns == NO_LATENCY
+                {
+                    self.mail_latency.record(latency_ns, latency_ns);
+                }
+            }
+            Seen::Answered { message: Some(message), answer: Answer::Refused(reason), .. }
+            | Seen::ReserveAnswered { message, refusal: Some(reason), .. }
+            | Seen::Mail { message: Some(message), step: MailStep::HoldRefused { reason }, .. }
+            | Seen::Unverified { message: Some(message), reason, .. } => metrics.refused(message, reason),
+            Seen::Answered { message: Some(message), answer, .. } if !answer.dispatches() => {
+                metrics.lost(message)
+            }
+            Seen::AdmissionAbandoned { message: Some(message), .. }
+            | Seen::Link { event: LinkEvent::Dropped { message: Some(message) }, .. }
+            | Seen::Mail { message: Some(message), step: MailStep::Gone { .. }, .. } => metrics.lost(message),
+            Seen::ConnectionAdmitted { node, .. } => metrics.update(SLOTS, node, |slots| slots + 1),
+            Seen::ConnectionRetired { node, .. } => {
+                metrics.update(SLOTS, node, |slots| slots.saturating_sub(1))
+            }
+            _ => {}
+        }
+    }
+
+    fn reported(&mut self, node: NodeId, report: &EngineEvent, metrics: &mut Metrics) {
+        match *report {
+            EngineEvent::Transition {
+                stream,
+                staged,
+                decision: Decision::Reserved { first, last, .. },
+                ..
+            } => {
+                let is_new = self.leases.reserve((node, stream), first.0..=last.0, staged.is_some(), metrics);
+                let streams = self.sender_streams.entry(node).or_default();
+                // A stream whose first record was lost has given its place to another.
+                *streams = (*streams + u64::from(is_new)).min(self.config.stream_capacity.into());
+                metrics.set(SENDER_TABLE, node, *streams);
+            }
+            EngineEvent::Quota { stream, charge, .. } => {
+                let Some(quota) = self.config.quota else { return };
+                let [messages, bytes] = self.quotas.entry(node).or_default().entry(stream).or_default();
+                let used = messages.take(metrics.now(), quota.messages_per_s, quota.message_burst);
+                metrics.set(QUOTA_BURST, node, used);
+                if charge.refused.is_none() {
+                    let used = bytes.take_many(
+                        charge.data_bytes,
+                        metrics.now(),
+                        quota.bytes_per_s,
+                        quota.byte_burst,
+                    );
+                    metrics.set(QUOTA_BYTES, node, used);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Instrument for StreamsInstrument {
+    fn begin(&mut self, metrics: &mut Metrics) {
+        metrics.declare(SENDER_TABLE, self.config.stream_capacity.into());
+        metrics.declare(SLOTS, self.config.slot_limits().slots.into());
+        metrics.declare(LEASE, self.tuning.lease_length.get());
+        if let Some(quota) = self.config.quota {
+            metrics.declare(QUOTA_BURST, quota.message_burst);
+            metrics.declare(QUOTA_BYTES, quota.byte_burst);
+        }
+        metrics.measure_store(MEMORY_PER_STREAM);
+        super::buffer_gauges::declare(&self.config, metrics);
+        self.declare_limits(metrics);
+    }
+
+    fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {
+        if let Event::Seen { event } = *event
+            && let Some(seen) = (event as &dyn Any).downcast_ref()
+        {
+            self.seen(seen, metrics);
+        } else if let Some((node, report)) = event.reported() {
+            self.reported(node, report, metrics);
+        } else if let Event::Died { node, .. } = event {
+            self.quotas.remove(node);
+        }
+    }
+
+    fn finish(&mut self, figures: &mut ByName<Figure>) {
+        self.leases.finish(figures);
+        if self.config.mail.is_some()
+            && let Some(Figure { shape: Shape::Latency(classes), .. }) = figures.get_mut("latency")
+        {
+            classes.insert("mail", std::mem::take(&mut self.mail_latency));
+        }
+    }
+}

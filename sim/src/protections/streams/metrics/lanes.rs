@@ -1,0 +1,120 @@
+//! What each lane has in flight, by its frames.
+//!
+//! Promise: a lane is one sender, one receiver and one class. A frame is in flight from being handed to a channel until it
+//! is delivered or lost. Copies made by the transport, and frames of adversaries (which carry no message), are in no lane's
+//! window and are not counted.
+
+use crate::figures::{Figure, LimitUse, Shape};
+use crate::protections::streams::coverage::CoveragePoint;
+use crate::protections::streams::invariants::prelude::*;
+use crate::units::{FrameNumber, Lane as LaneNumber};
+use groundhog_engine::streams::lanes::{LANE_WINDOW, RECEIVE_CREDIT_FRAMES};
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Lane {
+    in_flight: u32,
+    highest_delivered: Option<FrameNumber>,
+}
+
+/// Every lane's frames in flight.
+#[derive(Clone, Debug, Default)]
+pub struct Lanes {
+    lanes: IndexMap<(NodeId, NodeId, LaneNumber), Lane, FxBuildHasher>,
+    /// The place of each frame's lane.
+    in_flight: FxHashMap<FrameNumber, usize>,
+    most: u32,
+}
+
+impl Lanes {
+    fn left(&mut self, frame: FrameNumber) -> Option<&mut Lane> {
+        let place = self.in_flight.remove(&frame)?;
+        let lane = &mut self.lanes[place];
+        lane.in_flight -= 1;
+        Some(lane)
+    }
+}
+
+impl Monitor for Lanes {
+    reads!(World { FrameSent FrameDelivered FrameLost });
+
+    fn event(&mut self, event: &Event<'_>, _: &Now<'_>, found: &mut Found) {
+        match *event {
+            Event::World(World::FrameSent { frame, message: Some(_), from, to, lane, .. }) => {
+                let entry = self.lanes.entry((from, to, lane));
+                self.in_flight.insert(frame, entry.index());
+                let lane = entry.or_default();
+                lane.in_flight += 1;
+                self.most = self.most.max(lane.in_flight);
+            }
+            Event::World(World::FrameDelivered { frame, duplicate: false, .. }) => {
+                if let Some(lane) = self.left(frame) {
+                    found.reached_if(lane.highest_delivered > Some(frame), CoveragePoint::FrameReordered);
+                    lane.highest_delivered = lane.highest_delivered.max(Some(frame));
+                }
+            }
+            Event::World(World::FrameLost { frame, .. }) => _ = self.left(frame),
+            _ => {}
+        }
+    }
+
+    fn figures(&mut self, now: &Now<'_>) -> Vec<(&'static str, Figure)> {
+        // A transfer of many frames is bounded by the receive credit of its lane.
+        let chunks = now.plan.config.links.chunks;
+        let limit = chunks.map_or(LANE_WINDOW, |_| RECEIVE_CREDIT_FRAMES.into());
+        let used = LimitUse { most: self.most.into(), limit };
+        let under_way = Shape::Limit { used, over_time: Vec::new() };
+        vec![("busiest-lane", Figure::new("busiest lane", "frames", under_way))]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::LedgerOptions;
+    use crate::ledger::loss::LossCause;
+    use crate::protections::streams::samples::{EMPTY, TestLedger, message, plan};
+    use groundhog_engine::streams::key::Class;
+
+    fn sent(frame: u64, class: Class) -> Event<'static> {
+        let (frame, message) = (FrameNumber(frame), Some(message(0)));
+        let (copy, from, to, lane, channel, bytes) = (0, NodeId(0), NodeId(1), class.into(), 0, 1);
+        Event::World(World::FrameSent { frame, message, copy, from, to, lane, channel, bytes })
+    }
+
+    fn delivered(frame: u64, duplicate: bool) -> Event<'static> {
+        let (frame, message, to) = (FrameNumber(frame), None, NodeId(1));
+        Event::World(World::FrameDelivered { frame, message, to, duplicate })
+    }
+
+    /// How often a frame was delivered after one that its lane sent later, and the most that a lane had in flight.
+    fn counted(events: &[Event<'_>]) -> (u64, u64) {
+        let mut ledger = TestLedger::new(&plan(2, 8, vec![]), vec![], LedgerOptions::default());
+        events.iter().for_each(|event| ledger.record(SimTime(1), event, &EMPTY));
+        let outcome = ledger.finish(SimTime(2), &EMPTY);
+        let Shape::Limit { used, .. } = &outcome.figures["busiest-lane"].shape else {
+            panic!("another shape")
+        };
+        (outcome.coverage.get("frame/reordered-within-class").copied().unwrap_or(0), used.most)
+    }
+
+    #[test]
+    fn only_a_frame_behind_a_later_one_of_its_own_lane_is_out_of_order() {
+        let frames = [(0, Class::E2e), (1, Class::E2e), (2, Class::Control), (3, Class::E2e)];
+        let mut events = frames.map(|(frame, class)| sent(frame, class)).to_vec();
+        for (frame, overtaken) in [(2, 0), (1, 0), (0, 1), (3, 1), (0, 1)] {
+            events.push(delivered(frame, false));
+            assert_eq!(counted(&events).0, overtaken, "frame {frame}");
+        }
+    }
+
+    #[test]
+    fn frames_in_flight_are_counted_by_lane_until_delivered_or_lost() {
+        let lost = World::FrameLost { frame: FrameNumber(0), message: None, cause: LossCause::LINK_LOSS };
+        let mut events = vec![sent(0, Class::E2e), sent(1, Class::Control)];
+        assert_eq!(counted(&events).1, 1);
+        events.extend([Event::World(lost), sent(2, Class::E2e)]);
+        assert_eq!(counted(&events).1, 1);
+        events.extend([delivered(2, true), sent(3, Class::E2e)]);
+        assert_eq!(counted(&events).1, 2, "a duplicate is not the frame");
+    }
+}

@@ -1,0 +1,70 @@
+//! What became of mail, and how long custody refused what was held.
+//!
+//! Promise: counted from events alone; a stall lasts from the first refusal for a full custody to the next delivery that is
+//! admitted at that node, or to the end.
+
+use super::*;
+use crate::figures::Span;
+use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
+
+/// See the module.
+#[derive(Default)]
+pub struct Mail {
+    counts: BTreeMap<&'static str, u64>,
+    /// Nodes whose full custody refuses what is held for them: since when, and how often.
+    stalled: BTreeMap<NodeId, (SimTime, u64)>,
+    stalls: Vec<Span>,
+}
+
+impl Mail {
+    fn ended(&mut self, until: SimTime, node: NodeId, how: &str) {
+        if let Some((from, refused)) = self.stalled.remove(&node) {
+            let label = format!("{node} refused {refused} deliveries{how}");
+            self.stalls.push(Span { label, from, until });
+        }
+    }
+}
+
+impl Monitor for Mail {
+    reads!(Seen { Mail Answered });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
+        match *event {
+            Event::Seen(Seen::Mail { step, .. }) => {
+                let what = match step {
+                    MailStep::Held { .. } => "held",
+                    MailStep::HoldRefused { .. } => "not held",
+                    MailStep::Gone { why } => why.id(),
+                    MailStep::Taking => return,
+                    MailStep::Taken => "taken",
+                    MailStep::NotTaken { .. } => "not taken",
+                    MailStep::Stored => "undelivered at the end",
+                };
+                *self.counts.entry(what).or_default() += 1;
+            }
+            Event::Seen(Seen::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
+                match answer {
+                    Answer::Refused(CUSTODY_FULL) => self.stalled.entry(node).or_insert((now.at, 0)).1 += 1,
+                    Answer::Verdict(verdict) if verdict.admits() => self.ended(now.at, node, ""),
+                    _ => {}
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn figures(&mut self, now: &Now<'_>) -> Figures {
+        while let Some((node, _)) = self.stalled.first_key_value() {
+            self.ended(now.at, *node, ", and still did at the end");
+        }
+        let (mut counts, mut stalls) = (take(&mut self.counts), take(&mut self.stalls));
+        stalls.sort_by_key(|stall| stall.from);
+        if !stalls.is_empty() {
+            counts.insert("custody stalls", stalls.len() as u64);
+        }
+        let note = "As its carriers saw it: what was delivered may still be lost there.";
+        let mail = Figure::new("Mail, by what became of it", "mails", Shape::Counts(counts));
+        let stalls = Figure::new("Custody refuses mail", "stalls", Shape::Spans(stalls));
+        vec![("mail", Figure { note, ..mail }), ("custody-stalls", stalls)]
+    }
+}

@@ -1,0 +1,164 @@
+//! The protection `streams`: what a plan says of it, and what the world needs to test it.
+
+pub mod checkers;
+mod config;
+pub mod coverage;
+pub mod event;
+pub mod invariants;
+pub mod metrics;
+pub mod model;
+pub mod monitor;
+pub mod ring;
+#[cfg(test)]
+#[path = "tests/samples/mod.rs"]
+pub(crate) mod samples;
+#[cfg(test)]
+mod tests;
+pub mod workload;
+mod world;
+
+#[doc(hidden)]
+pub use crate::compat::modules::streams::*;
+pub use world::transport::run_transport_alone;
+
+pub use config::{Config, Quota};
+pub use workload::acts::{Accounts, Act, Burst, Flood, Forgery, FrameName, Replay, Route};
+pub use workload::fault::OwnFault;
+pub use workload::link_features::{ChunksPlan, LinksPlan, NamespacePlan, ReferencesPlan};
+pub use workload::mail::{MailAct, MailPlan};
+pub use workload::ring::{HOP_BUDGET, LinkTemplate, RingPlan, Span};
+pub use workload::store_acts::{RecordOf, StoreAct};
+
+use crate::plan::fault::unknown_fault;
+use crate::plan::scenario::merged;
+use crate::plan::{Entry, Fault, FaultKind, PlanError, draw};
+use crate::protection::Vocabulary;
+use crate::recovery::READY;
+use crate::units::{FaultId, NodeId};
+use groundhog_engine::streams::Tuning;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::sync::{Arc, LazyLock};
+
+/// The protection.
+#[derive(Clone, Copy, Debug)]
+pub struct Streams;
+
+static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
+    sections: merged([
+        draw::Time::SECTION,
+        draw::machines::Machines::SECTION,
+        config::ConfigKeys::SECTION,
+        draw::links::Links::SECTION,
+        workload::load::Load::SECTION,
+        draw::crashes::Crashes::SECTION,
+        draw::disks::Disks::SECTION,
+        draw::links::Network::SECTION,
+        workload::overtaking::Scenes::SECTION,
+        workload::fault::Handlers::SECTION,
+        draw::clocks::Clocks::SECTION,
+        workload::link_features::Peers::SECTION,
+        workload::adversaries::Adversaries::SECTION,
+        workload::ring::Ring::SECTION,
+        workload::mail::Mail::SECTION,
+        workload::lost_mail::LostMailKeys::SECTION,
+        workload::store_acts::Store::SECTION,
+        crate::traffic::SECTION,
+        workload::steady::RelayKeys::SECTION,
+    ]),
+    nodes: &["node", "to", "via", "origin", "destination", "peer", "of", "outside"],
+    instants: &["taken_us"],
+    usual: &[("count", 1), ("copies", 1), ("mails", 1), ("stopped_us", 1)],
+    config: Entry::of(&Config::default()),
+    settings: vec!["lease_length", "custody_entries"],
+    bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
+    detected_by: Some(invariants::catalogue::detected_by),
+    invariants: invariants::catalogue::INVARIANTS
+        .iter()
+        .map(|invariant| invariant.about)
+        .chain([READY])
+        .collect(),
+    deviations: invariants::deviations::DEVIATIONS.iter().map(|(_, deviation)| *deviation).collect(),
+    coverage: coverage::COVERAGE_POINTS.to_vec(),
+});
+
+/// An action in the words of streams.
+pub type Action = crate::plan::Action<Act>;
+
+/// What streams says of a whole run beside its limits.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Own {
+    /// The ring that the nodes are members of; absent where they are linked by the plan's list alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ring: Option<RingPlan>,
+}
+
+/// A plan as streams reads it: the entries that are its own are read once, and all else is the plan's.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    plan: Arc<crate::plan::Plan>,
+    /// The limits of the engines.
+    pub config: Config,
+    /// See [`Own::ring`].
+    pub ring: Option<RingPlan>,
+    /// Inputs and adversaries' acts, in order of id.
+    pub actions: Vec<Action>,
+    own_faults: BTreeMap<FaultId, OwnFault>,
+    tuning: Tuning,
+}
+
+impl Deref for Plan {
+    type Target = crate::plan::Plan;
+
+    fn deref(&self) -> &Self::Target {
+        &self.plan
+    }
+}
+
+impl Plan {
+    /// Reads what a plan says in the words of streams.
+    ///
+    /// # Errors
+    /// [`PlanError`] at the first entry that says nothing that streams knows.
+    pub fn of(plan: &Arc<crate::plan::Plan>) -> Result<Self, PlanError> {
+        let actions = plan.actions.iter().map(|action| {
+            let act = read(&action.act, || format!("action {}", action.id.0))?;
+            Ok::<_, PlanError>(Action { id: action.id, at_us: action.at_us, node: action.node, act })
+        });
+        let own_faults = plan.faults.iter().filter_map(|fault| {
+            let FaultKind::Own(own) = &fault.kind else { return None };
+            let wrong = |error: serde_json::Error| unknown_fault(fault.id, own, &error.to_string());
+            Some(own.read().map(|own| (fault.id, own)).map_err(wrong))
+        });
+        let Own { ring } = read(&plan.own, || "plan".to_owned())?;
+        Ok(Self {
+            config: read(&plan.config, || "config".to_owned())?,
+            ring,
+            actions: actions.collect::<Result<_, _>>()?,
+            own_faults: own_faults.collect::<Result<_, _>>()?,
+            tuning: config::tuning_of(plan)?,
+            plan: Arc::clone(plan),
+        })
+    }
+
+    /// What a fault is that only streams knows; `None` for one of the world's.
+    pub fn own(&self, fault: &Fault) -> Option<&OwnFault> {
+        self.own_faults.get(&fault.id)
+    }
+
+    /// The acts on stores: each fault, whose store it is, what is done, and how long the node is stopped for it, in
+    /// microseconds.
+    pub fn store_acts(&self) -> impl Iterator<Item = (FaultId, NodeId, &StoreAct, u64)> {
+        self.own_faults.iter().filter_map(|(id, fault)| match fault {
+            OwnFault::Store { node, act, stopped_us } => Some((*id, *node, act, *stopped_us)),
+            OwnFault::StallHandler { .. } => None,
+        })
+    }
+}
+
+fn read<T: DeserializeOwned>(entry: &Entry, place: impl FnOnce() -> String) -> Result<T, PlanError> {
+    entry.read().map_err(|error| PlanError::wrong(place(), error))
+}

@@ -1,0 +1,193 @@
+//! Small numbers for what events name by long keys: streams, their records, transactions.
+//!
+//! Promise: each has its number from the first event that names it until the run ends, so that whoever keeps something of
+//! each keeps a vector. Two nodes that run one account have records and transactions of their own.
+
+use crate::protections::streams::invariants::prelude::*;
+use groundhog_engine::streams::events::Decision;
+use indexmap::IndexSet;
+use std::marker::PhantomData;
+
+/// What a vector can be indexed by.
+pub trait Number: Copy {
+    /// As an index.
+    fn index(self) -> usize;
+    /// The number of this index.
+    fn nth(index: usize) -> Self;
+}
+
+macro_rules! numbers {
+    ($($(#[$text:meta])* $Number:ident,)*) => {$(
+        $(#[$text])*
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub struct $Number(pub u32);
+
+        impl Number for $Number {
+            fn index(self) -> usize {
+                self.0 as usize
+            }
+
+            fn nth(index: usize) -> Self {
+                Self(u32::try_from(index).expect("a run names fewer things than there are numbers"))
+            }
+        }
+    )*};
+}
+
+numbers! {
+    /// A stream.
+    StreamNumber,
+    /// The record that a node has of a stream, as its sender or as its receiver.
+    RecordNumber,
+    /// A transaction at the node that receives it.
+    TransactionNumber,
+}
+
+impl Number for NodeId {
+    fn index(self) -> usize {
+        self.index()
+    }
+
+    fn nth(index: usize) -> Self {
+        Self(u16::try_from(index).expect("nodes are numbered by u16"))
+    }
+}
+
+/// One value for each number, made when it is first asked for.
+#[derive(Clone, Debug, Default)]
+pub struct Each<N, T>(Vec<T>, PhantomData<N>);
+
+/// One value for each node.
+pub type PerNode<T> = Each<NodeId, T>;
+
+impl<N: Number, T: Default> Each<N, T> {
+    /// The value of a number.
+    #[inline]
+    pub fn at(&mut self, number: N) -> &mut T {
+        if self.0.len() <= number.index() {
+            self.0.resize_with(number.index() + 1, T::default);
+        }
+        &mut self.0[number.index()]
+    }
+
+    /// The value of a number, if it or one of a later number was ever asked for.
+    #[inline]
+    pub fn get(&self, number: N) -> Option<&T> {
+        self.0.get(number.index())
+    }
+
+    /// The numbers that have a value.
+    pub fn numbers(&self) -> impl Iterator<Item = N> + use<N, T> {
+        (0..self.0.len()).map(N::nth)
+    }
+}
+
+/// What one event names.
+#[derive(Clone, Copy, Debug, Default)]
+struct Named {
+    stream: Option<StreamNumber>,
+    record: Option<RecordNumber>,
+    transaction: Option<TransactionNumber>,
+}
+
+/// See the module.
+#[derive(Debug, Default)]
+pub struct Numbers {
+    streams: IndexSet<StreamKey, FxBuildHasher>,
+    records: IndexMap<(NodeId, Table, StreamNumber), RecordName, FxBuildHasher>,
+    by_name: FxHashMap<(NodeId, RecordName), RecordNumber>,
+    transactions: FxHashMap<(NodeId, DigestKey), Named>,
+    named: Named,
+}
+
+impl Numbers {
+    /// The receiver records that events have named at a node, with their streams.
+    pub(crate) fn receiver_records(&self, node: NodeId) -> impl Iterator<Item = (RecordNumber, &StreamKey)> {
+        let records = self
+            .records
+            .keys()
+            .enumerate()
+            .filter(move |(_, (of, table, _))| *of == node && *table == Table::Receiver);
+        records.map(|(index, (.., stream))| (RecordNumber::nth(index), self.key(*stream)))
+    }
+
+    /// Reads one event: what it names is asked for until the next.
+    #[inline]
+    pub(crate) fn event(&mut self, event: &Event<'_>) {
+        self.named = match event {
+            Event::Seen(Seen::Arrived { node, transaction, .. })
+            | Event::Seen(Seen::Answered { node, transaction, .. })
+            | Event::Seen(Seen::AdmissionAbandoned { node, transaction, .. })
+            | Event::Seen(Seen::Dispatched { node, transaction, .. })
+            | Event::Seen(Seen::Mail { node, transaction, .. }) => self.received(*node, transaction),
+            Event::Seen(Seen::Exposed { node, transaction, .. }) => {
+                self.of_record(*node, Table::Sender, &transaction.stream)
+            }
+            Event::Engine { node, event: Report::Own(event), .. } => match event {
+                EngineEvent::Retired { stream, .. } => self.of_record(*node, Table::Receiver, stream),
+                EngineEvent::Transition { stream, decision: Decision::Reserved { .. }, .. } => {
+                    self.of_record(*node, Table::Sender, stream)
+                }
+                _ => Named::default(),
+            },
+            _ => Named::default(),
+        };
+    }
+
+    fn received(&mut self, node: NodeId, transaction: &Transaction) -> Named {
+        let key = (node, DigestKey::of(&transaction.digest));
+        if let Some(named) = self.transactions.get(&key) {
+            return *named;
+        }
+        let number = TransactionNumber::nth(self.transactions.len());
+        let of_record = self.of_record(node, Table::Receiver, &transaction.stream);
+        let named = Named { transaction: Some(number), ..of_record };
+        self.transactions.insert(key, named);
+        named
+    }
+
+    fn of_record(&mut self, node: NodeId, table: Table, key: &StreamKey) -> Named {
+        let stream = StreamNumber::nth(self.streams.insert_full(*key).0);
+        let entry = self.records.entry((node, table, stream));
+        let record = RecordNumber::nth(entry.index());
+        entry.or_insert_with(|| {
+            let name = record_name_of(table, key);
+            self.by_name.insert((node, name), record);
+            name
+        });
+        Named { stream: Some(stream), record: Some(record), transaction: None }
+    }
+
+    /// The stream that the event names.
+    ///
+    /// # Panics
+    /// When it names none; [`Numbers::record`] and [`Numbers::transaction`] likewise.
+    pub fn stream(&self) -> StreamNumber {
+        self.named.stream.expect("the event names a stream")
+    }
+
+    /// The record that the event names.
+    pub fn record(&self) -> RecordNumber {
+        self.named.record.expect("the event names a record")
+    }
+
+    /// The transaction that the event names, at the node that receives it.
+    pub fn transaction(&self) -> TransactionNumber {
+        self.named.transaction.expect("the event names a transaction at its receiver")
+    }
+
+    /// The name of a record's file.
+    pub fn name(&self, record: RecordNumber) -> RecordName {
+        self.records[record.index()]
+    }
+
+    /// The record of this name, if an event has named its stream.
+    pub fn of_name(&self, node: NodeId, name: RecordName) -> Option<RecordNumber> {
+        self.by_name.get(&(node, name)).copied()
+    }
+
+    /// The key of a stream.
+    pub fn key(&self, stream: StreamNumber) -> &StreamKey {
+        &self.streams[stream.index()]
+    }
+}

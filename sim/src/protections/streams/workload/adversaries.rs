@@ -1,0 +1,198 @@
+//! Attackers, who record every frame and send some again; connections that are closed, disks that are put back, and second
+//! runtimes on an account.
+
+use super::draft::prelude::*;
+use crate::plan::MAX_NODES;
+use crate::plan::draw::crashes::CRASHES;
+use std::collections::BTreeMap;
+
+section! {
+    /// Attackers, who record every frame.
+    ADVERSARIES Adversaries adversaries {
+        /// Recorded frames sent again.
+        replays = 0, COUNT => "replays" x 3 "Recorded frames that an attacker sends again.";
+        /// How many of 1,000 of these are sent on another lane.
+        other_lane_per_mille = 200, PER_MILLE;
+        /// How many of 1,000 of these go to another node, whose name is written into their header.
+        readdressed_per_mille = 0, PER_MILLE;
+        /// Attackers that each flood one node with transactions from new accounts.
+        parties = 0, 0..=64;
+        /// Nodes of the first attacker, each with a connection to its victim.
+        party_slots = 1, 1..=1_000;
+        /// How many times as many nodes each further attacker has.
+        party_factor = 8, 1..=64;
+        /// New accounts of each node of an attacker.
+        flood_keys = 100, 0..=100_000
+            => "origin-floods" x 3 "New accounts with which an attacker floods a node." with parties;
+        /// Time between two transactions of one node of an attacker in microseconds.
+        flood_every_us = 1_000, TIME_US;
+        /// How often a flood comes, each time when the streams of the one before have expired.
+        flood_waves = 1, 1..=100;
+        /// Time between two waves in milliseconds.
+        flood_wave_ms = 5_000, TIME_MS;
+        /// How many of 1,000 nodes of an attacker send through an honest neighbour of their victim.
+        flood_relayed_per_mille = 0, PER_MILLE;
+        /// How many of 1,000 accounts send a second transaction through an honest neighbour of their victim.
+        flood_again_per_mille = 0, PER_MILLE;
+        /// How many of 1,000 floods are application traffic, whose streams expire only after seven days.
+        flood_application_per_mille = 0, PER_MILLE;
+        /// How far ahead of its clock an attacker dates its transactions, in milliseconds.
+        flood_stamp_ms = 0, -86_400_000..=86_400_000;
+        /// How many of 1,000 floods have a forged signature or delegation.
+        forged_per_mille = 0, PER_MILLE
+            => "forged-floods" x 3 "Floods with a forged signature or delegation." with flood_keys;
+        /// Times at which an attacker's connections, and some others of its victim, are closed and opened again.
+        rotations = 0, COUNT
+            => "rotations" x 3 "Times at which an attacker closes its connections and opens them again." with parties;
+        /// Connections between honest nodes that are closed and opened again.
+        reconnects = 0, COUNT => "reconnects" x 3;
+        /// How long a connection stays closed, in microseconds.
+        away_us = 20_000, TIME_US;
+        /// Out-of-band signals to each attacker's victim.
+        signals = 0, COUNT
+            => "signals" x 3 "Out-of-band signals that an attacker sends to its victim." with parties;
+        /// Sending nodes whose disk is restored from an earlier backup.
+        put_backs = 0, COUNT => "put-backs" x 2 "Nodes whose disk is restored from an earlier backup.";
+        /// Sending nodes of which a second copy is started, with a copy of its disk and the same account.
+        second_runtimes = 0, COUNT
+            => "second-runtimes" x 2 "Nodes of which a second copy runs under the same account.";
+    }
+}
+
+/// Recorded frames that an adversary sends again.
+pub(crate) fn replays(draft: &mut Draft<'_>) {
+    let recorded = recorded(draft);
+    for mut dice in draft.each(draft.faults_of(&ADVERSARIES.replays, "replays"), "replay") {
+        let Some((Sent { at_us, from, burst }, first)) = dice.pick(&recorded) else {
+            return draft.unused(&[ADVERSARIES.replays.path], "set load.bursts");
+        };
+        let other_lane = draft.chance(&ADVERSARIES.other_lane_per_mille, &mut dice);
+        let lane = other_lane.then(|| any_class(&mut dice));
+        let frame = FrameName {
+            origin: *from,
+            destination: burst.to,
+            class: burst.class,
+            sequence: first + dice.below(u64::from(burst.count)),
+            copy: dice.below(u64::from(burst.copies)) as u32,
+        };
+        let neighbour = dice.pick(&draft.neighbours(burst.to)).copied();
+        let node = neighbour.unwrap_or_else(|| draft.other_than(burst.to, &mut dice));
+        let at_us = dice.between(*at_us, draft.chaos_us - 1);
+        let mut others = draft.neighbours(node);
+        others.retain(|other| {
+            *other != burst.to && draft.chance(&ADVERSARIES.readdressed_per_mille, &mut dice)
+        });
+        let (to, readdressed) = (others.first().copied().unwrap_or(burst.to), !others.is_empty());
+        draft.act(at_us, node, Act::Replay(Replay { frame, to, lane, readdressed }));
+    }
+}
+
+/// The bursts before the end of the chaos, each with the sequence that its first message has if nobody dies before it.
+fn recorded(draft: &Draft<'_>) -> Vec<(Sent, u64)> {
+    let mut sent: Vec<Sent> = draft.sent().filter(|sent| sent.at_us < draft.chaos_us).collect();
+    sent.sort_by_key(|sent| (sent.at_us, sent.from));
+    let mut next: BTreeMap<(NodeId, NodeId, Class), u64> = BTreeMap::new();
+    let first = |sent: Sent| {
+        let next = next.entry(sent.route()).or_default();
+        let first = *next;
+        *next += u64::from(sent.burst.count);
+        (sent, first)
+    };
+    sent.into_iter().map(first).collect()
+}
+
+/// Honest connections are closed and opened again, those of hubs more often than not.
+pub(crate) fn reconnects(draft: &mut Draft<'_>) {
+    for mut dice in draft.each(draft.faults_of(&ADVERSARIES.reconnects, "reconnects"), "reconnect") {
+        let (node, peer) = draft.busy_link(&mut dice);
+        let after_us = draft.roll(&ADVERSARIES.away_us, &mut dice);
+        let at_us = dice.below(draft.chaos_us);
+        retire(draft, (at_us, after_us), node, peer);
+    }
+}
+
+/// A connection is retired, and back before the chaos ends.
+pub(crate) fn retire(draft: &mut Draft<'_>, (at_us, after_us): (u64, u64), node: NodeId, peer: NodeId) {
+    let at_us = at_us.min(draft.chaos_us - 1);
+    let after_us = draft.at_most(&ADVERSARIES.away_us, after_us, draft.chaos_us - 1 - at_us, LONGER_CHAOS);
+    draft.act(at_us, node, Act::Reconnect { peer, after_us });
+}
+
+pub(crate) fn put_backs(draft: &mut Draft<'_>) {
+    for mut dice in draft.each(draft.faults_of(&ADVERSARIES.put_backs, "put-backs"), "put-back") {
+        let node = draft.busy_node(&mut dice);
+        let at_us = dice.between(draft.chaos_us / 4, draft.chaos_us - 1);
+        let taken_us = dice.between(at_us / 8, at_us);
+        let down_us = draft.roll(&CRASHES.down_us, &mut dice);
+        draft.uses_down_time = true;
+        // The end of the faults boots the node.
+        draft.at_most(&CRASHES.down_us, down_us, draft.chaos_us - at_us, LONGER_CHAOS);
+        draft.act(at_us, node, Act::PutBack { taken_us, down_us });
+    }
+}
+
+/// Of the bursts that the first runtime sends, the second sends as many in a thousand.
+const SHARED_PER_MILLE: u64 = 600;
+
+/// Of the bursts that the first runtime receives, as many in a thousand come to the second, too.
+const RECEIVED_PER_MILLE: u64 = 200;
+
+/// A lease and some: whoever sends as many has written a new one.
+const MORE_THAN_A_LEASE: (u64, u64) = (66, 90);
+
+/// Second runtimes on an account: each on a machine of its own, beyond the scenario's nodes, that sends what the first
+/// sends. At least one stream of the account is used by both while both live, by each for longer than one lease lasts.
+pub(crate) fn second_runtimes(draft: &mut Draft<'_>) {
+    let seconds = draft.faults_of(&ADVERSARIES.second_runtimes, "second-runtimes");
+    for mut dice in draft.each(seconds, "second-runtime") {
+        second_runtime(draft, &mut dice);
+    }
+}
+
+fn second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
+    let nodes = draft.scenario.nodes as usize;
+    let is_plain = |burst: &Burst| burst.via.is_none() && burst.route == Route::Links && burst.envelopes == 0;
+    let sends: Vec<Sent> =
+        draft.sent().filter(|sent| is_plain(&sent.burst) && sent.from.index() < nodes).collect();
+    let Some(Sent { from: of, burst: shared, .. }) = dice.pick(&sends).cloned() else {
+        let remedy = "it copies a direct sender; set load.bursts, without a ring";
+        return draft.unused(&[ADVERSARIES.second_runtimes.path], remedy);
+    };
+    let place = nodes + draft.more.len();
+    if place >= MAX_NODES {
+        return draft.unused(&[ADVERSARIES.second_runtimes.path], "lower nodes");
+    }
+    let node = NodeId(place as u16);
+    draft.more.push(of);
+    let chaos_us = draft.chaos_us;
+    let begin_us = dice.between(chaos_us / 8, chaos_us / 2);
+    let most_us = chaos_us - begin_us;
+    let lasts_us = dice.per_mille(500).then(|| dice.between(most_us / 4, most_us - 1));
+    let lives = begin_us..lasts_us.map_or(draft.end_us, |lasts_us| begin_us + lasts_us);
+    draft.act(begin_us, node, Act::SecondRuntime { of, lasts_us });
+    let rotates = |at: &&Action| at.node == of && matches!(at.act, Act::RotateDelegatee {});
+    let rotations: Vec<u64> = draft.acts.iter().filter(rotates).map(|action| action.at_us).collect();
+    rotations.into_iter().filter(|at_us| lives.contains(at_us)).for_each(|at_us| draft.rotate(at_us, node));
+    // Both send on one stream at about the same time, each past the lease that it has. The second one's engines are open by
+    // then.
+    draft.link(node, shared.to);
+    let both_us = lives.end.min(chaos_us) - begin_us;
+    let at_us = dice.between(begin_us + both_us / 8, begin_us + both_us / 4);
+    for runtime in [of, node] {
+        let count = dice.between(MORE_THAN_A_LEASE.0, MORE_THAN_A_LEASE.1) as u32;
+        let every_us = dice.between(50, 1_000);
+        let burst = Burst { count, every_us, cancel_reserve_every: 0, ..shared.clone() };
+        draft.act(at_us + dice.below(20_000), runtime, Act::Send(burst));
+    }
+    for Sent { at_us, from, burst } in sends {
+        let at_us = at_us + dice.below(5_000);
+        if burst.to == of && lives.contains(&at_us) && dice.per_mille(RECEIVED_PER_MILLE) {
+            draft.link(from, node);
+            draft.act(at_us, from, Act::Send(Burst { to: node, ..burst.clone() }));
+        }
+        if from == of && lives.contains(&at_us) && dice.per_mille(SHARED_PER_MILLE) {
+            draft.link(node, burst.to);
+            draft.act(at_us, node, Act::Send(burst));
+        }
+    }
+}

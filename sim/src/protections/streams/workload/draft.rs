@@ -1,0 +1,150 @@
+//! A plan of streams that is being drawn.
+//!
+//! Promise: every part is drawn from its own keyed streams; one that a scenario leaves out is drawn from none.
+
+use self::prelude::*;
+use super::lost_mail::LostMail;
+use super::{adversaries, fault, flooders, link_features, load, mail, overtaking, ring, steady, store_acts};
+use crate::plan::Entry;
+use crate::protections::streams::{Config, Own, RingPlan, config};
+use crate::traffic::Traffic;
+use crate::units::ActionId;
+use std::ops::{Deref, DerefMut};
+
+/// What every file needs that draws a part of a plan.
+pub(crate) mod prelude {
+    pub(crate) use super::{Draft, Sent, any_class};
+    pub(crate) use crate::plan::draw::adjust::{LONGER_CHAOS, MORE_NODES};
+    pub(crate) use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
+    pub(crate) use crate::plan::{self, Death, Dice, FaultKind, Key, LinkFault, When};
+    pub(crate) use crate::protections::streams::workload::acts::{Act, Burst, FrameName, Replay, Route};
+    pub(crate) use crate::protections::streams::{Action, OwnFault, StoreAct};
+    pub(crate) use crate::section;
+    pub(crate) use crate::units::NodeId;
+    pub(crate) use groundhog_engine::streams::key::Class;
+}
+
+/// What is drawn of streams so far; the rest is the world's.
+pub(crate) struct Draft<'d> {
+    world: &'d mut plan::Draft,
+    pub config: Config,
+    pub ring: Option<RingPlan>,
+    /// The streams of each hub, in the order in which they open.
+    pub streams: Vec<Vec<(NodeId, NodeId, Class)>>,
+    /// What is done so far.
+    pub acts: Vec<Action>,
+}
+
+impl Deref for Draft<'_> {
+    type Target = plan::Draft;
+
+    fn deref(&self) -> &Self::Target {
+        self.world
+    }
+}
+
+impl DerefMut for Draft<'_> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        self.world
+    }
+}
+
+/// One of the classes, each as likely.
+pub(crate) fn any_class(dice: &mut Dice) -> Class {
+    *dice.pick(&Class::ALL).expect("there are four classes")
+}
+
+/// A burst that somebody sends.
+#[derive(Clone)]
+pub(crate) struct Sent {
+    pub at_us: u64,
+    pub from: NodeId,
+    pub burst: Burst,
+}
+
+impl Sent {
+    /// Its stream.
+    pub fn route(&self) -> (NodeId, NodeId, Class) {
+        (self.from, self.burst.to, self.burst.class)
+    }
+}
+
+impl Draft<'_> {
+    /// Adds an act.
+    pub fn act(&mut self, at_us: u64, node: NodeId, act: Act) {
+        if let Act::Send(_) = act {
+            self.busy.push(node);
+        }
+        self.acts.push(Action { id: ActionId(0), at_us, node, act });
+    }
+
+    /// Adds an act that comes before the chaos ends.
+    pub fn act_in_chaos(&mut self, at_us: u64, node: NodeId, act: Act) {
+        let applied_us = at_us.min(self.chaos_us - 1);
+        self.changed("actions.at_us", at_us, applied_us, LONGER_CHAOS);
+        self.act(applied_us, node, act);
+    }
+
+    /// A node takes a fresh delegatee key.
+    pub fn rotate(&mut self, at_us: u64, node: NodeId) {
+        self.act(at_us, node, Act::RotateDelegatee {});
+    }
+
+    /// The first contact of a node with another, out of band.
+    pub fn greet(&mut self, at_us: u64, node: NodeId, other: NodeId) {
+        let hello = Burst { route: Route::OutOfBand, ..Burst::one(other, Class::Control) };
+        self.act(at_us, node, Act::Send(hello));
+    }
+
+    /// A single message, routed over the ring if there is one.
+    pub fn one_message(&self, to: NodeId, class: Class) -> Burst {
+        let route = if self.ring.is_some() { Route::Ring } else { Route::Links };
+        Burst { route, ..Burst::one(to, class) }
+    }
+
+    /// The bursts so far.
+    pub fn sent(&self) -> impl Iterator<Item = Sent> {
+        self.acts.iter().filter_map(|action| match &action.act {
+            Act::Send(burst) => Some(Sent { at_us: action.at_us, from: action.node, burst: burst.clone() }),
+            _ => None,
+        })
+    }
+}
+
+/// Draws all that is of streams, and in its place the world's part.
+pub(crate) fn draw(world: &mut plan::Draft) {
+    let traffic = Traffic::sample(world);
+    let lost_mail = LostMail::sample(world);
+    let ring = ring::draw(world);
+    match &ring {
+        None => world.draw_links(),
+        Some(ring) => world.near = ring::near(world, ring),
+    }
+    let streams = load::streams(world);
+    let config = config::draw(world);
+    world.config = config::entry(world, &config);
+    let mut draft = Draft { world, config, ring, streams, acts: Vec::new() };
+    let draft = &mut draft;
+    load::draw(draft);
+    ring::membership(draft);
+    overtaking::draw(draft);
+    link_features::draw(draft);
+    mail::draw(draft);
+    if let Some(lost_mail) = lost_mail {
+        lost_mail.draw(draft);
+    }
+    let senders = traffic.map(|traffic| steady::draw(draft, &traffic)).unwrap_or_default();
+    adversaries::replays(draft);
+    flooders::draw(draft);
+    adversaries::second_runtimes(draft);
+    draft.draw_faults();
+    fault::draw(draft);
+    store_acts::draw(draft);
+    link_features::draw_faults(draft);
+    super::dependencies::check(draft);
+    let ring = draft.ring.take();
+    draft.own = Entry::of(&Own { ring });
+    let written = |Action { id, at_us, node, act }| plan::Action { id, at_us, node, act: act.into() };
+    draft.actions = std::mem::take(&mut draft.acts).into_iter().map(written).collect();
+    steady::attach_schedules(&mut draft.actions, &senders);
+}

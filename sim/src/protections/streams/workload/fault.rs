@@ -1,0 +1,89 @@
+//! The faults that only streams knows, and those of handlers and processors as they are drawn.
+
+use super::draft::prelude::*;
+use crate::plan::{Entry, Span, Told};
+use crate::words::time;
+use serde::{Deserialize, Serialize};
+
+/// What such a fault does.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
+pub enum OwnFault {
+    /// A node's handler of one class finishes nothing while this lasts.
+    StallHandler {
+        /// Whose handler.
+        node: NodeId,
+        /// Which class.
+        class: Class,
+    },
+    /// Somebody, or something, lays hands on the node's store.
+    Store {
+        /// Whose store.
+        node: NodeId,
+        /// What is done.
+        act: StoreAct,
+        /// How long the node is stopped for it, in microseconds; 0 where it happens while the node runs. A node that is
+        /// down already boots when it would.
+        stopped_us: u64,
+    },
+}
+
+impl OwnFault {
+    /// It in words. One that lasts and is not the node's handler's says itself until when.
+    pub(crate) fn told(&self, until: &str) -> Told {
+        match self {
+            OwnFault::StallHandler { node, class } => {
+                let what = format!("the {class} handler of {node} finishes nothing");
+                Told { whom: format!("{node} {class}"), ..Told::lasting("stalled-handler", *node, what) }
+            }
+            OwnFault::Store { node, act, stopped_us } => {
+                let (kind, what) = act.words(*node);
+                let detail = act.records().first().map_or_else(String::new, |of| format!(": {of}"));
+                let more = match stopped_us {
+                    _ if matches!(act, StoreAct::LowerBudget { .. }) => until.to_owned(),
+                    0 => ", while it runs".to_owned(),
+                    stopped_us => format!(", with {node} stopped for {}", time(*stopped_us)),
+                };
+                Told { detail, more, lasts: false, ..Told::lasting(kind, *node, what) }
+            }
+        }
+    }
+}
+
+impl From<OwnFault> for FaultKind {
+    fn from(fault: OwnFault) -> Self {
+        Self::Own(Entry::of(&fault))
+    }
+}
+
+section! {
+    /// Faults of handlers and processors.
+    HANDLERS Handlers handlers {
+        /// Periods in which the handler of one class at a node finishes nothing.
+        stalls = 0, COUNT => "stalled-handlers" x 3;
+        /// Periods in which the processors of a node are slow.
+        slow_processors = 0, COUNT => "slow-processors" x 3;
+        /// How many times slower.
+        slow_factor = 8, 2..=100_000;
+        /// How long a fault lasts, in milliseconds.
+        lasts_ms = 200, TIME_MS;
+    }
+}
+
+pub(crate) fn draw(draft: &mut Draft<'_>) {
+    for mut dice in draft.each_fault(&HANDLERS.stalls, "stalled-handler") {
+        let (node, span) = target(draft, &mut dice);
+        let class = any_class(&mut dice);
+        draft.fault_within(span, OwnFault::StallHandler { node, class }.into());
+    }
+    for mut dice in draft.each_fault(&HANDLERS.slow_processors, "slow-processor") {
+        let (node, span) = target(draft, &mut dice);
+        let factor = draft.roll(&HANDLERS.slow_factor, &mut dice);
+        draft.fault_within(span, FaultKind::SlowProcessor { node, factor });
+    }
+}
+
+fn target(draft: &Draft<'_>, dice: &mut Dice) -> (NodeId, Span) {
+    let node = draft.busy_node(dice);
+    (node, draft.span_of(&HANDLERS.lasts_ms, dice))
+}

@@ -1,0 +1,173 @@
+//! Parties that flood a node each: who they are, whom they strike, and what they send when. On a ring they are members as any
+//! others, over connections of their own or behind whoever is nearest before their victim.
+//!
+//! Promise: each party has its own nodes, connections, accounts and rate; nodes of parties are no hubs, and no spokes of a
+//! hub. Nothing is drawn where a scenario has no party.
+
+use super::adversaries::{ADVERSARIES, put_backs, reconnects, retire};
+use super::draft::prelude::*;
+use crate::protections::streams::{Flood, Forgery};
+use std::collections::BTreeSet;
+
+/// Accounts of out-of-band signals are those of parties beyond these.
+const SIGNALLERS_FROM: u32 = 1_000;
+
+/// How long before its flood a node on a ring opens its connection.
+const CONTACT_BEFORE_US: u64 = 200_000;
+
+/// One party.
+struct Party {
+    number: u32,
+    victim: NodeId,
+    nodes: Vec<NodeId>,
+    /// Honest nodes that are linked to the victim.
+    relays: Vec<NodeId>,
+}
+
+pub(crate) fn draw(draft: &mut Draft<'_>) {
+    let on_ring = draft.ring.is_some();
+    let parties = parties(draft);
+    for party in &parties {
+        if !on_ring {
+            party.nodes.iter().for_each(|node| draft.link(*node, party.victim));
+        }
+        floods(draft, party);
+        signals(draft, party);
+    }
+    if !on_ring {
+        rotations(draft, &parties);
+        reconnects(draft);
+        put_backs(draft);
+    }
+}
+
+fn parties(draft: &Draft<'_>) -> Vec<Party> {
+    let mut dice = draft.dice("parties", 0);
+    let count = draft.roll(&ADVERSARIES.parties, &mut dice);
+    let honest = draft.hubs.iter().flat_map(|hub| hub.spokes.iter().chain([&hub.node]));
+    let honest: BTreeSet<&NodeId> = honest.collect();
+    let mut free: Vec<NodeId> =
+        (0..draft.scenario.nodes as u16).map(NodeId).filter(|node| !honest.contains(node)).collect();
+    dice.shuffle(&mut free);
+    let mut size: usize = draft.roll(&ADVERSARIES.party_slots, &mut dice);
+    let factor: usize = draft.roll(&ADVERSARIES.party_factor, &mut dice);
+    let mut hubs = draft.hubs.iter().map(|hub| (hub.node, hub.spokes.clone()));
+    let mut parties = Vec::new();
+    for number in 0..count {
+        let victim =
+            if draft.ring.is_some() { free.pop().map(|node| (node, Vec::new())) } else { hubs.next() };
+        let Some((victim, relays)) = victim else { break };
+        let nodes = free.split_off(free.len() - size.min(free.len()));
+        draft.changed(ADVERSARIES.party_slots.path, size, nodes.len(), MORE_NODES);
+        size = size.saturating_mul(factor);
+        if draft.ring.is_some() || !nodes.is_empty() {
+            parties.push(Party { number, victim, nodes, relays });
+        }
+    }
+    let remedy = "each party needs its own victim and nodes; raise links.hubs and nodes";
+    draft.adjusted(&ADVERSARIES.parties, count as usize, parties.len(), remedy);
+    parties
+}
+
+fn floods(draft: &mut Draft<'_>, party: &Party) {
+    let mut dice = draft.dice("flood-of-party", party.number.into());
+    let waves: u32 = draft.roll(&ADVERSARIES.flood_waves, &mut dice);
+    let wave_us = draft.roll::<u64>(&ADVERSARIES.flood_wave_ms, &mut dice) * 1_000;
+    // After the rotation that falls into the same part of the run.
+    let begin_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
+    for wave in 0..waves {
+        let at_us = begin_us.saturating_add(wave_us.saturating_mul(wave.into()));
+        if at_us >= draft.chaos_us {
+            return draft.adjusted(&ADVERSARIES.flood_waves, waves, wave, LONGER_CHAOS);
+        }
+        for (node, place) in party.nodes.iter().zip(0u32..) {
+            let dice = draft.dice("flood-of-node", u64::from(node.0) << 16 | u64::from(wave));
+            flood(draft, party, (*node, place * waves + wave), at_us, dice);
+        }
+    }
+}
+
+/// One wave of one node: its accounts, and those of them that send again through somebody honest.
+fn flood(draft: &mut Draft<'_>, party: &Party, (node, place): (NodeId, u32), at_us: u64, mut dice: Dice) {
+    let keys = draft.intensity(&ADVERSARIES.flood_keys);
+    let drawn: u32 = draft.roll(&ADVERSARIES.flood_keys, &mut dice);
+    let every_us: u64 = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
+    let most = keys.count(draft.scenario.draw(&ADVERSARIES.flood_keys).bounds().1.max(1).unsigned_abs());
+    let relayed_per_mille = draft.roll(&ADVERSARIES.flood_relayed_per_mille, &mut dice);
+    let again_per_mille: u64 = draft.roll(&ADVERSARIES.flood_again_per_mille, &mut dice);
+    let application = draft.roll(&ADVERSARIES.flood_application_per_mille, &mut dice);
+    let stamp_ms = draft.roll(&ADVERSARIES.flood_stamp_ms, &mut dice);
+    let forged_per_mille = draft.roll(&ADVERSARIES.forged_per_mille, &mut dice);
+    let relay = dice.pick(&party.relays).copied();
+    let relayed = (relay.is_some() || draft.ring.is_some()) && dice.per_mille(relayed_per_mille);
+    let class = match dice.per_mille(application) {
+        true => Class::Application,
+        false => *dice.pick(&[Class::Control, Class::Storage, Class::E2e]).expect("three classes"),
+    };
+    let forgeries = [Forgery::Transaction, Forgery::Payload, Forgery::Delegation];
+    let forged_per_mille = draft.intensity(&ADVERSARIES.forged_per_mille).thin_share(forged_per_mille);
+    let forgery = dice.pick(&forgeries).copied().filter(|_| dice.per_mille(forged_per_mille));
+    if drawn == 0 {
+        return;
+    }
+    let flood = Flood {
+        to: party.victim,
+        via: relay.filter(|_| relayed),
+        class,
+        keys: party.number,
+        first_key: place.saturating_mul(u32::try_from(most).unwrap_or(u32::MAX)),
+        sequence: 0,
+        count: u32::try_from(keys.count(drawn.into())).unwrap_or(u32::MAX),
+        every_us,
+        bytes: 32,
+        stamp_ms,
+        forgery,
+    };
+    flood.via.into_iter().for_each(|relay| draft.link(node, relay));
+    let again = |count: u32| u32::try_from(u64::from(count) * again_per_mille / 1_000).unwrap_or(0);
+    if let Some(relay) = relay.filter(|_| again(drawn) > 0) {
+        // Linked though none is sent again, so that what a level takes away moves no link.
+        draft.link(node, relay);
+        let later_us = every_us.saturating_mul(flood.count.into()).saturating_add(50_000);
+        let count = again(flood.count);
+        if count > 0 {
+            let again = Flood { via: Some(relay), sequence: 1, count, ..flood.clone() };
+            draft.act_in_chaos(at_us.saturating_add(later_us), node, Act::Flood(again));
+        }
+    }
+    if draft.ring.is_some() && !relayed {
+        let contact_us = at_us.saturating_sub(CONTACT_BEFORE_US).min(draft.chaos_us - 1);
+        draft.greet(contact_us, node, party.victim);
+    }
+    if flood.count > 0 {
+        draft.act_in_chaos(at_us, node, Act::Flood(flood));
+    }
+}
+
+fn signals(draft: &mut Draft<'_>, party: &Party) {
+    let mut dice = draft.dice("signals", party.number.into());
+    let drawn = draft.roll(&ADVERSARIES.signals, &mut dice);
+    let count = u32::try_from(draft.intensity(&ADVERSARIES.signals).count(drawn)).unwrap_or(u32::MAX);
+    if count > 0 {
+        let every_us = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
+        let at_us = dice.below(draft.chaos_us / 2 + 1);
+        let keys = SIGNALLERS_FROM + party.number;
+        draft.act_in_chaos(at_us, party.victim, Act::Signalling { keys, count, every_us });
+    }
+}
+
+/// A rotation retires every connection of a party in a row.
+fn rotations(draft: &mut Draft<'_>, parties: &[Party]) {
+    // As many whatever the number of nodes, as there are parties.
+    let drawn = draft.roll(&ADVERSARIES.rotations, &mut draft.dice("rotations", 0));
+    let count = draft.intensity(&ADVERSARIES.rotations).count(drawn);
+    for (place, party) in (0..count).zip(parties.iter().cycle()) {
+        let mut dice = draft.dice("rotation-of-party", place);
+        let part_us = draft.chaos_us / (count + 1);
+        let at_us = part_us * (place + 1) + dice.below(part_us / 16 + 1);
+        for node in &party.nodes {
+            let after_us = draft.roll(&ADVERSARIES.away_us, &mut dice);
+            retire(draft, (at_us, after_us), *node, party.victim);
+        }
+    }
+}

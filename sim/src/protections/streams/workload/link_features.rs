@@ -1,0 +1,180 @@
+//! What connections carry beside plain frames: a namespace that looks after its own replays, delegation references, chunks;
+//! and connections that are torn down and made again.
+
+use super::acts::is_zero;
+use super::draft::prelude::*;
+use serde::{Deserialize, Serialize};
+
+/// What connections carry beside plain frames. A part that is left out changes nothing, so that a plan from before it was
+/// there is the run that it was.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LinksPlan {
+    /// The namespace that delegates its replay protection; absent where none is declared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<NamespacePlan>,
+    /// How many delegations each end remembers, so that frames may refer to them; absent where every frame carries them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub references: Option<ReferencesPlan>,
+    /// How messages too long for a frame travel; absent where none may be that long.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chunks: Option<ChunksPlan>,
+    /// Messages of a class that an application takes before it has handled one; 0 where it takes any number. One more is
+    /// dropped, after it was admitted.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub mailbox_messages: u32,
+}
+
+/// A namespace of application traffic that acts on each payload at most once by a key of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NamespacePlan {
+    /// Whether it limits its messages itself too, so that on its origin's own connection they need no token of the quota.
+    pub delegates_message_limit: bool,
+}
+
+/// The tables of delegation references, a connection and direction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReferencesPlan {
+    /// Delegations that a sender refers to.
+    pub sent: u32,
+    /// Delegations that a receiver keeps.
+    pub received: u32,
+}
+
+/// How long messages are cut and put together again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ChunksPlan {
+    /// Bytes of a piece; a message that is longer than one, encoded, is cut.
+    pub chunk_bytes: u32,
+    /// Messages of one peer that may wait for pieces.
+    pub pending_messages: u32,
+    /// Bytes that everything that waits may cost.
+    pub cost_bytes: u64,
+    /// Bytes that what waits of one peer may cost.
+    pub peer_cost_bytes: u64,
+    /// Messages of one peer that are remembered as complete.
+    pub tombstones: u32,
+}
+
+section! {
+    /// What connections carry beside plain frames, and connections that are dropped.
+    PEERS Peers peers {
+        /// Bursts of a namespace with its own replay protection; with 0 there is no such namespace.
+        namespace_bursts = 0, COUNT;
+        /// Messages of each.
+        namespace_messages = 6, 1..=1_000_000;
+        /// Time between two of them in microseconds.
+        namespace_every_us = 500, TIME_US;
+        /// How many of 1,000 of these bursts go through a relay, where there is one.
+        namespace_relayed_per_mille = 0, PER_MILLE;
+        /// How often each message of the namespace is sent in all.
+        namespace_copies = 1, 1..=100;
+        /// Time between two copies in microseconds.
+        namespace_copy_every_us = 300_000, TIME_US;
+        /// How many messages carry the same payload of the namespace.
+        envelopes = 1, 1..=1_000;
+        /// How many of 1,000 seeds have a namespace that limits its messages itself.
+        message_limit_per_mille = 0, PER_MILLE;
+        /// Connections that are dropped and opened again while both nodes are up.
+        dropped_connections = 0, COUNT => "dropped-connections" x 3;
+        /// How long such a connection is closed, in milliseconds.
+        dropped_ms = 50, TIME_MS;
+        /// Delegations that a sender can refer to on one connection; with 0 every frame carries its own.
+        references_sent = 0, 0..=65_536;
+        /// Delegations that a receiver keeps for one connection.
+        references_received = 128, 1..=65_536;
+        /// Bytes of a chunk of a message that is too long for a frame; 0 if there are no such messages.
+        chunk_bytes = 0, 0..=62_464;
+        /// Messages of one peer that may wait for missing chunks.
+        pending_messages = 512, 1..=65_536;
+        /// Most bytes for all messages that wait for missing chunks.
+        reassembly_bytes = 240_000_000, 1..=1_000_000_000;
+        /// Most bytes for the waiting messages of one peer.
+        peer_reassembly_bytes = 67_500_128, 1..=1_000_000_000;
+        /// Messages of one peer that are remembered as complete.
+        tombstones = 1_024, 0..=65_536;
+        /// Bursts of messages that are sent in chunks.
+        long_bursts = 0, COUNT;
+        /// Messages of each.
+        long_messages = 2, 1..=1_000_000;
+        /// Time between two of them in microseconds.
+        long_every_us = 5_000, TIME_US;
+        /// Bytes of data in each.
+        long_bytes = 100_000, 0..=59_000_000;
+        /// How often each is sent in all.
+        long_copies = 1, 1..=100;
+        /// Time between two copies in microseconds.
+        long_copy_every_us = 300_000, TIME_US;
+        /// Messages of a class that may wait for the application; 0 for no limit.
+        mailbox_messages = 0, COUNT;
+    }
+}
+
+/// What the plan's engines say of it.
+pub(crate) fn plan(draft: &plan::Draft) -> LinksPlan {
+    let mut dice = draft.dice("peers", 0);
+    let declares = draft.scenario.draw(&PEERS.namespace_bursts).bounds().1 > 0;
+    let delegates_message_limit = draft.chance(&PEERS.message_limit_per_mille, &mut dice);
+    let sent = draft.roll(&PEERS.references_sent, &mut dice);
+    let received = draft.roll(&PEERS.references_received, &mut dice);
+    let chunks = ChunksPlan {
+        chunk_bytes: draft.roll(&PEERS.chunk_bytes, &mut dice),
+        pending_messages: draft.roll(&PEERS.pending_messages, &mut dice),
+        cost_bytes: draft.roll(&PEERS.reassembly_bytes, &mut dice),
+        peer_cost_bytes: draft.roll(&PEERS.peer_reassembly_bytes, &mut dice),
+        tombstones: draft.roll(&PEERS.tombstones, &mut dice),
+    };
+    LinksPlan {
+        namespace: declares.then_some(NamespacePlan { delegates_message_limit }),
+        references: (sent > 0).then_some(ReferencesPlan { sent, received }),
+        chunks: (chunks.chunk_bytes > 0).then_some(chunks),
+        mailbox_messages: draft.roll(&PEERS.mailbox_messages, &mut dice),
+    }
+}
+
+/// Payloads of the namespace, over their origin's own connection or over a relay; and messages that do not fit a frame.
+pub(crate) fn draw(draft: &mut Draft<'_>) {
+    let latest_us = draft.chaos_us * 3 / 4;
+    for mut dice in draft.each(draft.count(&PEERS.namespace_bursts, "namespace"), "namespace") {
+        let (from, to) = draft.busy_link(&mut dice);
+        let relayed_per_mille = draft.roll(&PEERS.namespace_relayed_per_mille, &mut dice);
+        let neighbours = draft.neighbours(from);
+        let common: Vec<NodeId> =
+            draft.neighbours(to).into_iter().filter(|node| neighbours.contains(node)).collect();
+        let via = if dice.per_mille(relayed_per_mille) { dice.pick(&common).copied() } else { None };
+        let burst = Burst {
+            via,
+            count: draft.roll(&PEERS.namespace_messages, &mut dice),
+            every_us: draft.roll(&PEERS.namespace_every_us, &mut dice),
+            copies: draft.roll(&PEERS.namespace_copies, &mut dice),
+            copy_every_us: draft.roll(&PEERS.namespace_copy_every_us, &mut dice),
+            envelopes: draft.roll(&PEERS.envelopes, &mut dice),
+            ..draft.one_message(to, Class::Application)
+        };
+        draft.act(dice.below(latest_us + 1), from, Act::Send(burst));
+    }
+    for mut dice in draft.each(draft.count(&PEERS.long_bursts, "long-messages"), "long-messages") {
+        let (from, to) = draft.busy_link(&mut dice);
+        let burst = Burst {
+            count: draft.roll(&PEERS.long_messages, &mut dice),
+            every_us: draft.roll(&PEERS.long_every_us, &mut dice),
+            bytes: draft.roll(&PEERS.long_bytes, &mut dice),
+            copies: draft.roll(&PEERS.long_copies, &mut dice),
+            copy_every_us: draft.roll(&PEERS.long_copy_every_us, &mut dice),
+            ..draft.one_message(to, any_class(&mut dice))
+        };
+        draft.act(dice.below(latest_us + 1), from, Act::Send(burst));
+    }
+}
+
+/// Connections are torn down once everything else is drawn.
+pub(crate) fn draw_faults(draft: &mut Draft<'_>) {
+    for mut dice in draft.each_fault(&PEERS.dropped_connections, "dropped-connection") {
+        let ends = draft.busy_link(&mut dice);
+        let span = draft.span_of(&PEERS.dropped_ms, &mut dice);
+        draft.link_fault(ends, false, span, LinkFault::DropConnection);
+    }
+}

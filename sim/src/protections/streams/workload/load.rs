@@ -1,0 +1,185 @@
+//! What the nodes send: bursts in waves around the hubs, bursts elsewhere, fresh delegatee keys, and the bursts after
+//! quiescence that must arrive.
+
+use super::draft::prelude::*;
+use super::ring::RING;
+use std::collections::BTreeSet;
+
+section! {
+    /// What the nodes send.
+    LOAD Load load {
+        /// Bursts of messages in all.
+        bursts = 60, COUNT;
+        /// How many of 1,000 bursts go between a hub and its spokes; the rest goes between other linked nodes.
+        hub_per_mille = 800, PER_MILLE;
+        /// How many of 1,000 bursts go through a relay.
+        relayed_per_mille = 0, PER_MILLE;
+        /// Streams of a hub. Its bursts use the same few streams, and new ones are opened over time.
+        streams = 16, 1..=10_000;
+        /// Times at which the bursts of one hub begin together.
+        waves = 6, 1..=10_000;
+        /// How far from such a time a burst may begin, in microseconds.
+        wave_spread_us = 2_000, TIME_US;
+        /// Messages of a burst.
+        messages = 4, 1..=1_000_000;
+        /// Time between two of them in microseconds.
+        every_us = 500, TIME_US;
+        /// Bytes of data in each.
+        bytes = 128, 0..=60_000_000;
+        /// How often each is sent in all.
+        copies = 1, 1..=100 => "copies" x 2 "Messages that their sender sends more than once.";
+        /// Time between two copies in microseconds.
+        copy_every_us = 300_000, TIME_US;
+        /// With 5, the caller of every fifth message stops waiting for its reservation; 0 for never.
+        cancel_reserve_every = 0, COUNT
+            => "cancelled-reservations" x 2 "Callers that stop waiting for a reservation of sequence numbers.";
+        /// With 5, the caller of every fifth message stops waiting for its admission; 0 for never.
+        cancel_admit_every = 0, COUNT
+            => "cancelled-admissions" x 2 "Callers that stop waiting for an admission.";
+        /// How long such a caller waits first, in microseconds.
+        cancel_after_us = 300, TIME_US;
+        /// Bursts after all faults have ended. Each has at most 4 messages, sent once and at most 1 ms apart.
+        after_quiesce_bursts = 8, COUNT;
+        /// Time after which each sender changes its delegated key, in milliseconds; 0 for never.
+        rotate_every_ms = 0, TIME_MS;
+    }
+}
+
+/// The streams of each hub, in the order in which they open, and its waves: one in each of as many equal parts of the chaos,
+/// so that every life has work.
+pub(crate) fn streams(draft: &mut plan::Draft) -> Vec<Vec<(NodeId, NodeId, Class)>> {
+    let (scenario, chaos_us) = (&draft.scenario, draft.chaos_us);
+    let mut requested = Vec::new();
+    let hubs = draft.hubs.iter_mut().map(|hub| {
+        let waves: u64 = scenario.roll(&LOAD.waves, &mut hub.dice);
+        let both_ways = hub.spokes.iter().flat_map(|spoke| [(hub.node, *spoke), (*spoke, hub.node)]);
+        let of_classes = |(from, to)| Class::ALL.map(|class| (from, to, class));
+        let mut streams: Vec<_> = both_ways.flat_map(of_classes).collect();
+        hub.dice.shuffle(&mut streams);
+        let count = scenario.roll(&LOAD.streams, &mut hub.dice);
+        requested.push(count);
+        streams.truncate(count);
+        let part_us = (chaos_us / waves).max(1);
+        let wave = |wave: u64| (wave * part_us + hub.dice.below(part_us * 3 / 4 + 1)).min(chaos_us - 1);
+        hub.waves_us = (0..waves).map(wave).collect();
+        streams
+    });
+    let hubs: Vec<_> = hubs.collect();
+    for (count, streams) in requested.into_iter().zip(&hubs) {
+        draft.adjusted(&LOAD.streams, count, streams.len(), "raise links.spokes");
+    }
+    hubs
+}
+
+pub(crate) fn draw(draft: &mut Draft<'_>) {
+    let bursts = draft.each(draft.count(&LOAD.bursts, "bursts"), "burst");
+    for (mut dice, place) in bursts.into_iter().zip(0..) {
+        let (from, way, wave_us) = way(draft, &mut dice, place);
+        let spread: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
+        let at_us = match wave_us {
+            Some(wave) => wave.saturating_add(dice.below(spread + 1)),
+            None => dice.below(draft.chaos_us),
+        };
+        let burst = burst(draft, &mut dice, way);
+        draft.act_in_chaos(at_us, from, Act::Send(burst));
+    }
+    // Its node signs, and the relay, which signs the hop.
+    let signers = draft.sent().flat_map(|sent| [Some(sent.from), sent.burst.via]).flatten().collect();
+    rotations(draft, &signers);
+    after_quiesce(draft);
+}
+
+/// Who sends a burst, one that has only its way yet, and the wave that it belongs to; `None` for any time.
+fn way(draft: &Draft<'_>, dice: &mut Dice, place: u64) -> (NodeId, Burst, Option<u64>) {
+    let hub_per_mille = draft.roll(&LOAD.hub_per_mille, dice);
+    let relayed_per_mille = draft.roll(&LOAD.relayed_per_mille, dice);
+    if !draft.hubs.is_empty() && dice.per_mille(hub_per_mille) {
+        let place = (place % draft.hubs.len() as u64) as usize;
+        let (hub, streams) = (&draft.hubs[place], &draft.streams[place]);
+        // Half of a hub's streams are open at first, all in its last wave.
+        let waves = hub.waves_us.len().max(1);
+        let wave = dice.below(waves as u64) as usize;
+        let open = (streams.len() * (waves + wave + 1)).div_ceil(2 * waves).min(streams.len());
+        if let Some((from, to, class)) = dice.pick(&streams[..open]).copied() {
+            let (way, wave_us) = (Burst::one(to, class), hub.waves_us.get(wave).copied());
+            // A relayed stream begins where another of the hub's neighbours sits.
+            let origin = hub.spokes.iter().find(|spoke| **spoke != to && **spoke != from);
+            if let Some(origin) = origin.filter(|_| from == hub.node && dice.per_mille(relayed_per_mille)) {
+                return (*origin, Burst { via: Some(hub.node), ..way }, wave_us);
+            }
+            return (from, way, wave_us);
+        }
+    }
+    let (from, to) = match dice.pick(&draft.links) {
+        Some(link) if dice.per_mille(500) => (link.a, link.b),
+        Some(link) => (link.b, link.a),
+        None => draft.pair(dice),
+    };
+    (from, Burst::one(to, any_class(dice)), None)
+}
+
+/// What is sent on a way.
+fn burst(draft: &Draft<'_>, dice: &mut Dice, way: Burst) -> Burst {
+    let every = |key: &Key, dice: &mut Dice| draft.intensity(key).every(draft.roll(key, dice));
+    let route = match way.class {
+        _ if draft.ring.is_none() => Route::Links,
+        Class::Control | Class::Storage if draft.chance(&RING.searches_per_mille, dice) => Route::Search,
+        _ => Route::Ring,
+    };
+    Burst {
+        route,
+        count: draft.roll(&LOAD.messages, dice),
+        every_us: draft.roll(&LOAD.every_us, dice),
+        bytes: draft.roll(&LOAD.bytes, dice),
+        copies: draft.intensity(&LOAD.copies).copies(draft.roll(&LOAD.copies, dice)),
+        copy_every_us: draft.roll(&LOAD.copy_every_us, dice),
+        cancel_reserve_every: every(&LOAD.cancel_reserve_every, dice),
+        cancel_admit_every: every(&LOAD.cancel_admit_every, dice),
+        cancel_after_us: draft.roll(&LOAD.cancel_after_us, dice),
+        ..way
+    }
+}
+
+fn rotations(draft: &mut Draft<'_>, signers: &BTreeSet<NodeId>) {
+    for node in signers {
+        let mut dice = draft.dice("rotation", u64::from(node.0));
+        let every_us = draft.roll::<u64>(&LOAD.rotate_every_ms, &mut dice) * 1_000;
+        if every_us == 0 {
+            continue;
+        }
+        let mut at_us = dice.between(every_us / 2, every_us);
+        if every_us / 2 >= draft.chaos_us {
+            draft.unused(&[LOAD.rotate_every_ms.path], LONGER_CHAOS);
+        }
+        while at_us < draft.chaos_us {
+            draft.rotate(at_us, *node);
+            at_us += dice.between(every_us * 3 / 4, every_us * 5 / 4).max(1_000);
+        }
+    }
+}
+
+/// What is sent once everything has healed. Each node that signs for it takes a fresh delegatee key first where the old
+/// one's delegation may have expired by then.
+fn after_quiesce(draft: &mut Draft<'_>) {
+    let settle_us = draft.end_us - draft.chaos_us;
+    let mut signers = BTreeSet::new();
+    let bursts = draft.each(draft.count(&LOAD.after_quiesce_bursts, "after-quiesce"), "after-quiesce");
+    for (mut dice, place) in bursts.into_iter().zip(0..) {
+        let (from, way, _) = way(draft, &mut dice, place);
+        let full = burst(draft, &mut dice, way);
+        let burst = Burst {
+            count: full.count.min(4),
+            every_us: full.every_us.min(1_000),
+            copies: 1,
+            cancel_reserve_every: 0,
+            cancel_admit_every: 0,
+            ..full
+        };
+        let at_us = draft.chaos_us + settle_us / 3 + dice.below(settle_us / 20 + 1);
+        signers.extend([Some(from), burst.via].into_iter().flatten());
+        draft.act(at_us, from, Act::Send(burst));
+    }
+    if draft.config.delegation_lifetime_ms * 1_000 <= draft.end_us * 2 {
+        signers.into_iter().for_each(|node| draft.rotate(draft.chaos_us + settle_us / 4, node));
+    }
+}

@@ -1,0 +1,85 @@
+//! Mail that is lost at a steady rate. Each mail is admitted into the first hub's custody, never taken, and then lost by
+//! every carrier, so that it occupies its entry until it is spent.
+
+use super::draft::prelude::*;
+use super::mail::MAIL;
+use crate::plan::{Notation, Scenario};
+use crate::protections::streams::MailAct;
+
+section! {
+    /// Mail that is lost at a steady rate.
+    LOST_MAIL LostMailKeys mail {
+        /// Mails per day that enter the first hub's custody and are then lost by every carrier. Fractions are allowed.
+        lost_per_day = 0, 0..=1_000_000_000;
+        /// For how many days mail is lost at that rate. The run is extended to cover them.
+        lost_for_days = 10, 1..=28;
+    }
+}
+
+const DAY_US: u64 = 86_400_000_000;
+
+/// How long the hub is down for each mail. Only a message to an absent node becomes mail.
+const AWAY_US: u64 = 10_000_000;
+
+/// The mail loss of one seed.
+pub(crate) struct LostMail {
+    interval_us: u64,
+    until_us: u64,
+}
+
+/// The time between two mails, or `None` at a rate of zero.
+fn interval_us(rate: i64) -> Option<u64> {
+    (DAY_US * Notation::ONE.unsigned_abs()).checked_div(rate.unsigned_abs())
+}
+
+impl LostMail {
+    /// Samples the keys, and extends the fault period to cover the loss.
+    pub fn sample(draft: &mut plan::Draft) -> Option<Self> {
+        let mut dice = draft.dice("lost-mail", 0);
+        let interval_us = interval_us(draft.roll(&LOST_MAIL.lost_per_day, &mut dice))?;
+        let until_us = draft.roll::<u64>(&LOST_MAIL.lost_for_days, &mut dice) * DAY_US;
+        draft.extend_chaos(until_us + 3 * AWAY_US);
+        Some(Self { interval_us, until_us })
+    }
+
+    pub fn draw(&self, draft: &mut Draft<'_>) {
+        let Some(mail) = draft.config.mail else { return };
+        let hub = draft.hubs.first().map_or(NodeId(0), |hub| hub.node);
+        let (origins, route) = match draft.ring {
+            Some(_) => ((1..draft.scenario.nodes as u16).map(NodeId).collect(), Route::Ring),
+            None => (draft.neighbours(hub), Route::Links),
+        };
+        draft.act(0, hub, Act::Mail(MailAct::Taking { after_us: None }));
+        for (index, origin) in (0..self.until_us.div_ceil(self.interval_us)).zip(origins.iter().cycle()) {
+            let at_us = AWAY_US + index * self.interval_us;
+            // The crash also makes the application forget the previous mail.
+            draft.act(at_us, hub, Act::Mail(MailAct::Lose {}));
+            let crash =
+                FaultKind::Crash { node: hub, death: Death::Process, down_us: AWAY_US, survivors: None };
+            draft.fault(When::Time { us: at_us }, None, crash);
+            draft.act(
+                at_us + AWAY_US / 2,
+                *origin,
+                Act::Send(Burst { route, ..Burst::one(hub, Class::Application) }),
+            );
+        }
+        let resume = MailAct::Taking { after_us: Some(mail.take_after_us) };
+        draft.act(self.until_us + 2 * AWAY_US, hub, Act::Mail(resume));
+    }
+}
+
+/// Rejects settings with which the lost mail would never reach custody.
+pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    let interval_us = interval_us(scenario.draw(&LOST_MAIL.lost_per_day).bounds().1)?;
+    let max_drain_ms = (interval_us - 2 * AWAY_US) / 1_000;
+    let what = if scenario.draw(&MAIL.lifetime_ms).bounds().0 == 0 {
+        "needs carriers that hold mail: set mail.lifetime_ms, which is 604800000 in production".to_owned()
+    } else if scenario.draw(&MAIL.drain_every_ms).bounds().1.unsigned_abs() > max_drain_ms {
+        format!(
+            "each mail must be fetched before the next one: set mail.drain_every_ms to at most {max_drain_ms}"
+        )
+    } else {
+        return None;
+    };
+    Some((LOST_MAIL.lost_per_day.path, what))
+}

@@ -1,0 +1,353 @@
+//! Mail: how it is held for nodes that are away, what becomes of it there, hubs that are away while mail for them is sent,
+//! and what can go wrong with it afterwards.
+
+use super::acts::At;
+use super::draft::prelude::*;
+use crate::plan::PlanError;
+use crate::plan::check::ensure;
+use crate::words::{counted, time};
+use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
+use serde::{Deserialize, Serialize};
+
+/// How mail is held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct MailPlan {
+    /// How long a carrier keeps it, in milliseconds of the carrier's wall clock.
+    pub lifetime_ms: u64,
+    /// Bytes of mail that a carrier keeps in all.
+    pub carrier_bytes: u64,
+    /// Time between two drain passes of a node, in microseconds of its oscillator. A member of a ring drains at its
+    /// maintenance passes instead.
+    pub drain_every_us: u64,
+    /// How long an application has mail before it takes it.
+    pub take_after_us: u64,
+}
+
+impl MailPlan {
+    /// Says what is wrong with it, if anything is.
+    pub(crate) fn check(&self) -> Result<(), PlanError> {
+        let (place, lifetime_ms) = ("config.mail", self.lifetime_ms);
+        let what = format_args!(
+            "carriers keep mail for {lifetime_ms} ms, but 1 to {RELAY_INBOX_MAX_MS} are allowed"
+        );
+        ensure((1..=RELAY_INBOX_MAX_MS).contains(&lifetime_ms), place, what)?;
+        ensure(self.drain_every_us > 0, place, "`drain_every_us` must be at least 1")
+    }
+}
+
+/// What happens to the mail of the node that the action names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "act", rename_all = "kebab-case", deny_unknown_fields)]
+pub enum MailAct {
+    /// Every carrier loses all that it keeps for the node.
+    Lose {},
+    /// The first carrier on the ring that keeps something for the node loses it.
+    LoseOne {},
+    /// For a while the node reaches no carrier that keeps something for it now: others are named to it, and keep nothing.
+    Unreachable {
+        /// How long.
+        for_us: u64,
+    },
+    /// From now on the node's application takes its mail after so long; never while this is absent.
+    Taking {
+        /// How long it has mail before it takes it.
+        after_us: Option<u64>,
+    },
+    /// An adversary hands carriers mail for the node, each under an account of its own.
+    Flood {
+        /// How many.
+        mails: u32,
+        /// Time between two.
+        every_us: u64,
+    },
+}
+
+/// The most mail of one flood.
+const MOST_MAILS: u32 = 10_000;
+
+impl MailAct {
+    pub(crate) fn check(&self, at: &At<'_>) -> Result<(), PlanError> {
+        at.ensure(at.plan.config.mail.is_some(), "it is about mail, but config.mail is missing")?;
+        let &Self::Flood { mails, .. } = self else { return Ok(()) };
+        let what = format_args!("a flood of {mails} mails, but 1 to {MOST_MAILS} are allowed");
+        at.ensure((1..=MOST_MAILS).contains(&mails), what)
+    }
+
+    pub(crate) fn words(&self, node: NodeId) -> String {
+        match *self {
+            Self::Lose {} => format!("every carrier loses its mail for {node}"),
+            Self::LoseOne {} => format!("the first carrier of mail for {node} loses it"),
+            Self::Unreachable { for_us } => {
+                let lasts = time(for_us);
+                format!("{node} can reach none of its carriers for {lasts}, and is told of others instead")
+            }
+            Self::Taking { after_us: None } => format!("the application of {node} takes no more mail"),
+            Self::Taking { after_us: Some(after_us) } => {
+                format!("the application of {node} takes each mail {} after its delivery", time(after_us))
+            }
+            Self::Flood { mails, every_us } => {
+                let (mails, apart) = (counted(mails.into(), "mail"), time(every_us));
+                format!("an attacker sends {mails} to {node} from new accounts, {apart} apart")
+            }
+        }
+    }
+}
+
+section! {
+    /// Mail that is held for nodes that are away, and what they do with it.
+    MAIL Mail mail {
+        /// How long a carrier keeps mail, in milliseconds; with 0 no mail is held.
+        lifetime_ms = 0, TIME_MS;
+        /// Bytes of mail that a carrier keeps in all.
+        carrier_bytes = 1_048_576, 1..=1_099_511_627_776;
+        /// How often a node fetches its mail, in milliseconds.
+        drain_every_ms = 60_000, 1..=604_800_000;
+        /// How long an application waits before it takes mail, in microseconds.
+        take_after_us = 20_000, TIME_US;
+        /// Periods in which a hub is away while mail for it is sent. It fetches the mail when it is back.
+        absences = 0, COUNT
+            => "mail-absences" x 2 "Periods in which a node is away while mail for it arrives." with lifetime_ms;
+        /// Origins of the mail of one absence.
+        origins = 3, 1..=64;
+        /// Mails of each.
+        mails = 8, 1..=64;
+        /// How long the hub is away, in milliseconds.
+        away_ms = 400, 1..=604_800_000;
+        /// How many of 1,000 absences end with another crash after the mail was admitted and before it is taken.
+        dies_per_mille = 0, PER_MILLE
+            => "mail-deaths" x 3 "Nodes that crash again after mail was admitted and before it is taken." with absences;
+        /// Later messages of the same streams that arrive before the mail is delivered again.
+        overtaking = 0, 0..=1_000;
+        /// How many of 1,000 absences have one carrier that loses the mail.
+        carrier_lost_per_mille = 0, PER_MILLE
+            => "lost-carriers" x 3 "Absences in which one carrier loses the mail." with absences;
+        /// How many of 1,000 absences are followed by a time in which the hub can reach no carrier.
+        unreachable_per_mille = 0, PER_MILLE
+            => "unreachable-carriers" x 3 "Absences after which no carrier can be reached for a while." with absences;
+        /// How many of 1,000 absences have an application that takes no mail until the hub has crashed.
+        refusing_per_mille = 0, PER_MILLE
+            => "refusing-applications" x 3 "Absences after which the application takes no mail for a while." with absences;
+        /// How many of 1,000 absences have every carrier lose the mail.
+        lost_per_mille = 0, PER_MILLE
+            => "lost-mail" x 3 "Absences in which every carrier loses the mail." with absences resets;
+        /// Periods in which 64 mails fill custody and are lost at every carrier, and more mail arrives.
+        stalls = 0, COUNT
+            => "custody-stalls" x 2 "Periods in which custody fills up, its mail is lost at every carrier, and more mail arrives."
+            with lifetime_ms;
+        /// Periods in which 64 mails fill custody and an operator removes the hub's store.
+        resets = 0, COUNT
+            => "custody-resets" x 2 "Periods in which custody fills up and an operator removes the store." with lifetime_ms;
+        /// Periods in which an attacker sends mail to a hub from new accounts.
+        floods = 0, COUNT
+            => "mail-floods" x 3 "Periods in which an attacker sends mail to a node from new accounts." with lifetime_ms;
+        /// Mails of each flood.
+        flood_mails = 64, 1..=10_000;
+    }
+}
+
+/// How long after its boot a node's engines are open, with much to spare.
+const OPEN_US: u64 = 30_000;
+
+/// Deliveries that fill custody (seed 000, Receiver streams by connection slot).
+const CUSTODY: u32 = 64;
+
+/// How mail is held; `None` where the scenario has none.
+pub(crate) fn plan(draft: &plan::Draft) -> Option<MailPlan> {
+    let mut dice = draft.dice("mail", 0);
+    let lifetime_ms = draft.roll(&MAIL.lifetime_ms, &mut dice);
+    (lifetime_ms > 0).then(|| MailPlan {
+        lifetime_ms,
+        carrier_bytes: draft.roll(&MAIL.carrier_bytes, &mut dice),
+        drain_every_us: draft.roll::<u64>(&MAIL.drain_every_ms, &mut dice) * 1_000,
+        take_after_us: draft.roll(&MAIL.take_after_us, &mut dice),
+    })
+}
+
+pub(crate) fn draw(draft: &mut Draft<'_>) {
+    let Some(mail) = draft.config.mail else { return };
+    let hubs: Vec<(NodeId, Vec<NodeId>)> =
+        draft.hubs.iter().map(|hub| (hub.node, draft.neighbours(hub.node))).collect();
+    if hubs.is_empty() {
+        return;
+    }
+    let mut scenes = |key, purpose, act: fn(Scene<'_, '_>, u64)| {
+        let count = draft.faults_of(key, purpose);
+        let purpose = purpose.trim_end_matches('s');
+        for place in 0..count {
+            // All floods strike one hub: its share of the inbox is what they are to fill.
+            let hub = if purpose == "flood" { 0 } else { place as usize % hubs.len() };
+            let (hub, neighbours) = &hubs[hub];
+            let dice = draft.dice(purpose, place);
+            act(Scene { draft, dice, place, hub: *hub, neighbours, mail }, count);
+        }
+    };
+    scenes(&MAIL.absences, "absences", |scene, count| scene.absence(count));
+    scenes(&MAIL.stalls, "stalls", |scene, _| scene.full_custody(false));
+    scenes(&MAIL.resets, "resets", |scene, _| scene.full_custody(true));
+    scenes(&MAIL.floods, "floods", |scene, count| scene.flood(count));
+}
+
+/// Whether what a key has the chance of goes wrong.
+fn strikes(draft: &Draft<'_>, dice: &mut Dice, key: &Key) -> bool {
+    let per_mille = draft.intensity(key).share(draft.roll(key, dice));
+    dice.per_mille(per_mille)
+}
+
+/// One scene at one hub.
+struct Scene<'a, 'd> {
+    draft: &'a mut Draft<'d>,
+    dice: Dice,
+    place: u64,
+    hub: NodeId,
+    neighbours: &'a [NodeId],
+    mail: MailPlan,
+}
+
+impl Scene<'_, '_> {
+    /// The hub is away; mail comes; it is back, drains, and what the dice say goes wrong.
+    fn absence(mut self, absences: u64) {
+        let (draft, dice) = (&self.draft, &mut self.dice);
+        let away_us = draft.roll::<u64>(&MAIL.away_ms, dice) * 1_000;
+        let origins: u32 = draft.roll(&MAIL.origins, dice);
+        let requested_mails: u32 = draft.roll(&MAIL.mails, dice);
+        let mails = requested_mails.min(CUSTODY / origins.max(1)).max(1);
+        draft.adjusted(
+            &MAIL.mails,
+            requested_mails,
+            mails,
+            "an absence must fit into custody; lower mail.origins",
+        );
+        let overtaking = draft.roll(&MAIL.overtaking, dice);
+        let chances = [
+            &MAIL.dies_per_mille,
+            &MAIL.carrier_lost_per_mille,
+            &MAIL.unreachable_per_mille,
+            &MAIL.refusing_per_mille,
+            &MAIL.lost_per_mille,
+        ];
+        let [dies, carrier_lost, unreachable, refusing, lost] = chances.map(|key| strikes(draft, dice, key));
+        // Each absence of a hub has a part of the time for itself.
+        let hubs = draft.hubs.len() as u64;
+        let part_us = draft.chaos_us / (absences / hubs).max(1).saturating_add(1);
+        let mut at_us = self.place / hubs * part_us + dice.below(part_us / 8 + 1) + OPEN_US;
+        let MailPlan { drain_every_us, take_after_us, .. } = self.mail;
+        let origins = self.origins(origins);
+        if origins.is_empty() {
+            return;
+        }
+        if refusing {
+            self.act(at_us, MailAct::Taking { after_us: None });
+        }
+        self.be_away(at_us, away_us, &origins, |_| mails);
+        if carrier_lost {
+            self.act(at_us + away_us * 7 / 8, MailAct::LoseOne {});
+        }
+        at_us += away_us + OPEN_US + drain_every_us;
+        if unreachable {
+            self.act(at_us + 5_000, MailAct::Unreachable { for_us: 3 * drain_every_us });
+            at_us += 2 * drain_every_us;
+        }
+        if dies {
+            // The drain pass is under way, or over and its mail not taken.
+            let patience_us = if refusing { 2 * drain_every_us } else { take_after_us };
+            at_us += self.dice.below(patience_us + 20_000);
+            self.die(at_us, OPEN_US);
+            at_us += 2 * OPEN_US;
+            if overtaking > 0 {
+                self.send(at_us, origins[0], overtaking, 200);
+            }
+        }
+        if lost {
+            self.act(at_us, MailAct::Lose {});
+        }
+        if refusing {
+            self.act(at_us + drain_every_us, MailAct::Taking { after_us: Some(take_after_us) });
+        }
+    }
+
+    /// The hub is away, and 64 deliveries fill its custody, of which it takes none. Then either every carrier loses them, and
+    /// more mail comes; or more mail is refused until an operator `resets` the hub by removing its store, so that what is still
+    /// held comes as new. Where the dice say so, every carrier has lost the 64 by then.
+    fn full_custody(mut self, resets: bool) {
+        let (draft, dice) = (&self.draft, &mut self.dice);
+        let away_us = draft.roll::<u64>(&MAIL.away_ms, dice) * 1_000;
+        let (origins, mails) = (draft.roll(&MAIL.origins, dice), draft.roll(&MAIL.mails, dice));
+        let lost = resets && strikes(draft, dice, &MAIL.lost_per_mille);
+        let begin_us = OPEN_US + dice.below(1_000_000);
+        self.act(begin_us, MailAct::Taking { after_us: None });
+        let origins = self.origins(origins);
+        let count = origins.len() as u32;
+        if count == 0 {
+            return;
+        }
+        self.be_away(begin_us, away_us, &origins, |place| {
+            CUSTODY / count + u32::from(place < CUSTODY % count)
+        });
+        let drain_us = self.mail.drain_every_us;
+        let takes_again = MailAct::Taking { after_us: Some(self.mail.take_after_us) };
+        if !resets {
+            // Two passes, and then the process that had them all dies: it knows of none any more.
+            let died_us = begin_us + away_us + 3 * drain_us;
+            self.act(died_us - 1_000, MailAct::Lose {});
+            self.die(died_us, OPEN_US);
+            self.act(died_us + 1_000, takes_again);
+            return self.be_away(died_us + 2 * drain_us, away_us, &origins, |_| mails);
+        }
+        let full_us = begin_us + away_us + OPEN_US + 2 * drain_us;
+        if lost {
+            self.act(full_us, MailAct::Lose {});
+        }
+        self.be_away(full_us + 1_000, away_us, &origins, |_| mails);
+        let reset_us = full_us + 1_000 + away_us + OPEN_US + 2 * drain_us;
+        let at = When::Time { us: reset_us.min(self.draft.chaos_us - 1) };
+        let store = OwnFault::Store { node: self.hub, act: StoreAct::RemoveStore, stopped_us: OPEN_US };
+        self.draft.fault(at, None, store.into());
+        self.act(reset_us + 1_000, takes_again);
+        // And the streams go on.
+        origins.iter().for_each(|origin| self.send(reset_us + 3 * drain_us, *origin, mails, 1_000));
+    }
+
+    /// The hub is away, and meanwhile each origin sends it so many mails, by its place.
+    fn be_away(&mut self, at_us: u64, away_us: u64, origins: &[NodeId], mails: impl Fn(u32) -> u32) {
+        let left_ms = self.draft.chaos_us.saturating_sub(at_us) / 1_000;
+        // The end of the faults boots the hub.
+        self.draft.at_most(&MAIL.away_ms, away_us / 1_000, left_ms, LONGER_CHAOS);
+        self.die(at_us, away_us);
+        for (origin, place) in origins.iter().zip(0..) {
+            let count = mails(place);
+            self.send(at_us + away_us / 8, *origin, count, away_us / 2 / u64::from(count.max(1)));
+        }
+    }
+
+    /// Part of the chaos, between two drain passes of the hub, which is there all the time.
+    fn flood(mut self, floods: u64) {
+        let mails = self.draft.roll(&MAIL.flood_mails, &mut self.dice);
+        let part_us = self.draft.chaos_us / floods.saturating_add(1);
+        let every_us = (part_us / 2 / u64::from(mails)).min(1_000);
+        self.act(OPEN_US + self.place * part_us, MailAct::Flood { mails, every_us });
+    }
+
+    fn origins(&mut self, count: u32) -> Vec<NodeId> {
+        let mut origins = self.neighbours.to_vec();
+        self.dice.shuffle(&mut origins);
+        origins.truncate(count.max(1) as usize);
+        self.draft.adjusted(&MAIL.origins, count as usize, origins.len(), "raise links.spokes");
+        origins
+    }
+
+    fn send(&mut self, at_us: u64, from: NodeId, count: u32, every_us: u64) {
+        let burst = Burst { count, every_us, ..Burst::one(self.hub, Class::Application) };
+        self.draft.act_in_chaos(at_us, from, Act::Send(burst));
+    }
+
+    fn act(&mut self, at_us: u64, act: MailAct) {
+        self.draft.act_in_chaos(at_us, self.hub, Act::Mail(act));
+    }
+
+    fn die(&mut self, at_us: u64, down_us: u64) {
+        let at = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
+        let kind = FaultKind::Crash { node: self.hub, death: Death::Process, down_us, survivors: None };
+        self.draft.fault(at, None, kind);
+    }
+}

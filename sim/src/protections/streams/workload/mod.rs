@@ -1,0 +1,19 @@
+//! The actions and faults in a streams plan, and the scenario keys that generate them.
+
+pub mod acts;
+pub(super) mod adversaries;
+pub(super) mod check;
+pub(super) mod dependencies;
+pub(super) mod draft;
+pub(super) mod fault;
+pub(super) mod flooders;
+pub(super) mod link_features;
+pub(super) mod load;
+pub(crate) mod lost_mail;
+pub(super) mod mail;
+pub(super) mod overtaking;
+pub(super) mod ring;
+pub(crate) mod settle_time;
+pub(super) mod steady;
+pub(super) mod store_acts;
+pub mod yardstick;

@@ -1,0 +1,104 @@
+//! Scenes of overtaking: one class or one channel of a pair of nodes stands still, and everything beside it goes on for
+//! more than a window's length; and long dense bursts.
+
+use super::draft::prelude::*;
+use super::load::LOAD;
+use crate::plan::draw::TIME;
+use crate::plan::draw::links::LINKS;
+use crate::plan::{Draw, Scenario};
+
+section! {
+    /// Situations in which one class or one channel is stalled while other traffic goes on.
+    SCENES Scenes scenes {
+        /// How many of 1,000 seeds have no faults but these situations, each lasting to the end of the run.
+        quiet_per_mille = 0, PER_MILLE;
+        /// How long faults last in such a seed, in milliseconds.
+        quiet_chaos_ms = 4_000, 1..=604_800_000;
+        /// The handler of one class is stalled until its frames queue up, while the other classes go on.
+        stalled_classes = 0, COUNT
+            => "scenes-stalled-class" x 2 "Situations in which the handler of one class is stalled while the others go on.";
+        /// One channel is stalled, while every class between the two nodes goes on.
+        stalled_channels = 0, COUNT
+            => "scenes-stalled-channel" x 2 "Situations in which one channel is stalled while every class goes on.";
+        /// The receiver of one channel is stalled, while a long burst of one class goes on.
+        stalled_receivers = 0, COUNT
+            => "scenes-stalled-receiver" x 2 "Situations in which the receiver of one channel is stalled during a long burst.";
+        /// Messages of the class that is stalled.
+        behind = 26, 1..=10_000;
+        /// Messages of each other class.
+        beside = 20, 1..=10_000;
+        /// Long bursts of one class, close together.
+        floods = 0, COUNT => "floods" x 2 "Long bursts of messages of one class, close together.";
+        /// Messages of each.
+        flood = 160, 1..=100_000;
+        /// Time between two messages in microseconds.
+        every_us = 100, TIME_US;
+        /// How long the stall lasts, in milliseconds.
+        lasts_ms = 400, TIME_MS;
+    }
+}
+
+/// In some seeds a scenario has nothing but its load and its scenes, on links of unlimited bandwidth, with scenes that last.
+pub(crate) fn quieted(scenario: &Scenario, seed: u64) -> Scenario {
+    let mut quiet = scenario.clone();
+    let per_mille = scenario.roll(&SCENES.quiet_per_mille, &mut Dice::new(seed, "quiet", 0));
+    if !Dice::new(seed, "quiet", 1).per_mille(per_mille) {
+        return quiet;
+    }
+    let faults = ["crashes.", "disks.", "network.", "handlers.", "clocks."];
+    let calm = [LINKS.jitter_us.path, LOAD.bytes.path];
+    quiet.draws.retain(|path, _| !calm.contains(path) && !faults.iter().any(|of| path.starts_with(of)));
+    quiet.draws.insert(LINKS.bandwidth_bytes_per_s.path, Draw::Fixed(0));
+    for key in [&TIME.chaos_ms, &SCENES.lasts_ms] {
+        quiet.draws.insert(key.path, scenario.draw(&SCENES.quiet_chaos_ms));
+    }
+    quiet
+}
+
+pub(crate) fn draw(draft: &mut Draft<'_>) {
+    for dice in draft.each_fault(&SCENES.stalled_classes, "stalled-class") {
+        scene(draft, dice, &SCENES.behind, |_| None);
+    }
+    for dice in draft.each_fault(&SCENES.stalled_channels, "stalled-pool") {
+        scene(draft, dice, &SCENES.behind, |channel| Some(LinkFault::StallChannel { channel }));
+    }
+    // Behind its transport a receiver lets the lane go on: only a long burst shows what overtakes what.
+    for dice in draft.each_fault(&SCENES.stalled_receivers, "stalled-receiver") {
+        scene(draft, dice, &SCENES.flood, |channel| Some(LinkFault::StallReceiver { channel }));
+    }
+    for mut dice in draft.each_fault(&SCENES.floods, "flood") {
+        let (from, to) = draft.busy_link(&mut dice);
+        let at_us = dice.below(draft.chaos_us * 3 / 4 + 1);
+        let class = any_class(&mut dice);
+        let count = draft.roll(&SCENES.flood, &mut dice);
+        let every_us = draft.roll(&SCENES.every_us, &mut dice);
+        let flood = Burst { count, every_us, ..draft.one_message(to, class) };
+        draft.act_in_chaos(at_us, from, Act::Send(flood));
+    }
+}
+
+/// One class of a pair of nodes stands still: `still` says by which fault of its channel; where it says none, the class's
+/// handler is stalled. `behind` says how many messages wait behind it.
+fn scene(draft: &mut Draft<'_>, mut dice: Dice, behind: &Key, still: fn(u8) -> Option<LinkFault>) {
+    let (from, to) = draft.busy_link(&mut dice);
+    let lasts_ms: u64 = draft.roll(&SCENES.lasts_ms, &mut dice);
+    // Not too late: what stood still needs time to arrive among the rest.
+    let begin_us = dice.below(draft.chaos_us / 2 + 1);
+    let span = draft.reported(&SCENES.lasts_ms, lasts_ms, draft.span_from(begin_us, lasts_ms));
+    let class = any_class(&mut dice);
+    let channel = (class.index() % usize::from(draft.channels((from, to)))) as u8;
+    match still(channel) {
+        Some(fault) => draft.link_fault((from, to), true, span, fault),
+        None => draft.fault_within(span, OwnFault::StallHandler { node: to, class }.into()),
+    }
+    let every_us = draft.roll(&SCENES.every_us, &mut dice);
+    let behind = Burst { count: draft.roll(behind, &mut dice), every_us, ..draft.one_message(to, class) };
+    draft.act_in_chaos(begin_us.saturating_add(1), from, Act::Send(behind));
+    for other in Class::ALL.into_iter().filter(|other| *other != class) {
+        let count = draft.roll(&SCENES.beside, &mut dice);
+        // Soon, so that there is time to be late in.
+        let later_us = dice.below((lasts_ms * 1_000 / 4).min(100_000) + 1);
+        let beside = Burst { count, every_us, ..draft.one_message(to, other) };
+        draft.act_in_chaos(begin_us.saturating_add(later_us), from, Act::Send(beside));
+    }
+}

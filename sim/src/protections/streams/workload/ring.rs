@@ -1,0 +1,221 @@
+//! The ring of a plan: how its members keep their views, what the links between any two of them are like, and who is on it
+//! when.
+//!
+//! Promise: the link of a pair depends on the seed and the pair alone, whenever it is first needed.
+
+use super::draft::prelude::*;
+use crate::accounts::account;
+use crate::plan::LinkPlan;
+use crate::plan::draw::links::LINKS;
+use crate::protections::streams::ring::{Order, View};
+use serde::{Deserialize, Serialize};
+
+/// The most relays that a message may pass, as the seed's system has it.
+pub const HOP_BUDGET: u8 = 64;
+
+/// How members keep their views, and the links between them. Every node of the plan is a member whenever it is ready, from
+/// the beginning or from its first join on, until it leaves.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RingPlan {
+    /// Length of a successor list.
+    pub successors: u8,
+    /// Time between two maintenance passes of a node, by its own clock, in milliseconds.
+    pub maintenance_ms: u64,
+    /// Hops that a message may take.
+    pub hop_budget: u8,
+    /// How long what a member answers for takes to get to the one that takes it over, in milliseconds.
+    #[serde(default)]
+    pub hand_off_ms: u64,
+    /// Nodes that are no members when the run begins, in order: each boots at its first join.
+    pub outside: Vec<NodeId>,
+    /// The links between members.
+    pub links: LinkTemplate,
+}
+
+/// From the first to the second, both included, each as likely.
+pub type Span = (u64, u64);
+
+/// What the link of a pair is drawn from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LinkTemplate {
+    /// Least one-way latency, in microseconds.
+    pub latency_us: Span,
+    /// Most latency added on top.
+    pub jitter_us: Span,
+    /// Bandwidth of each direction; 0 is unlimited.
+    pub bandwidth_bytes_per_s: Span,
+    /// Channels of the connection's pool, 1 to 4.
+    pub channels: Span,
+    /// Links whose channels deliver in order, in thousandths.
+    pub ordered_per_mille: u16,
+    /// Frames lost, in thousandths, all the time.
+    pub loss_per_mille: u16,
+    /// Frames delivered twice, in thousandths, all the time.
+    pub duplicate_per_mille: u16,
+}
+
+impl LinkTemplate {
+    /// The link between two nodes.
+    pub fn link(&self, seed: u64, one: NodeId, other: NodeId) -> LinkPlan {
+        let (a, b) = (one.min(other), one.max(other));
+        let mut dice = Dice::new(seed, "ring link", u64::from(a.0) << 16 | u64::from(b.0));
+        let mut draw = |(least, most): Span| dice.between(least, most.max(least));
+        LinkPlan {
+            a,
+            b,
+            number: 0,
+            latency_us: draw(self.latency_us),
+            jitter_us: draw(self.jitter_us),
+            bandwidth_bytes_per_s: draw(self.bandwidth_bytes_per_s),
+            channels: u8::try_from(draw(self.channels)).unwrap_or(u8::MAX),
+            ordered: draw((0, 999)) < u64::from(self.ordered_per_mille),
+            loss_per_mille: self.loss_per_mille,
+            duplicate_per_mille: self.duplicate_per_mille,
+        }
+    }
+}
+
+section! {
+    /// The ring of nodes. Any two members can be linked, with links sampled uniformly between the bounds in `links`.
+    RING Ring ring {
+        /// Length of a successor list; 0 for no ring.
+        successors = 0, 0..=15;
+        /// Time between two maintenance passes of a member, in milliseconds.
+        maintenance_ms = 60_000, 1..=86_400_000;
+        /// Hops that a message may take.
+        hop_budget = 64, 1..=64;
+        /// How many of 1,000 bursts of the classes control and storage are requests that look for their end on the way.
+        searches_per_mille = 0, PER_MILLE;
+        /// Nodes that join the ring only after the run has begun.
+        outside = 0, COUNT
+            => "late-joins" x 2 "Nodes that join the ring after the run has begun." with successors;
+        /// Times at which a member leaves the ring.
+        leaves = 0, COUNT => "leaves" x 3 "Nodes that leave the ring." with successors;
+        /// How many of 1,000 members that leave tell the others and hand over what they hold.
+        hand_off_per_mille = 500, PER_MILLE;
+        /// How long handing over takes, in milliseconds.
+        hand_off_ms = 20, 0..=86_400_000;
+        /// How long a node that left stays away, in milliseconds. It does not return after the faults have ended.
+        away_ms = 600_000, TIME_MS;
+    }
+}
+
+/// How long after a join its node makes its first contact: long enough for any store to open.
+const CONTACT_AFTER_US: u64 = 2_000_000;
+
+/// The ring of a seed, if the scenario has one.
+pub(crate) fn draw(draft: &plan::Draft) -> Option<RingPlan> {
+    let mut dice = draft.dice("ring", 0);
+    let successors = draft.roll(&RING.successors, &mut dice);
+    (successors > 0).then(|| RingPlan {
+        successors,
+        maintenance_ms: draft.roll(&RING.maintenance_ms, &mut dice),
+        hop_budget: draft.roll(&RING.hop_budget, &mut dice),
+        hand_off_ms: draft.roll(&RING.hand_off_ms, &mut dice),
+        outside: outside(draft),
+        links: template(draft),
+    })
+}
+
+fn outside(draft: &plan::Draft) -> Vec<NodeId> {
+    let mut dice = draft.dice("outside", 0);
+    let count = draft.scaled(&RING.outside, draft.roll(&RING.outside, &mut dice));
+    let count = draft.intensity(&RING.outside).count(count);
+    let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
+    dice.shuffle(&mut nodes);
+    // Two members at least: a ring of one sends nothing.
+    nodes.truncate(
+        draft.at_most(&RING.outside, count, u64::from(draft.scenario.nodes) - 2, MORE_NODES) as usize
+    );
+    nodes.sort_unstable();
+    nodes
+}
+
+fn template(draft: &plan::Draft) -> LinkTemplate {
+    let mut dice = draft.dice("ring links", 0);
+    let span = |key: &Key| {
+        let (least, most) = draft.scenario.draw(key).bounds();
+        (least as u64, most as u64)
+    };
+    LinkTemplate {
+        latency_us: span(&LINKS.latency_us),
+        jitter_us: span(&LINKS.jitter_us),
+        bandwidth_bytes_per_s: span(&LINKS.bandwidth_bytes_per_s),
+        channels: span(&LINKS.channels),
+        ordered_per_mille: draft.ordered_per_mille(&mut dice) as u16,
+        loss_per_mille: draft.thin_share(&LINKS.loss_per_mille, &mut dice),
+        duplicate_per_mille: draft.thin_share(&LINKS.duplicate_per_mille, &mut dice),
+    }
+}
+
+/// The pairs of which one has the other in its view while everybody is there.
+pub(crate) fn near(draft: &plan::Draft, ring: &RingPlan) -> Vec<(NodeId, NodeId)> {
+    let nodes = || (0..draft.scenario.nodes as u16).map(NodeId);
+    let order = Order::new(nodes().map(|node| account(draft.seed, node)));
+    let mut view = View::default();
+    let mut near = Vec::new();
+    for node in nodes() {
+        view.refresh(&order, node, ring.successors.into(), |_| true);
+        near.extend(view.peers().iter().map(|peer| (node, *peer)));
+    }
+    near
+}
+
+/// Who joins and leaves when.
+pub(crate) fn membership(draft: &mut Draft<'_>) {
+    let Some(ring) = &draft.ring else { return };
+    for node in ring.outside.clone() {
+        let mut dice = draft.dice("first join", u64::from(node.0));
+        let at_us = dice.below(draft.chaos_us * 3 / 4 + 1);
+        join(draft, node, at_us, &mut dice);
+    }
+    for mut dice in draft.each(draft.faults_of(&RING.leaves, "leaves"), "leave") {
+        let (node, _) = draft.pair(&mut dice);
+        let at_us = dice.below(draft.chaos_us * 9 / 10 + 1);
+        let hand_off = draft.chance(&RING.hand_off_per_mille, &mut dice);
+        let back_us = at_us.saturating_add(draft.roll::<u64>(&RING.away_ms, &mut dice) * 1_000);
+        draft.act(at_us, node, Act::Leave { hand_off });
+        if back_us < draft.chaos_us {
+            join(draft, node, back_us, &mut dice);
+        }
+    }
+}
+
+/// A node joins and makes its first contact with some other node.
+fn join(draft: &mut Draft<'_>, node: NodeId, at_us: u64, dice: &mut Dice) {
+    draft.act(at_us, node, Act::Join {});
+    let other = draft.other_than(node, dice);
+    let at_us = at_us.saturating_add(CONTACT_AFTER_US);
+    if at_us < draft.chaos_us {
+        draft.greet(at_us, node, other);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_link_of_a_pair_is_the_same_from_both_ends_and_another_for_another_pair() {
+        let template = LinkTemplate {
+            latency_us: (1_000, 40_000),
+            jitter_us: (0, 5_000),
+            bandwidth_bytes_per_s: (0, 0),
+            channels: (1, 4),
+            ordered_per_mille: 500,
+            loss_per_mille: 0,
+            duplicate_per_mille: 7,
+        };
+        let link = |one, other| template.link(3, NodeId(one), NodeId(other));
+        assert_eq!(link(4, 9), link(9, 4));
+        assert_ne!(link(4, 9).latency_us, link(4, 8).latency_us);
+        for other in 1..200 {
+            let link = link(0, other);
+            assert!((1_000..=40_000).contains(&link.latency_us) && (1..=4).contains(&link.channels));
+        }
+        let ordered = (1..200).filter(|other| link(0, *other).ordered).count();
+        assert!((60..140).contains(&ordered), "{ordered} of 199");
+    }
+}

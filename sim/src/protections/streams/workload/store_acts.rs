@@ -1,0 +1,354 @@
+//! Acts on a node's store that no engine does: an operator's, and damage that came from outside; and how they are drawn: each at
+//! a stream that has been used before and is used again after, with a frame of it that is sent once more.
+//!
+//! Promise: a record is named by its stream and its table, never by its file; what an act did is durable when it is done. No
+//! two drawn acts strike one node, so that each is seen alone.
+
+use super::draft::prelude::*;
+use crate::plan::{DiskFault, DiskOperation, Span};
+use crate::words::{count, kebab};
+use groundhog_engine::streams::key::Table;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// One record: its stream, by whose accounts it is between, and its table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordOf {
+    /// Who signs in the stream.
+    pub origin: NodeId,
+    /// Who admits it.
+    pub destination: NodeId,
+    /// Its class.
+    pub class: Class,
+    /// The sender's lease, or the receiver's window.
+    pub table: Table,
+}
+
+impl RecordOf {
+    /// The node whose store holds it.
+    pub const fn holder(&self) -> NodeId {
+        match self.table {
+            Table::Sender => self.origin,
+            Table::Receiver => self.destination,
+        }
+    }
+}
+
+/// What is done to a store. An act on a record that is not there does nothing, and so does one that would take away or
+/// rename a record that has no marker yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum StoreAct {
+    /// The record's file is removed, and its marker stays.
+    RemoveRecord {
+        /// Which record.
+        of: RecordOf,
+    },
+    /// The presence marker is removed, and the record stays.
+    RemoveMarker {
+        /// Of which record.
+        of: RecordOf,
+    },
+    /// The record's file takes the name of another record of the same store, and that one's content is gone.
+    Rename {
+        /// Which record.
+        of: RecordOf,
+        /// Whose name it takes.
+        to: RecordOf,
+    },
+    /// The record's file takes its own name in upper case.
+    UpperCase {
+        /// Which record.
+        of: RecordOf,
+    },
+    /// The files of two records of one store change places.
+    Swap {
+        /// One of them.
+        of: RecordOf,
+        /// The other.
+        with: RecordOf,
+    },
+    /// The record's file is cut short.
+    Truncate {
+        /// Which record.
+        of: RecordOf,
+        /// What is left of it, in bytes; one that is no longer loses its last byte.
+        to_bytes: u32,
+    },
+    /// One bit of the record's file is flipped where it lies.
+    FlipBit {
+        /// Of which record.
+        of: RecordOf,
+        /// Which bit, modulo the file's number of bits.
+        bit: u32,
+    },
+    /// One sector of the record's file can no longer be read, until every fault ends.
+    Unreadable {
+        /// Of which record.
+        of: RecordOf,
+        /// Which sector, modulo the file's number of sectors.
+        sector: u32,
+    },
+    /// The store's directory is removed with everything in it.
+    RemoveStore,
+    /// The store is opened with this budget for as long as the act lasts; a life that was so opened ends with it.
+    LowerBudget {
+        /// The budget in bytes.
+        to_bytes: u64,
+    },
+    /// An operator clears one stream: marker and record are removed, in this order.
+    Clear {
+        /// Which record.
+        of: RecordOf,
+    },
+    /// The receiver's record is as a build wrote it that did not charge streams to anybody.
+    WithoutCharge {
+        /// Which record.
+        of: RecordOf,
+    },
+    /// What an older build kept of all streams together lies in the store.
+    SharedSnapshot,
+}
+
+/// `sender record of node 1->node 3/control`.
+impl fmt::Display for RecordOf {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { origin, destination, class, table } = self;
+        write!(formatter, "{} record of {origin}->{destination}/{class}", kebab(table))
+    }
+}
+
+impl StoreAct {
+    /// Its kind, as counted, and what happens at a node.
+    pub(crate) fn words(&self, node: NodeId) -> (&'static str, String) {
+        let at = self.records().first().map_or_else(String::new, |of| format!("the {of} at {node}"));
+        match self {
+            Self::RemoveRecord { .. } => ("record-removed", at + " is removed, and its marker stays,"),
+            Self::RemoveMarker { .. } => ("marker-removed", format!("the marker of {at} is removed")),
+            Self::Rename { to, .. } => ("record-renamed", format!("{at} takes the file name of the {to}")),
+            Self::UpperCase { .. } => ("record-in-upper-case", at + " gets its file name in upper case"),
+            Self::Swap { with, .. } => {
+                ("records-swapped", format!("{at} swaps its file name with the {with}"))
+            }
+            Self::Truncate { to_bytes, .. } => {
+                ("record-truncated", format!("{at} is cut to {to_bytes} bytes"))
+            }
+            Self::FlipBit { bit, .. } => ("record-bit-flipped", format!("bit {bit} of {at} is flipped")),
+            Self::Unreadable { sector, .. } => {
+                ("record-unreadable", format!("sector {sector} of {at} goes bad"))
+            }
+            Self::RemoveStore => ("store-removed", format!("the whole store of {node} is removed")),
+            Self::LowerBudget { to_bytes } => {
+                let to = count(*to_bytes);
+                ("budget-lowered", format!("the budget of the store of {node} is lowered to {to} bytes"))
+            }
+            Self::Clear { .. } => ("stream-cleared", format!("an operator clears {at}")),
+            Self::WithoutCharge { .. } => {
+                ("record-without-charge", format!("{at} becomes one of an older build, without a charge"))
+            }
+            Self::SharedSnapshot => {
+                let from = "gets a snapshot of all streams from an older build";
+                ("shared-snapshot", format!("the store of {node} {from}"))
+            }
+        }
+    }
+
+    /// The records that it names.
+    pub fn records(&self) -> Vec<RecordOf> {
+        match *self {
+            Self::RemoveRecord { of }
+            | Self::RemoveMarker { of }
+            | Self::UpperCase { of }
+            | Self::Truncate { of, .. }
+            | Self::FlipBit { of, .. }
+            | Self::Unreadable { of, .. }
+            | Self::Clear { of }
+            | Self::WithoutCharge { of } => vec![of],
+            Self::Rename { of, to: other } | Self::Swap { of, with: other } => vec![of, other],
+            Self::RemoveStore | Self::LowerBudget { .. } | Self::SharedSnapshot => Vec::new(),
+        }
+    }
+
+    /// Whether what it touches is forgotten, so that the streams begin again.
+    pub const fn forgets(&self) -> bool {
+        matches!(self, Self::Clear { .. } | Self::RemoveStore)
+    }
+}
+
+section! {
+    /// What operators do to stores, and damage to stored records. Each happens at another node.
+    STORE Store store {
+        /// Records that are removed while their markers stay.
+        records_removed = 0, COUNT => "records-removed" x 2;
+        /// Markers that are removed while their records stay.
+        markers_removed = 0, COUNT => "markers-removed" x 2;
+        /// Records that take the file name of another.
+        records_renamed = 0, COUNT => "records-renamed" x 2;
+        /// Records whose file names are changed to upper case.
+        upper_case = 0, COUNT => "upper-case" x 2;
+        /// Pairs of records that swap their file names.
+        records_swapped = 0, COUNT => "records-swapped" x 2;
+        /// Records that are cut short.
+        records_truncated = 0, COUNT => "records-truncated" x 2;
+        /// Records with a flipped bit.
+        bits_flipped = 0, COUNT => "bits-flipped" x 2;
+        /// Records with a sector that cannot be read.
+        unreadable = 0, COUNT => "unreadable-records" x 2;
+        /// Stores whose directory cannot be listed when they are next opened.
+        unlisted = 0, COUNT => "unlisted-stores" x 2 "Stores whose directory cannot be listed.";
+        /// Stores that are removed while their node runs, some time before it restarts.
+        roots_removed = 0, COUNT => "roots-removed" x 2 "Stores that are removed while their node runs.";
+        /// Stores that are opened with a budget smaller than what they hold.
+        budgets_lowered = 0, COUNT => "budgets-lowered" x 2;
+        /// Stores that are removed while their node is stopped.
+        stores_removed = 0, COUNT => "stores-removed" x 2;
+        /// Receivers' records that an operator clears.
+        cleared_receivers = 0, COUNT => "cleared-receivers" x 2;
+        /// Senders' records that an operator clears.
+        cleared_senders = 0, COUNT => "cleared-senders" x 2;
+        /// Receivers' records written by an older build, which charged streams to nobody.
+        without_charge = 0, COUNT => "records-without-charge" x 2;
+        /// Snapshots of all streams, written by an older build.
+        shared_snapshots = 0, COUNT => "shared-snapshots" x 2;
+        /// How long a node is stopped for it, in microseconds.
+        stopped_us = 20_000, 1..=3_600_000_000;
+    }
+}
+
+/// From an act until its stream is used again, at least, in microseconds.
+const MARGIN_US: u64 = 60_000;
+
+/// An act out of the record that it is done to and another of the same store.
+type Deed = fn(&mut Dice, RecordOf, RecordOf) -> StoreAct;
+
+/// Each kind of act with its purpose, and which table's record it is done to; `None` for either.
+const DEEDS: [(&Key, &str, Option<Table>, Deed); 14] = [
+    (&STORE.records_removed, "record-removed", None, |_, of, _| StoreAct::RemoveRecord { of }),
+    (&STORE.markers_removed, "marker-removed", None, |_, of, _| StoreAct::RemoveMarker { of }),
+    (&STORE.records_renamed, "record-renamed", None, |_, of, to| StoreAct::Rename { of, to }),
+    (&STORE.upper_case, "upper-case", None, |_, of, _| StoreAct::UpperCase { of }),
+    (&STORE.records_swapped, "swapped", None, |_, of, with| StoreAct::Swap { of, with }),
+    (&STORE.records_truncated, "truncated", None, |dice, of, _| StoreAct::Truncate {
+        of,
+        to_bytes: dice.weighted(&[(0, 1), (20, 1), (200, 2), (u32::MAX, 2)]),
+    }),
+    (&STORE.bits_flipped, "bit-flipped", None, |dice, of, _| StoreAct::FlipBit {
+        of,
+        bit: dice.below(1 << 16) as u32,
+    }),
+    (&STORE.unreadable, "unreadable", None, |dice, of, _| StoreAct::Unreadable {
+        of,
+        sector: dice.below(4) as u32,
+    }),
+    (&STORE.without_charge, "without-charge", Some(Table::Receiver), |_, of, _| StoreAct::WithoutCharge {
+        of,
+    }),
+    (&STORE.shared_snapshots, "shared-snapshot", None, |_, _, _| StoreAct::SharedSnapshot),
+    (&STORE.cleared_receivers, "cleared-receiver", Some(Table::Receiver), |_, of, _| StoreAct::Clear { of }),
+    (&STORE.cleared_senders, "cleared-sender", Some(Table::Sender), |_, of, _| StoreAct::Clear { of }),
+    (&STORE.stores_removed, "store-removed", None, |_, _, _| StoreAct::RemoveStore),
+    (&STORE.budgets_lowered, "budget-lowered", None, |_, _, _| StoreAct::LowerBudget { to_bytes: 64 }),
+];
+
+pub(crate) fn draw(draft: &mut Draft<'_>) {
+    let mut struck = Vec::new();
+    for (key, purpose, table, deed) in DEEDS {
+        let struck_before = struck.len();
+        for mut dice in draft.each_fault(key, purpose) {
+            let either = if dice.per_mille(700) { Table::Receiver } else { Table::Sender };
+            let table = table.unwrap_or(either);
+            let Some((used, other)) = pick(draft, table, &mut dice, &mut struck) else { continue };
+            let of = record(used.route(), table);
+            let act = deed(&mut dice, of, record(other.route(), table));
+            let sent_us = used.at_us.max(other.at_us) + u64::from(used.burst.count) * used.burst.every_us;
+            let at_us =
+                dice.between(sent_us + MARGIN_US, sent_us + 4 * MARGIN_US).min(draft.chaos_us * 3 / 4);
+            let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
+            let stopped_us = draft.at_most(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
+            let lasts = matches!(act, StoreAct::LowerBudget { .. });
+            let until_us = lasts.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
+            let kind = OwnFault::Store { node: of.holder(), act, stopped_us };
+            draft.fault(When::Time { us: at_us }, until_us, kind.into());
+            let after_us = until_us.unwrap_or(at_us + stopped_us) + MARGIN_US;
+            again(draft, &used, after_us, &mut dice);
+            again(draft, &other, after_us, &mut dice);
+        }
+        report_shortfall(draft, key, purpose, struck.len() - struck_before);
+    }
+    if struck.is_empty() {
+        draft.unused(&[STORE.stopped_us.path], "no node is stopped; set store.records_removed");
+    }
+    whole_stores(draft, &mut struck);
+}
+
+/// Reports if fewer faults of a kind found a store to strike than the seed has.
+fn report_shortfall(draft: &Draft<'_>, key: &Key, purpose: &str, placed: usize) {
+    let remedy = "each needs its own node with two streams in use; raise nodes and load.bursts";
+    draft.adjusted(key, draft.faults_of(key, purpose), placed as u64, remedy);
+}
+
+fn record((origin, destination, class): (NodeId, NodeId, Class), table: Table) -> RecordOf {
+    RecordOf { origin, destination, class, table }
+}
+
+/// A stream that travels straight, and ends in time for something to be done to it, at a node that nothing is done to yet;
+/// and another stream whose record the same node holds in the same table. The node is struck from now on.
+fn pick(draft: &Draft<'_>, table: Table, dice: &mut Dice, struck: &mut Vec<NodeId>) -> Option<(Sent, Sent)> {
+    let latest_us = draft.chaos_us / 2;
+    let mut used: Vec<Sent> =
+        draft.sent().filter(|sent| sent.burst.via.is_none() && sent.at_us < latest_us).collect();
+    used.sort_by_key(|used| (used.at_us, used.route()));
+    let holder = |used: &Sent| record(used.route(), table).holder();
+    let free = used.iter().filter(|used| !struck.contains(&holder(used))).filter_map(|one| {
+        let other = |other: &&Sent| holder(other) == holder(one) && other.route() != one.route();
+        Some((one, used.iter().find(other)?))
+    });
+    let picked = dice.pick(&free.collect::<Vec<_>>()).map(|(one, other)| ((*one).clone(), (*other).clone()));
+    struck.extend(picked.iter().map(|(one, _)| holder(one)));
+    picked
+}
+
+/// The stream goes on, and a frame of before is sent once more.
+fn again(draft: &mut Draft<'_>, used: &Sent, after_us: u64, dice: &mut Dice) {
+    let Sent { from, burst, .. } = used;
+    let frame = FrameName {
+        origin: *from,
+        destination: burst.to,
+        class: burst.class,
+        sequence: dice.below(u64::from(burst.count)),
+        copy: 0,
+    };
+    let replay = Act::Replay(Replay::of(frame, burst.to, None));
+    draft.act_in_chaos(dice.between(after_us, after_us + MARGIN_US), *from, replay);
+    let more = Burst { cancel_reserve_every: 0, cancel_admit_every: 0, copies: 1, ..burst.clone() };
+    draft.act_in_chaos(dice.between(after_us, after_us + 2 * MARGIN_US), *from, Act::Send(more));
+}
+
+/// What strikes a store as a whole while its node runs, or is about to: the directory goes, or cannot be listed.
+fn whole_stores(draft: &mut Draft<'_>, struck: &mut Vec<NodeId>) {
+    let struck_before = struck.len();
+    for mut dice in draft.each_fault(&STORE.roots_removed, "root-removed") {
+        let Some((used, other)) = pick(draft, Table::Receiver, &mut dice, struck) else { break };
+        let (node, at_us) = (used.burst.to, used.at_us.max(other.at_us) + MARGIN_US);
+        let kind = OwnFault::Store { node, act: StoreAct::RemoveStore, stopped_us: 0 };
+        draft.fault(When::Time { us: at_us }, None, kind.into());
+        again(draft, &used, at_us + MARGIN_US, &mut dice);
+        let us = (at_us + 6 * MARGIN_US).min(draft.chaos_us - 1);
+        draft.die(When::Time { us }, node, Death::Process, &mut dice);
+        again(draft, &other, us + 4 * MARGIN_US, &mut dice);
+    }
+    report_shortfall(draft, &STORE.roots_removed, "root-removed", struck.len() - struck_before);
+    let struck_before = struck.len();
+    for mut dice in draft.each_fault(&STORE.unlisted, "unlisted") {
+        let Some((used, other)) = pick(draft, Table::Receiver, &mut dice, struck) else { break };
+        let (node, from_us) = (used.burst.to, used.at_us.max(other.at_us) + 2 * MARGIN_US);
+        let span = Span { from_us, until_us: (from_us + 10 * MARGIN_US).min(draft.chaos_us) };
+        let count = dice.below(3) as u32 + 1;
+        let (fault, operations) = (DiskFault::Error, vec![DiskOperation::List]);
+        draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count });
+        draft.die(When::Time { us: from_us + 1 }, node, Death::Process, &mut dice);
+        again(draft, &used, from_us + 8 * MARGIN_US, &mut dice);
+    }
+    report_shortfall(draft, &STORE.unlisted, "unlisted", struck.len() - struck_before);
+}

@@ -1,0 +1,291 @@
+//! Lives: a node boots, opens its engines, works, dies, and boots again.
+//!
+//! Promise: what a dead life did stays done, what it had not done stays undone, and nothing of it happens later; a
+//! process crash keeps the wall clock and the page cache, a power failure keeps only what was durable or survives by chance.
+
+use super::clock::Clock;
+use super::disk::Disk;
+use super::disk_calls::Survival;
+use super::machine::SimMachine;
+use super::processor::Processor;
+use super::tasks::LifeState;
+use super::timeline::Due;
+use super::{Shared, World};
+use crate::executor;
+use crate::ledger::actor::Task;
+use crate::ledger::event::{Event, LastStep};
+use crate::plan::{Death, Fault, FaultKind, NodePlan};
+use crate::run::Panic;
+use crate::units::{Life, NodeId};
+use futures_util::future::BoxFuture;
+use groundhog_engine::host::Host;
+use groundhog_engine::host::observe::{CommitEvent, Step};
+use std::any::Any;
+use std::sync::Arc;
+
+/// How soon a node whose engines did not open is started again.
+const REOPEN_AFTER_US: u64 = 50_000;
+
+/// Where a node is in its life.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    /// It is not running.
+    Down,
+    /// Its engines are opening.
+    Opening,
+    /// It works.
+    Ready,
+}
+
+/// Says what a node's protection says of itself when it is asked; `None` while it cannot.
+pub type Asked = Box<dyn Fn() -> Option<Box<dyn Any>> + Send>;
+
+/// One life of one node, as the program sees it that its protection runs there. Cheap to clone, for each task of the life.
+#[derive(Clone)]
+pub struct Node {
+    host: Host,
+    machine: SimMachine,
+}
+
+impl Node {
+    /// Which node.
+    pub const fn id(&self) -> NodeId {
+        self.machine.node
+    }
+
+    /// Which of its lives.
+    pub const fn life(&self) -> Life {
+        self.machine.life
+    }
+
+    /// Its clocks, its disk and its processor: what an engine opens on.
+    pub const fn host(&self) -> &Host {
+        &self.host
+    }
+
+    /// The world that it lives in.
+    pub const fn shared(&self) -> &Shared {
+        &self.machine.shared
+    }
+
+    /// Runs a task beside this one, until the life ends.
+    pub fn start(&self, task: Task, run: BoxFuture<'static, ()>) {
+        self.machine.start(task, run);
+    }
+
+    /// Its engines are open: it is connected, and its work begins. `asked` answers who asks them.
+    pub fn ready(&self, asked: Option<Asked>) {
+        let (node, life) = (self.id(), self.life());
+        self.alive(|world| {
+            let state = world.node(node);
+            state.status = Status::Ready;
+            state.during = None;
+            state.asked = asked;
+            world.record(&Event::Ready { node, life });
+            for connection in world.network.ready(node) {
+                world.connected(node, connection);
+            }
+            world.protection().ready(world, node);
+        });
+    }
+
+    /// Its engines did not open, for a reason in kebab case: the process ends, and is started again a little later.
+    pub fn open_failed(&self, reason: &'static str) {
+        let (node, life) = (self.id(), self.life());
+        self.alive(|world| {
+            world.record(&Event::OpenFailed { node, life, reason });
+            world.die(node, Death::Process, REOPEN_AFTER_US);
+        });
+    }
+
+    /// Does something with the world if this life goes on.
+    pub fn alive<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
+        self.machine.alive(act)
+    }
+}
+
+/// One node.
+pub struct NodeState {
+    pub(crate) life: Life,
+    pub(crate) status: Status,
+    pub(crate) state: Arc<LifeState>,
+    pub(crate) executor: executor::NodeId,
+    pub(crate) clock: Clock,
+    pub(crate) processor: Processor,
+    /// What is due at a paused machine; kept over a death, since what was to happen to the next life is among it.
+    pub(crate) held: Vec<Due>,
+    /// How the last life ended.
+    last_death: Option<Death>,
+    /// The number of the life's next disk operation.
+    pub(super) next_operation: u64,
+    /// The last step of this life's engine, while a batch is being written or the store is being opened.
+    pub(crate) during: Option<LastStep>,
+    /// Whether transitions have gathered in a batch that nobody has begun to write.
+    pub(crate) gathering: bool,
+    /// The crash of the plan that the node is down for, by its place.
+    pub(crate) down_for: Option<usize>,
+    /// Answers who asks this life's protection; `None` until it is open.
+    pub(crate) asked: Option<Asked>,
+}
+
+impl NodeState {
+    /// A node that has not booted yet.
+    pub fn new(plan: &NodePlan, executor: executor::NodeId) -> Self {
+        Self {
+            life: Life(0),
+            status: Status::Down,
+            state: Arc::default(),
+            executor,
+            clock: Clock::new(plan.clock),
+            processor: Processor::new(plan.cores),
+            held: Vec::new(),
+            last_death: None,
+            next_operation: 0,
+            during: None,
+            gathering: false,
+            down_for: None,
+            asked: None,
+        }
+    }
+
+    /// Whether the machine is off.
+    pub(super) fn is_without_power(&self) -> bool {
+        self.status == Status::Down && self.last_death == Some(Death::Power)
+    }
+}
+
+impl World {
+    /// Whether this life of the node goes on.
+    pub fn is_alive(&self, node: NodeId, life: Life) -> bool {
+        let state = &self.nodes[node.index()];
+        state.life == life && state.status != Status::Down
+    }
+
+    /// Whether some life of the node goes on.
+    pub fn is_up(&self, node: NodeId) -> bool {
+        self.nodes[node.index()].status != Status::Down
+    }
+
+    /// Whether the node works.
+    pub fn is_ready(&self, node: NodeId) -> bool {
+        self.nodes[node.index()].status == Status::Ready
+    }
+
+    /// A node boots.
+    pub(super) fn boot(&mut self, node: NodeId) {
+        if self.nodes[node.index()].status != Status::Down || !self.protection().boots(self, node) {
+            return;
+        }
+        let (now, shared, ready) = (self.now(), self.shared(), Arc::clone(&self.ready));
+        let state = &mut self.nodes[node.index()];
+        let executor = executor::restart(&self.executor, state.executor);
+        let life = state.life;
+        state.status = Status::Opening;
+        state.state = LifeState::new(self.faults.next_poll(node, life, 0));
+        state.next_operation = 0;
+        let change = state.clock.boot(now, state.last_death);
+        let wall = state.clock.wall_now(now);
+        let machine = SimMachine { shared, node, life, state: Arc::clone(&state.state), ready, executor };
+        if let Some(index) = state.down_for.take() {
+            self.end_fault(index);
+        }
+        self.disks[node.index()].start_life();
+        self.record(&Event::Booted { node, life, wall });
+        self.clock_changed(node, change);
+        let host = Host::new(Arc::new(machine.clone()));
+        machine.start(Task::Open, self.protection().live(Node { host, machine: machine.clone() }));
+    }
+
+    /// A crash of the plan takes effect.
+    pub(super) fn crash(&mut self, index: usize, survival: Survival) {
+        let Fault { id, ref kind, .. } = self.plan.faults[index];
+        let FaultKind::Crash { node, death, down_us, .. } = *kind else {
+            unreachable!("only a crash ends a life");
+        };
+        if self.nodes[node.index()].status == Status::Down {
+            return;
+        }
+        self.faults.on[index] = true;
+        self.record(&Event::FaultBegan { fault: id });
+        self.node(node).down_for = Some(index);
+        self.end_life(death, down_us, survival);
+    }
+
+    /// The life ends, by nothing that the plan names.
+    pub fn die(&mut self, node: NodeId, death: Death, down_us: u64) {
+        self.end_life(death, down_us, Survival::drawn(self.plan.seed, node, self.nodes[node.index()].life));
+    }
+
+    /// The disk of a node becomes what it was when this copy was taken, whole: what a reader saw then. The life that is running
+    /// ends first, and the next one opens the copy. A node that is down stays so until its own boot.
+    pub fn restore_disk(&mut self, node: NodeId, mut copy: Disk, down_us: u64) {
+        if self.is_up(node) {
+            self.die(node, Death::Process, down_us);
+        }
+        copy.process_crash();
+        self.disks[node.index()] = copy;
+        self.disk_changed_unasked();
+    }
+
+    /// The life ends; `survival` says what is left of it.
+    pub(crate) fn end_life(&mut self, death: Death, down_us: u64, mut survival: Survival) {
+        let (node, life, fault) = (survival.node, survival.life, survival.fault);
+        let state = self.node(node);
+        assert!(state.status != Status::Down && state.life == life, "only a life can end");
+        let (during, gathering) = (state.during.take(), std::mem::take(&mut state.gathering));
+        state.status = Status::Down;
+        state.last_death = Some(death);
+        state.state.end();
+        self.record(&Event::Died { node, life, death, during, gathering, fault });
+        self.node(node).asked = None;
+        self.end_traffic(node);
+        self.protection().died(self, node);
+        self.end_timers(node, life);
+        self.end_disk_calls(node, life, &mut survival);
+        let disk = &mut self.disks[node.index()];
+        match death {
+            Death::Process => disk.process_crash(),
+            Death::Power => {
+                let report = survival.power_failure(disk);
+                self.record(&Event::PowerLost { node, kept: report.kept, lost: report.lost });
+            }
+        }
+        self.look_at_death(&survival);
+        let state = &mut self.nodes[node.index()];
+        state.processor.restart();
+        state.life = Life(life.0 + 1);
+        self.executor.kill(state.executor);
+        self.boot_at(self.now().plus_ns(down_us.saturating_mul(1_000)), node);
+    }
+
+    /// A task of the node panicked, which `engine/no-panic` forbids: the life is over.
+    pub(super) fn panicked(&mut self, node: NodeId, life: Life, task: Task, panic: &Panic) {
+        if !self.is_alive(node, life) {
+            return;
+        }
+        match panic {
+            Panic::Thread => self.record(&Event::ThreadStarted { node, life, task }),
+            Panic::Other(message) => self.record(&Event::Panicked { node, life, message }),
+        }
+        self.die(node, Death::Process, REOPEN_AFTER_US);
+    }
+
+    /// The store or the group commit of a life that goes on reports.
+    pub(super) fn commit_reports(&mut self, node: NodeId, life: Life, event: CommitEvent<'_>) {
+        self.record(&Event::Commit { node, life, event });
+        let state = self.node(node);
+        match event {
+            CommitEvent::Step { step, batch, roles } => {
+                state.during = Some(LastStep(step, batch, roles));
+                state.gathering |= step == Step::Gathering;
+                self.strike_at_step(node, life, step, roles);
+            }
+            CommitEvent::BatchClosed { .. } => state.gathering = false,
+            CommitEvent::BatchFailed { .. } => {
+                state.during = None;
+                state.gathering = false;
+            }
+            _ => {}
+        }
+    }
+}
