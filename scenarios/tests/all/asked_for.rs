@@ -87,7 +87,7 @@ fn a_bug_is_explained_with_its_invariant_and_a_command_that_a_run_elsewhere_hint
 fn words_of_a_summary_are_explained_and_a_part_of_a_name_finds_it() {
     let folder = tempfile::tempdir().expect("a folder");
     for (word, expected) in [
-        ("power-failure", "power-failure   death"),
+        ("power-failure", "power-failure   crash"),
         ("receiver-crash", "receiver-crash   cause of loss"),
         ("advance", "advance   verdict"),
         ("persistence", "persistence   refusal"),
