@@ -1,6 +1,6 @@
 //! Format 1 kept a plan's invariant in a side file: `NAME.toml` for a regression case, `NAME.txt` for a minimal case.
 
-use crate::target::{self, read_text, unusable};
+use crate::support::target::{self, read_text, unusable};
 use groundhog_sim::plan::{Plan, Regression};
 use serde::Deserialize;
 use std::path::Path;

@@ -1,0 +1,120 @@
+//! Numbered messages to a guard, and from it.
+
+use crate::runner::judge::{Answer, Answering, Judge, Opening};
+use groundhog_engine::guard::limits::Limits;
+use groundhog_engine::guard::record::peer_key;
+use groundhog_engine::guard::regime::Shown;
+use groundhog_engine::guard::{self, GuardConfig, Issued, Message};
+use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
+use groundhog_engine::host::memory::MemoryMachine;
+use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::store::name::{record_name, record_path};
+use groundhog_engine::units::{Sequence, WallMs};
+use serde::Deserialize;
+use sha2::{Digest, Sha256};
+use std::num::NonZeroU64;
+use std::sync::Arc;
+
+/// The guard of a node.
+pub struct Guard {
+    guard: guard::Guard,
+    machine: Arc<MemoryMachine>,
+}
+
+/// What a node hears and does.
+#[derive(Deserialize)]
+#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Line {
+    /// A message arrives, whose signature is right.
+    Receive {
+        /// Its sender, in whichever form the recording has.
+        from: String,
+        /// The sender's number for it.
+        sequence: u64,
+        /// When it was signed, by the sender's clock.
+        stamp_ms: u64,
+        /// What the connection shows of the sender's counter, in a network that asks.
+        regime: Option<Shown>,
+    },
+    /// The node signs messages.
+    Send {
+        /// How many.
+        count: NonZeroU64,
+    },
+    /// The record of a peer is damaged, which shows at the next start.
+    Corrupt {
+        /// Whose.
+        from: String,
+    },
+    /// Silent peers are forgotten, as they are once a minute.
+    Cleanup {},
+    /// The next flush fails.
+    FailFlush {},
+}
+
+fn root() -> DiskPath {
+    DiskPath::new("guard")
+}
+
+/// A peer by its DID, or by any other name.
+fn did(name: &str) -> Did {
+    Did::parse(name).unwrap_or_else(|| {
+        let digest = Sha256::digest(name);
+        Did(digest[12..].try_into().expect("20 of 32 bytes"))
+    })
+}
+
+fn refused(reason: &'static str) -> Answer {
+    Answer::new("reject").with("reason", reason)
+}
+
+impl Judge for Guard {
+    type Line = Line;
+    type Config = Limits;
+    const ORIGIN: &'static str = "from";
+
+    fn open(machine: &Arc<MemoryMachine>, name: &str, limits: &Limits) -> Opening<Self> {
+        let machine = Arc::clone(machine);
+        let config = GuardConfig { limits: *limits, ..GuardConfig::new(NetworkId(0), did(name)) };
+        Box::pin(async move {
+            let guard = guard::Guard::open(&machine.host(), root(), config).await;
+            Ok(Self { guard: guard.map_err(|error| error.to_string())?, machine })
+        })
+    }
+
+    fn judge(&mut self, line: Line) -> Answering {
+        let guard = self.guard.clone();
+        match line {
+            Line::Receive { from, sequence, stamp_ms, regime } => Box::pin(async move {
+                let (sequence, stamped) = (Sequence(sequence), WallMs(stamp_ms));
+                match guard.judge(Message { from: did(&from), sequence, stamped, shown: regime }).await {
+                    Ok(_) => Answer::new("accept"),
+                    Err(why) => refused(why.reason.id()).with("scored", why.violation.is_some()),
+                }
+            }),
+            Line::Send { count } => Box::pin(async move {
+                match guard.issue(count).await {
+                    Ok(Issued { first, last }) => {
+                        Answer::new("issued").with("first", first.0).with("last", last.0)
+                    }
+                    Err(why) => refused(why.id()),
+                }
+            }),
+            Line::Cleanup {} => Box::pin(async move {
+                guard.clean_up().await.map_or_else(|_| refused("not-durable"), |()| Answer::done())
+            }),
+            Line::Corrupt { from } => {
+                let path = record_path(&root(), record_name(&peer_key(&did(&from))));
+                if self.machine.content(&path).is_none() {
+                    return Answer::refused("no-record").at_once();
+                }
+                self.machine.put(&path, Some("damaged".into()));
+                Answer::done().at_once()
+            }
+            Line::FailFlush {} => {
+                self.machine.fail("flush", "", DiskErrorKind::Io);
+                Answer::done().at_once()
+            }
+        }
+    }
+}

@@ -1,0 +1,3 @@
+//! Command-line support for the guard protection.
+
+pub mod judge;

@@ -1,0 +1,3 @@
+//! Command-line support for the receipts protection.
+
+pub mod judge;

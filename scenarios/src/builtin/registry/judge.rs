@@ -1,0 +1,88 @@
+//! Submissions to a registry of message ids.
+
+use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
+use futures_util::future::ready;
+use groundhog_engine::host::Host;
+use groundhog_engine::host::memory::MemoryMachine;
+use groundhog_engine::registry::{self, Message, MessageId, RegistryConfig};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The registry of a server.
+pub struct Registry {
+    registry: registry::Registry,
+    host: Host,
+}
+
+/// What clients do.
+#[derive(Deserialize)]
+#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Line {
+    /// A message is submitted over a connection.
+    Submit {
+        /// Which one, for the summary: all share one registry.
+        #[serde(rename = "connection")]
+        _connection: IgnoredAny,
+        /// The message's id, in whichever form the recording has.
+        id: String,
+        /// The last second at which the message is valid, since the Unix epoch.
+        expires_at: u32,
+        /// What its handler says, if it is asked.
+        #[serde(default)]
+        handler: Handler,
+        /// How long the handler takes.
+        #[serde(default)]
+        handler_ms: u64,
+        /// Whether its signatures are right.
+        #[serde(default = "yes")]
+        authentic: bool,
+    },
+}
+
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Handler {
+    #[default]
+    Accept,
+    Reject,
+    Panic,
+}
+
+const fn yes() -> bool {
+    true
+}
+
+impl Judge for Registry {
+    type Line = Line;
+    type Config = RegistryConfig;
+    const ORIGIN: &'static str = "connection";
+
+    fn open(machine: &Arc<MemoryMachine>, _: &str, config: &RegistryConfig) -> Opening<Self> {
+        let host = machine.host();
+        Box::pin(ready(Ok(Self { registry: registry::Registry::new(&host, *config), host })))
+    }
+
+    fn judge(&mut self, line: Line) -> Answering {
+        let Line::Submit { id, expires_at: expires_at_s, handler, handler_ms, authentic, .. } = line;
+        let message = Message { id: MessageId(hashed(&id)), expires_at_s };
+        let (registry, host) = (self.registry.clone(), self.host.clone());
+        Box::pin(async move {
+            let authenticate = async { if authentic { Ok(None) } else { Err(()) } };
+            let handle = async {
+                if handler_ms > 0 {
+                    host.sleep(Duration::from_millis(handler_ms)).await;
+                }
+                match handler {
+                    Handler::Accept => Ok(()),
+                    Handler::Reject => Err(()),
+                    // Not `panic!`, which would be told as a defect.
+                    Handler::Panic => std::panic::resume_unwind(Box::new("as the recording says")),
+                }
+            };
+            let answer = registry.submit(message, authenticate, handle).await;
+            Answer::new(answer.map_or_else(|why| why.id(), |()| "accept"))
+        })
+    }
+}

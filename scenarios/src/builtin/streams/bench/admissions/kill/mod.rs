@@ -1,0 +1,147 @@
+//! `groundhog bench admissions --kill`: the process ends with SIGKILL again and again, over one store on a real disk.
+//!
+//! Promise: what is judged was seen from outside: transactions that left the process, and those that were acted on. Every line
+//! that a worker wrote whole before its death is read, and the next worker starts once it is dead.
+
+mod checker;
+pub mod worker;
+
+use super::Arguments;
+use crate::runner::campaign::monitor::Monitor;
+use crate::runner::scratch_directory::described;
+use crate::support::Result;
+use crate::support::print::progress::Progress;
+use crate::support::print::text;
+use checker::{Judge, Line};
+use groundhog_engine::bugs::Bug;
+use groundhog_engine::streams::SEQUENCE_LEASE;
+use groundhog_reports::{Failure, count, labelled};
+use groundhog_sim::draw::{Draws, Purpose};
+use groundhog_sim::streams::invariants::at_most_once::AtMostOnce;
+use groundhog_sim::streams::invariants::one_digest::OneDigest;
+use serde_json::json;
+use std::io::{BufRead, BufReader, BufWriter, Error, Write};
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use tempfile::TempDir;
+
+/// A worker is killed so many lines after its start at most, and so many milliseconds after the last of them. One in so many is
+/// killed before its first line, while it opens its store.
+const LINES_MAX: u64 = 400;
+const LATER_MAX_MS: u64 = 50;
+const AT_ITS_START: u64 = 5;
+
+/// The latest transactions, which a worker is handed again: their admissions are the most at risk.
+const AGAIN: usize = 200;
+
+/// New transactions of each stream in the last life, which is not killed.
+const NEW_AT_THE_END: u64 = 4;
+
+/// SIGKILL, as a process's end tells it.
+const SIGKILL: i32 = 9;
+
+/// What this does not show.
+const SHOWS_NOT: &str = "a power loss: SIGKILL takes nothing out of the page cache, so a missing flush is not seen here. \
+                         `groundhog run crash-mid-batch` takes the power away";
+
+/// Kills, and prints what was seen; gives what must not have happened.
+pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
+    let progress = Progress::new(Some(arguments.rounds.into()), "kills");
+    let (draws, mut judge, mut in_a_batch) = (Draws::new(arguments.seed), Judge::default(), Vec::new());
+    for round in 1..=u64::from(arguments.rounds) {
+        let draw = |which, most| draws.draw(Purpose::Generate, [round, which]).between(0, most);
+        let lines = if draw(2, AT_ITS_START - 1) == 0 { 0 } else { draw(0, LINES_MAX) };
+        let kill = (lines, Duration::from_millis(draw(1, LATER_MAX_MS)));
+        live(&mut judge, directory.path(), &arguments.bug, Some(kill))?;
+        in_a_batch.push(judge.is_writing);
+        if monitor.is_stopped() {
+            return Ok(judge.failures());
+        }
+        progress.step(|| 0);
+    }
+    drop(progress);
+    let again = judge.seen.len();
+    live(&mut judge, directory.path(), &arguments.bug, None)?;
+    if arguments.json {
+        text::json(&json!({
+            "does_not_show": SHOWS_NOT,
+            "directory": described(directory),
+            "seed": arguments.seed,
+            "bugs": arguments.bug.iter().map(|bug| bug.id()).collect::<Vec<_>>(),
+            "rounds": in_a_batch.iter().map(|is_writing| json!({ "in_a_batch": is_writing })).collect::<Vec<_>>(),
+            "sequences_signed": judge.seen.len(),
+            "most_skipped_by_a_kill": judge.most_skipped,
+            "admitted": judge.admitted,
+            "admitted_after_a_kill": judge.admitted_later,
+            "handed_in_at_the_end": again,
+            "replays_refused": judge.refused,
+            "admitted_twice": judge.times(AtMostOnce::ID),
+            "signed_twice": judge.times(OneDigest::ID),
+        }));
+    } else {
+        tell(directory, &judge, &in_a_batch, again);
+    }
+    Ok(judge.failures())
+}
+
+/// One life over the store that the lives before left: it is handed transactions again, and killed once so many lines were read,
+/// and so long after.
+fn live(judge: &mut Judge, base: &Path, bugs: &[Bug], kill: Option<(u64, Duration)>) -> Result<()> {
+    judge.born();
+    let all = judge.seen.len();
+    let (new, again) = if kill.is_some() { (u64::MAX, AGAIN.min(all)) } else { (NEW_AT_THE_END, all) };
+    let mut command = Command::new(crate::runner::campaign::executable::path()?);
+    command.args(["bench-worker", "--life", &judge.life.to_string(), "--new", &new.to_string(), "--dir"]);
+    command.arg(base).args(bugs.iter().flat_map(|bug| ["--bug", bug.id()]));
+    // A signal to the group ends whoever asks in good order, and the worker by its closed output.
+    let mut worker = command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let mut input = BufWriter::new(worker.stdin.take().expect("its input is piped"));
+    for seen in &judge.seen[all - again..] {
+        serde_json::to_writer(&mut input, &seen.payload)?;
+        input.write_all(b"\n")?;
+    }
+    drop(input);
+    let mut lines = BufReader::new(worker.stdout.take().expect("its output is piped")).lines();
+    for read in 0.. {
+        if let Some((_, later)) = kill.filter(|(lines, _)| *lines == read) {
+            std::thread::sleep(later);
+            worker.kill()?;
+        }
+        // What a line tells that the kill cut short has not happened.
+        let line = lines.next().transpose()?.and_then(|line| serde_json::from_str::<Line>(&line).ok());
+        let Some(line) = line else { break };
+        judge.line(line);
+    }
+    let status = worker.wait()?;
+    let is_as_meant = status.signal() == kill.map(|_| SIGKILL) && status.success() == kill.is_none();
+    let other = || Error::other(format!("a worker ended by itself in life {} ({status})", judge.life));
+    if is_as_meant { Ok(()) } else { Err(other().into()) }
+}
+
+fn tell(directory: &TempDir, judge: &Judge, in_a_batch: &[bool], again: usize) {
+    let never = |invariant| match judge.times(invariant) {
+        0 => "never".to_owned(),
+        times => format!("{times} times"),
+    };
+    let refused = judge.refused.iter().map(|(reason, times)| format!("{} {reason}", count(*times)));
+    let writing = in_a_batch.iter().filter(|is_writing| **is_writing).count();
+    let (signed, again) = (count(judge.seen.len() as u64), count(again as u64));
+    let skipped = format!("at most {} of a stream's sequences skipped by a kill", judge.most_skipped);
+    let (admitted, later) = (count(judge.admitted), count(judge.admitted_later));
+    let facts = [
+        ("directory", described(directory)),
+        ("kills", format!("{}, {writing} of them in the middle of a batch", in_a_batch.len())),
+        ("signed", format!("{signed} transactions; {skipped}, {SEQUENCE_LEASE} allowed")),
+        ("admitted", format!("{admitted} when they came first, {later} when they came again after a kill")),
+        ("at the end", format!("{again} transactions of all lives handed in once more")),
+        ("refused again", refused.collect::<Vec<_>>().join(", ")),
+        ("admitted twice", never(AtMostOnce::ID)),
+        ("signed twice", never(OneDigest::ID)),
+        ("does not show", SHOWS_NOT.to_owned()),
+    ];
+    let facts = facts.map(|(label, words)| labelled(label, &words, 18, text::width())).concat();
+    let what = "Killed with SIGKILL and started again over one store, on this machine's real disk";
+    text::out(&format!("{what}\n\n{facts}"));
+}

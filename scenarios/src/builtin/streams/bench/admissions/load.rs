@@ -1,0 +1,189 @@
+//! So many admissions in flight for so long, and what the directory alone can do.
+//!
+//! Promise: timed is the engine's admission alone, from the call to the release of its verdict. Each of those in flight
+//! starts its next one when its last was released, so nothing waits outside the engine.
+
+use super::Arguments;
+use super::closed_loop::{ClosedLoop, Timings};
+use super::node::{Node, signed, signer, verified};
+use crate::builtin::streams::bench::per_second;
+use crate::runner::campaign::monitor::Monitor;
+use crate::runner::campaign::{cores, pool};
+use crate::runner::scratch_directory::described;
+use crate::support::Result;
+use crate::support::print::progress::Progress;
+use crate::support::print::text::{self, wrapped};
+use groundhog_engine::bugs::Bugs;
+use groundhog_engine::host::observe::CommitEvent;
+use groundhog_engine::streams::key::Class;
+use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
+use groundhog_engine::streams::verify::Verified;
+use groundhog_engine::units::{Sequence, WallMs};
+use groundhog_reports::{Failure, count, counted, duration, table};
+use serde_json::json;
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant, SystemTime};
+use tempfile::TempDir;
+
+/// The most streams that a store takes in through all its connection slots, and transactions of a row at most.
+pub const STREAMS_MAX: u32 = {
+    let SlotLimits { slots, floor, pool, .. } = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
+    slots as u32 * floor + pool
+};
+
+/// Bytes of a record that the directory takes without the engine; about what a stream with one message needs.
+const RAW_BYTES: usize = 417;
+
+/// What the columns mean.
+const TIMED: &str = "An admission is timed from its call until its verdict is released, when all that it was computed from is \
+                     durable. Per batch: records that it wrote. raw/s: records that the directory takes one at a time, without the engine: written, flushed, \
+                     renamed, the directory flushed. x raw: admissions for each of these. -: fewer than ten samples lie above.";
+
+const HEAD: [&str; 8] = ["in flight", "admitted/s", "p50", "p99", "max", "per batch", "raw/s", "x raw"];
+
+/// Batches that were written, their records, and the admissions that waited for them.
+static BATCHES: Mutex<[u64; 3]> = Mutex::new([0; 3]);
+
+fn count_batch(event: CommitEvent<'_>) {
+    if let CommitEvent::BatchClosed { records, transitions, .. } = event {
+        let mut all = BATCHES.lock().expect("counting does not panic");
+        let more = [1, records.len() as u64, transitions.into()];
+        all.iter_mut().zip(more).for_each(|(count, more)| *count += more);
+    }
+}
+
+/// A row of the table.
+struct Row {
+    in_flight: u32,
+    timings: Timings,
+    batches: [u64; 3],
+    /// Records written one at a time, and how long that took.
+    raw: (u64, Duration),
+}
+
+impl Row {
+    fn data(&self) -> serde_json::Value {
+        let [batches, records, transitions] = self.batches;
+        json!({
+            "in_flight": self.in_flight,
+            "admissions": self.timings.latency_ns.len(),
+            "elapsed_ns": ns(self.timings.elapsed),
+            "latency_ns": {
+                "p50": self.timings.percentile_ns("p50"),
+                "p99": self.timings.percentile_ns("p99"),
+                "max": self.timings.latency_ns.max(),
+            },
+            "batches": batches, "records": records, "transitions": transitions,
+            "raw": { "records": self.raw.0, "elapsed_ns": ns(self.raw.1) },
+        })
+    }
+
+    fn cells(&self) -> Vec<String> {
+        let tenths = |part: u64, whole: u64| format!("{:.1}", part as f64 / whole.max(1) as f64);
+        let latency = |label| self.timings.percentile_ns(label).map_or_else(|| "-".to_owned(), duration);
+        let admitted = per_second(self.timings.latency_ns.len(), self.timings.elapsed);
+        let raw = per_second(self.raw.0, self.raw.1);
+        vec![
+            count(self.in_flight.into()),
+            count(admitted),
+            latency("p50"),
+            latency("p99"),
+            duration(self.timings.latency_ns.max()),
+            tenths(self.batches[1], self.batches[0]),
+            count(raw),
+            tenths(admitted, raw),
+        ]
+    }
+}
+
+/// Measures, and prints it.
+pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
+    let progress = Progress::new(Some(arguments.in_flight.len() as u64), "rows");
+    let (prepared, mut rows) = (Arc::new(prepared(arguments.streams, wall_now())), Vec::new());
+    for (place, in_flight) in arguments.in_flight.iter().enumerate() {
+        let row = directory.path().join(place.to_string());
+        let load = ClosedLoop {
+            transactions: Arc::clone(&prepared),
+            in_flight: *in_flight,
+            duration: arguments.seconds,
+            stop: Arc::clone(&monitor.stop),
+        };
+        rows.push(measured(load, &row)?);
+        progress.step(|| 0);
+    }
+    drop(progress);
+    let (streams, inside) = (arguments.streams, described(directory));
+    if arguments.json {
+        let rows: Vec<_> = rows.iter().map(Row::data).collect();
+        let time = "this machine's real time";
+        text::json(&json!({ "time": time, "directory": inside, "streams": streams, "rows": rows }));
+        return Ok(Vec::new());
+    }
+    let load = match streams {
+        None => "each opens a stream of its own".to_owned(),
+        Some(streams) => format!("through {} that go on", counted(streams.into(), "stream")),
+    };
+    let width = text::width();
+    let head = wrapped(&format!("Admissions in real time on {inside}; {load}."), width, 0);
+    let table = table(&HEAD, &rows.iter().map(Row::cells).collect::<Vec<_>>(), width);
+    text::out(&format!("{head}\n\n{table}\n{}\n", wrapped(TIMED, width, 0)));
+    Ok(Vec::new())
+}
+
+/// Transactions that are signed and verified, of so many streams in turn, or each of a stream of its own.
+pub fn prepared(streams: Option<u32>, now: WallMs) -> Vec<Verified> {
+    let streams = u64::from(streams.unwrap_or(STREAMS_MAX));
+    let prepare = |_, number: &u64| {
+        let (stream, classes) = (number % streams, Class::ALL.len() as u64);
+        let place = (Class::ALL[(stream % classes) as usize], Sequence(number / streams));
+        let payload = signed(&signer(stream / classes, 0), place, u128::from(*number), now);
+        verified(payload, Bugs::NONE, now).expect("signed here and now")
+    };
+    let mut all = Vec::new();
+    pool::run(cores(), 0..u64::from(STREAMS_MAX), prepare, |_, verified| all.push(verified));
+    all
+}
+
+/// The real wall clock.
+pub fn wall_now() -> WallMs {
+    let since_epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    WallMs(u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX))
+}
+
+/// Applies the load to a new store in `directory`.
+pub fn on_real_disk(load: ClosedLoop, directory: &Path) -> Result<Timings> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    runtime.block_on(async { load.run(Node::open(directory, Bugs::NONE, count_batch).await?).await })
+}
+
+/// One row, in a store of its own.
+fn measured(load: ClosedLoop, directory: &Path) -> Result<Row> {
+    let batches = || BATCHES.lock().expect("counting does not panic");
+    *batches() = Default::default();
+    let timings = on_real_disk(load.clone(), directory)?;
+    let raw = raw(&directory.join("raw"), load.duration / 4)?;
+    Ok(Row { in_flight: load.in_flight, timings, batches: *batches(), raw })
+}
+
+/// For `time`, and at least once: a file is created, written, flushed and renamed in the fresh `directory`, and that is flushed.
+fn raw(directory: &Path, time: Duration) -> std::io::Result<(u64, Duration)> {
+    fs::create_dir(directory)?;
+    let (began, mut records) = (Instant::now(), 0);
+    while records == 0 || began.elapsed() < time {
+        let temporary = directory.join("temporary");
+        let mut file = File::create(&temporary)?;
+        file.write_all(&[0x5a; RAW_BYTES])?;
+        file.sync_all()?;
+        fs::rename(&temporary, directory.join(records.to_string()))?;
+        File::open(directory)?.sync_all()?;
+        records += 1;
+    }
+    Ok((records, began.elapsed()))
+}
+
+fn ns(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,112 @@
+//! A node on this machine's disk, and transactions for it.
+//!
+//! Promise: what it admits went through the engine's own verification. Signatures are a keyed hash, for making and checking
+//! them is no part of an admission.
+
+use crate::support::Result;
+use groundhog_engine::bugs::Bugs;
+use groundhog_engine::host::Host;
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::native::NativeMachine;
+use groundhog_engine::host::observe::CommitEvent;
+use groundhog_engine::identity::delegation::{Delegation, Signer};
+use groundhog_engine::identity::signing::{Crypto, KeyPair, sha256};
+use groundhog_engine::streams::key::{Class, NetworkId};
+use groundhog_engine::streams::message::MessageKind;
+use groundhog_engine::streams::payload::Payload;
+use groundhog_engine::streams::record::Introducer;
+use groundhog_engine::streams::slots::SlotLease;
+use groundhog_engine::streams::transaction::{Draft, LIFETIME_MAX_MS, Transaction, TransactionId};
+use groundhog_engine::streams::verify::{Verified, Verifier, VerifyError};
+use groundhog_engine::streams::{Admitting, Arrival, Streams, StreamsConfig};
+use groundhog_engine::units::{Sequence, WallMs};
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, LazyLock};
+
+/// The overlay of the bench.
+const NETWORK: NetworkId = NetworkId(1);
+
+/// See the module.
+const CRYPTO: Crypto = Crypto::KeyedHash;
+
+/// Data of a transaction, in bytes; its first byte is its kind.
+const DATA_BYTES: usize = 64;
+
+/// An account under its `delegatee`th key. Two runs have the same accounts.
+pub fn signer(account: u64, delegatee: u64) -> Signer {
+    let key = |number: u64| {
+        let words = [account, number].map(u64::to_be_bytes).concat();
+        KeyPair::from_seed(&sha256(&[b"groundhog bench", &words]))
+    };
+    let (account, key) = (key(0), key(1 + delegatee));
+    let always = (WallMs(0), WallMs(u64::MAX));
+    let delegation = Delegation::sign(&account, *key.public(), always, NETWORK, CRYPTO);
+    Signer::new(key, delegation)
+}
+
+/// The account of the node, which is no origin's.
+pub static NODE: LazyLock<Arc<Signer>> = LazyLock::new(|| Arc::new(signer(u64::MAX, 0)));
+
+/// That of the peer that hands transactions over to it.
+static PEER: LazyLock<Signer> = LazyLock::new(|| signer(u64::MAX - 1, 0));
+
+/// A transaction for the node, as its peer hands it over.
+pub fn signed(origin: &Signer, (class, sequence): (Class, Sequence), id: u128, now: WallMs) -> Payload {
+    let mut data = [0; DATA_BYTES];
+    data[0] = MessageKind::plain(class) as u8;
+    let draft = Draft {
+        destination: NODE.account(),
+        id: TransactionId(id.to_be_bytes()),
+        sequence,
+        reply_via: None,
+        data: &data,
+        issued: now,
+        lifetime_ms: LIFETIME_MAX_MS,
+    };
+    let transaction = Transaction::sign(&draft, origin, NETWORK, CRYPTO);
+    Payload::sign(transaction.expect("a plain message within its limits"), &PEER, NETWORK, CRYPTO)
+}
+
+/// Verifies what came.
+pub fn verified(payload: Payload, bugs: Bugs, now: WallMs) -> Result<Verified, VerifyError> {
+    Verifier::new(NETWORK, CRYPTO, bugs).verify(payload, now)
+}
+
+/// The node.
+pub struct Node {
+    /// Its store.
+    pub streams: Streams,
+    /// Its machine.
+    pub host: Host,
+    /// A connection in each slot: what is admitted comes by one after the other, for none may bring so many streams.
+    connections: Vec<SlotLease>,
+    next: AtomicUsize,
+}
+
+impl Node {
+    /// Opens the store that is in `directory`, or a new one. `watch` sees what becomes of its batches.
+    pub async fn open(directory: &Path, bugs: Bugs, watch: fn(CommitEvent<'_>)) -> Result<Self> {
+        let machine = NativeMachine::new(directory)?;
+        machine.watch.get_or_init(|| watch);
+        Self::on_host(machine.host(), &DiskPath::root(), bugs).await
+    }
+
+    /// Opens the store in a directory of a real or simulated host.
+    pub async fn on_host(host: Host, directory: &DiskPath, bugs: Bugs) -> Result<Self> {
+        // One origin sends more here than any quota allows.
+        let usual = StreamsConfig::new(NETWORK, NODE.account());
+        let config = StreamsConfig { bugs, crypto: CRYPTO, quota: None, ..usual };
+        let streams = Streams::open(&host, directory.join("store"), config).await?;
+        let connections = std::iter::from_fn(|| streams.connected(PEER.account()).ok()).collect();
+        Ok(Self { streams, host, connections, next: AtomicUsize::new(0) })
+    }
+
+    /// Begins an admission.
+    pub fn admit(&self, verified: &Verified) -> Admitting {
+        let next = self.next.fetch_add(1, Ordering::Relaxed);
+        let connection = &self.connections[next % self.connections.len()];
+        let (introducer, link) = (Introducer::Slot(connection.slot()), Some(&**connection.link()));
+        self.streams.admit(verified, Arrival { introducer, link, witness: &NODE })
+    }
+}

@@ -1,0 +1,207 @@
+//! `bench admissions --predict`: the same engine and load on the simulated and on the real disk, side by side.
+
+use super::Arguments;
+use super::closed_loop::{ClosedLoop, Timings};
+use super::load::{on_real_disk, prepared, wall_now};
+use super::node::Node;
+use crate::builtin::streams::bench::per_second;
+use crate::runner::calibration::{
+    DEFAULT_ROUNDS, SimulatedMachine, calibrate, percentile_of, warn_of_debug_build,
+};
+use crate::runner::campaign::monitor::Monitor;
+use crate::runner::scratch_directory::described;
+use crate::support::Result;
+use crate::support::print::progress::Progress;
+use crate::support::print::text::{self, wrapped};
+use crate::support::scenario_file::profile;
+use groundhog_engine::bugs::Bugs;
+use groundhog_engine::units::WallMs;
+use groundhog_reports::{Failure, count, counted, duration, table};
+use groundhog_sim::world::clock::EPOCH_MS;
+use serde::Serialize;
+use serde_json::json;
+use std::sync::Arc;
+use tempfile::TempDir;
+
+const HEAD: [&str; 7] = ["in flight", "metric", "simulated", "measured", "min", "max", "error"];
+
+const LEGEND: &str = "Simulated and measured values are medians over the runs; min and max are the spread of the real runs. \
+                      Error is simulated / measured - 1. -: a run had too few samples; increase --seconds.";
+
+/// Measures, simulates, and prints the comparison.
+pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
+    warn_of_debug_build();
+    let (settings, calibrated) = match &arguments.profile {
+        Some(name) => (vec![profile::setting(name)], None),
+        None => {
+            let profile = calibrate(&directory.path().join("calibration"), DEFAULT_ROUNDS, &monitor.stop)?;
+            (profile.settings(), Some(profile))
+        }
+    };
+    let rows = compare(arguments, &SimulatedMachine::new(&settings)?, directory, monitor)?;
+    let location = described(directory);
+    if arguments.json {
+        text::json(&json!({
+            "directory": location,
+            "streams": arguments.streams,
+            "repeats": arguments.repeats,
+            "profile": arguments.profile,
+            "calibrated": calibrated,
+            "rows": rows,
+        }));
+        return Ok(Vec::new());
+    }
+    let source =
+        arguments.profile.as_ref().map_or("a new calibration".to_owned(), |name| format!("profile {name}"));
+    let runs = counted(arguments.repeats.into(), "run");
+    let streams = arguments
+        .streams
+        .map_or("a new stream per admission".to_owned(), |streams| counted(streams.into(), "stream"));
+    let title =
+        format!("Admissions simulated with {source} and measured on {location}; {streams}, {runs} each.");
+    let width = text::width();
+    let table = table(&HEAD, &rows.iter().flat_map(Row::lines).collect::<Vec<_>>(), width);
+    text::out(&format!("{}\n\n{table}\n{}\n", wrapped(&title, width, 0), wrapped(LEGEND, width, 0)));
+    Ok(Vec::new())
+}
+
+fn compare(
+    arguments: &Arguments,
+    machine: &SimulatedMachine,
+    directory: &TempDir,
+    monitor: &Monitor,
+) -> Result<Vec<Row>> {
+    let runs = 2 * u64::from(arguments.repeats) * arguments.in_flight.len() as u64;
+    let progress = Progress::new(Some(runs), "runs");
+    let load = |transactions: &Arc<_>, in_flight| ClosedLoop {
+        transactions: Arc::clone(transactions),
+        in_flight,
+        duration: arguments.seconds,
+        stop: Arc::clone(&monitor.stop),
+    };
+
+    // Repeats are the outer loop, so that the spread of each row covers the whole measurement.
+    let mut measured: Vec<Vec<Timings>> = arguments.in_flight.iter().map(|_| Vec::new()).collect();
+    for repeat in 0..arguments.repeats {
+        if monitor.is_stopped() {
+            return Err("the benchmark was interrupted".into());
+        }
+        let transactions = Arc::new(prepared(arguments.streams, wall_now()));
+        for (row, in_flight) in arguments.in_flight.iter().enumerate() {
+            let store = directory.path().join(format!("{repeat}-{row}"));
+            measured[row].push(on_real_disk(load(&transactions, *in_flight), &store)?);
+            progress.step(|| 0);
+        }
+    }
+
+    let transactions = Arc::new(prepared(arguments.streams, WallMs(EPOCH_MS)));
+    let mut rows = Vec::new();
+    for (in_flight, measured) in arguments.in_flight.iter().zip(measured) {
+        let mut simulated = Vec::new();
+        for seed in 0..arguments.repeats {
+            let load = load(&transactions, *in_flight);
+            simulated.push(machine.run(seed.into(), &monitor.stop, |host, directory| async move {
+                let node = Node::on_host(host, &directory, Bugs::NONE).await?;
+                load.run(node).await
+            })?);
+            progress.step(|| 0);
+        }
+        rows.push(Row::new(*in_flight, &simulated, &measured));
+    }
+    Ok(rows)
+}
+
+#[derive(Serialize)]
+struct Row {
+    in_flight: u32,
+    admissions_per_s: Prediction,
+    p50_ns: Prediction,
+    p99_ns: Prediction,
+}
+
+impl Row {
+    fn new(in_flight: u32, simulated: &[Timings], measured: &[Timings]) -> Self {
+        let predict = |metric: fn(&Timings) -> Option<u64>| {
+            Prediction::new(Spread::of(simulated.iter().map(metric)), Spread::of(measured.iter().map(metric)))
+        };
+        Self {
+            in_flight,
+            admissions_per_s: predict(|run| Some(per_second(run.latency_ns.len(), run.elapsed))),
+            p50_ns: predict(|run| run.percentile_ns("p50")),
+            p99_ns: predict(|run| run.percentile_ns("p99")),
+        }
+    }
+
+    fn lines(&self) -> [Vec<String>; 3] {
+        let line = |metric: &str, prediction: &Prediction, format: fn(u64) -> String| {
+            let cells = [
+                Some(count(self.in_flight.into())),
+                Some(metric.to_owned()),
+                prediction.simulated.map(|spread| format(spread.median)),
+                prediction.measured.map(|spread| format(spread.median)),
+                prediction.measured.map(|spread| format(spread.min)),
+                prediction.measured.map(|spread| format(spread.max)),
+                prediction.error_percent.map(|percent| format!("{percent:+.1} %")),
+            ];
+            cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).to_vec()
+        };
+        [
+            line("admitted/s", &self.admissions_per_s, count),
+            line("p50", &self.p50_ns, duration),
+            line("p99", &self.p99_ns, duration),
+        ]
+    }
+}
+
+#[derive(Serialize)]
+struct Prediction {
+    simulated: Option<Spread>,
+    measured: Option<Spread>,
+    error_percent: Option<f64>,
+}
+
+impl Prediction {
+    fn new(simulated: Option<Spread>, measured: Option<Spread>) -> Self {
+        let error_percent = match (simulated, measured) {
+            (Some(simulated), Some(measured)) if measured.median > 0 => {
+                Some(100.0 * (simulated.median as f64 / measured.median as f64 - 1.0))
+            }
+            _ => None,
+        };
+        Self { simulated, measured, error_percent }
+    }
+}
+
+/// One metric over repeated runs.
+#[derive(Clone, Copy, Serialize)]
+struct Spread {
+    min: u64,
+    median: u64,
+    max: u64,
+}
+
+impl Spread {
+    /// `None` if any run lacks the metric: those are the slowest runs, so omitting them would bias the result.
+    fn of(runs: impl Iterator<Item = Option<u64>>) -> Option<Self> {
+        let values: Vec<u64> = runs.collect::<Option<_>>()?;
+        Some(Self {
+            min: percentile_of(&values, 0),
+            median: percentile_of(&values, 50),
+            max: percentile_of(&values, 100),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_is_relative_to_the_median_real_run() {
+        let spread = |values: [u64; 3]| Spread::of(values.into_iter().map(Some));
+        let prediction = json!(Prediction::new(spread([150, 150, 150]), spread([900, 100, 200])));
+        assert_eq!(prediction["measured"], json!({ "min": 100, "median": 200, "max": 900 }));
+        assert_eq!(prediction["error_percent"], json!(-25.0));
+        assert!(Spread::of([Some(1), None].into_iter()).is_none());
+    }
+}

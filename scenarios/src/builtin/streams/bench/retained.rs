@@ -1,0 +1,148 @@
+//! `groundhog bench retained`: whether an admission costs more if a node retains many streams.
+//!
+//! Each sample is the difference between two runs, one with twice the admissions, so setup costs cancel out.
+
+use super::world::timed;
+use crate::runner::exit::{at_once, print_failures};
+use crate::support::Result;
+use crate::support::invocation::this_call;
+use crate::support::print::text;
+use clap::Args;
+use groundhog_engine::streams::slots::SlotLimits;
+use groundhog_reports::{Exit, Failure, count, duration, table};
+use groundhog_sim::invariants::InvariantSelection;
+use groundhog_sim::ledger::LedgerOptions;
+use groundhog_sim::plan::{Action, Crypto, Entry, Plan};
+use groundhog_sim::run::{RunOptions, run};
+use groundhog_sim::streams::{Config, yardstick};
+use groundhog_sim::units::{ActionId, NodeId};
+use serde::Serialize;
+use serde_json::json;
+use std::time::Duration;
+
+const MAX_RATIO_PER_MILLE: u64 = 1_200;
+
+/// Streams that the timed admissions are spread over.
+const ACTIVE_STREAMS: u32 = 16;
+
+/// Simulated time for opening the retained streams.
+const SETUP_US: u64 = 2_000_000;
+
+const RECEIVER: u64 = 1;
+
+/// Compare the CPU time of a simulated admission with few and with many retained streams. Fails above a ratio of 1.2.
+#[derive(Args)]
+pub struct Arguments {
+    /// Number of samples; the median is reported.
+    #[arg(long, value_name = "N", default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..=100))]
+    repeat: u32,
+    /// Number of admissions in each sample.
+    #[arg(long, value_name = "N", default_value_t = 120_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
+    admissions: u32,
+    /// The smaller number of retained streams.
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=16_000))]
+    few: u32,
+    /// The larger number of retained streams.
+    #[arg(long, value_name = "N", default_value_t = 16_000, value_parser = clap::value_parser!(u32).range(1..=16_000))]
+    many: u32,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Clone, Copy, Serialize)]
+struct AdmissionCost {
+    retained: u32,
+    admissions: u64,
+    ns_per_admission: u64,
+}
+
+/// Runs the benchmark.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let costs = match at_once(&this_call(), || arguments.medians())? {
+        Ok(costs) => costs,
+        Err(failure) => return Ok(print_failures(&[failure.repeat(this_call())], arguments.json)),
+    };
+    let ratio = costs[1].ns_per_admission * 1_000 / costs[0].ns_per_admission.max(1);
+    let result = format!("ratio {:.3}, limit {}", ratio as f64 / 1e3, MAX_RATIO_PER_MILLE as f64 / 1e3);
+    if arguments.json {
+        text::json(
+            &json!({ "rows": costs, "ratio_per_mille": ratio, "ratio_at_most_per_mille": MAX_RATIO_PER_MILLE }),
+        );
+    } else {
+        let rows = costs.map(|cost| {
+            vec![count(cost.retained.into()), count(cost.admissions), duration(cost.ns_per_admission)]
+        });
+        let table = table(&["retained streams", "admissions", "CPU time each"], &rows, text::width());
+        text::out(&format!("{table}\n  {result}\n"));
+    }
+    if ratio <= MAX_RATIO_PER_MILLE {
+        return Ok(Exit::Passed);
+    }
+    Ok(print_failures(
+        &[Failure::new(Exit::Slow, "bench retained", result).repeat(this_call())],
+        arguments.json,
+    ))
+}
+
+impl Arguments {
+    fn medians(&self) -> Result<[AdmissionCost; 2], Box<Failure>> {
+        let mut samples = [Vec::new(), Vec::new()];
+        // Alternate, so that other load on the machine affects both sizes alike.
+        for _ in 0..self.repeat {
+            samples[0].push(self.sample(self.few)?);
+            samples[1].push(self.sample(self.many)?);
+        }
+        Ok(samples.map(|mut samples| {
+            samples.sort_by_key(|cost| cost.ns_per_admission);
+            samples[samples.len() / 2]
+        }))
+    }
+
+    fn sample(&self, retained: u32) -> Result<AdmissionCost, Box<Failure>> {
+        let (fewer, shorter) = measure(retained, self.admissions)?;
+        let (more, longer) = measure(retained, 2 * self.admissions)?;
+        let admissions = more - fewer;
+        let extra_ns = u64::try_from(longer.saturating_sub(shorter).as_nanos()).unwrap_or(u64::MAX);
+        Ok(AdmissionCost { retained, admissions, ns_per_admission: extra_ns / admissions.max(1) })
+    }
+}
+
+/// The number of delivered messages and the CPU time of one run, without invariants or a fingerprint.
+fn measure(retained: u32, admissions: u32) -> Result<(u64, Duration), Box<Failure>> {
+    let (outcome, time) = timed(&plan(retained, admissions), |plan, options| {
+        let ledger = LedgerOptions {
+            invariants: InvariantSelection::None,
+            unhashed: true,
+            ..LedgerOptions::default()
+        };
+        run(plan, RunOptions { ledger, ..options })
+    })?;
+    let opened = outcome.counted("attackers", "streams opened");
+    if opened != u64::from(retained) {
+        let saw = format!("only {opened} of {retained} streams were retained");
+        return Err(Box::new(Failure::new(Exit::Broken, "bench retained", saw)));
+    }
+    Ok((outcome.dispatched, time))
+}
+
+/// A flood opens the retained streams at the receiver, and then the timed messages follow.
+fn plan(retained: u32, admissions: u32) -> Plan {
+    let mut plan =
+        yardstick::admissions(yardstick::FEWEST_NODES, admissions / ACTIVE_STREAMS, Crypto::KeyedHash);
+    plan.actions.retain(|action| action.act.number("to") == RECEIVER);
+    for (action, id) in plan.actions.iter_mut().zip(1..) {
+        action.id = ActionId(id);
+        action.at_us += SETUP_US;
+    }
+    let act = Entry::of(&json!({
+        "do": "flood", "to": RECEIVER, "class": "storage", "keys": 0, "count": retained, "every_us": 100, "bytes": 64,
+    }));
+    plan.actions.insert(0, Action { id: ActionId(0), at_us: 100_000, node: NodeId(0), act });
+    let slots = SlotLimits { slots: 64, floor: 16_384, pool: 0, inbox: 0, self_share: 0 };
+    plan.config.change(|config: &mut Config| config.slots = Some(slots));
+    plan.quiesce_us += SETUP_US;
+    // Metrics scan the whole store once per time slice. A long idle tail puts all traffic in the first slice.
+    plan.end_us = plan.quiesce_us * 1_000;
+    plan
+}

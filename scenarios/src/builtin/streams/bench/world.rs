@@ -1,0 +1,154 @@
+//! `groundhog bench world`: how fast the simulated world is on one core of this machine.
+//!
+//! Promise: every figure is of runs that dispatched all that they were to and broke no invariant, and stands beside its goal.
+
+use super::per_second;
+use crate::runner::exit::{answered, at_once, print_failures};
+use crate::support::Result;
+use crate::support::invocation::command;
+use crate::support::print::text;
+use clap::Args;
+use groundhog_reports::{Exit, Failure, count, table};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::{Crypto, Plan};
+use groundhog_sim::run::{RunError, RunOptions, run};
+use groundhog_sim::streams::{run_transport_alone, yardstick};
+use rustix::time::{ClockId, clock_gettime};
+use serde::Serialize;
+use std::time::Duration;
+
+/// What is to be reached on one core of an ordinary machine (design, How fast), by nodes: messages a second through the
+/// network alone, and times as fast as real time with one small message a node each 10 ms.
+const MESSAGES_PER_SECOND: [(u16, u64); 3] = [(10, 2_500_000), (100, 2_200_000), (1_000, 1_800_000)];
+const TIMES_REAL: [(u16, u64); 3] = [(10, 2_500), (100, 220), (1_000, 18)];
+
+/// Durable admissions a second at ten nodes; a thousand are to reach half of what ten did.
+const ADMISSIONS_PER_SECOND: u64 = 100_000;
+
+/// Streams that leave a node in the plan of admissions, and the fewest messages of one: opening a stream is then not most of
+/// what is measured.
+const STREAMS_PER_NODE: u32 = 16;
+const FEWEST_PER_STREAM: u32 = 32;
+
+/// Time between two messages of a node, in the densest run and in the sparse one that is compared to real time.
+const DENSE_EVERY_US: u64 = 100;
+const SPARSE_EVERY_US: u64 = 10_000;
+
+/// The simulated world's own speed on one core of this machine: messages through the network alone, and durable admissions
+/// through the whole path. Times are this machine's; opening the world is in them.
+///
+/// The network alone is driver, heap of time, links, ledger with fingerprint and invariants; its nodes run no engines.
+/// The whole path is reserve, sign, lanes, network, verify, admit, group commit on the simulated disk, dispatch, and
+/// credit back, with a keyed hash in place of Ed25519. Rates are for the time that a run had a core. Of several runs the
+/// fastest counts: a machine that does other work only makes a run slower.
+#[derive(Args)]
+pub struct Arguments {
+    /// How often each figure is measured.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
+    repeat: u32,
+    /// Messages of one run; the admissions of one are as many divided by ten.
+    #[arg(long, value_name = "N", default_value_t = 2_000_000,
+        value_parser = clap::value_parser!(u32).range(100_000..=50_000_000))]
+    messages: u32,
+    /// As JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// One figure beside its goal.
+#[derive(Serialize)]
+struct Figure {
+    what: &'static str,
+    nodes: u16,
+    reached: u64,
+    goal: u64,
+}
+
+/// Measures.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let Arguments { repeat, messages, json } = arguments;
+    let repeat = format!("bench world --repeat {repeat} --messages {messages}");
+    let repeat = command(repeat.split(' '));
+    let figures = match at_once(&repeat, || arguments.figures())? {
+        Ok(figures) => figures,
+        Err(failure) => return Ok(print_failures(&[failure.repeat(repeat)], *json)),
+    };
+    if *json {
+        text::json(&figures);
+        return Ok(Exit::Passed);
+    }
+    let row = |Figure { what, nodes, reached, goal }: &Figure| {
+        vec![(*what).to_owned(), count((*nodes).into()), count(*reached), count(*goal)]
+    };
+    let rows: Vec<_> = figures.iter().map(row).collect();
+    let table = table(&["what", "nodes", "reached", "goal"], &rows, text::width());
+    answered(&format!("The simulated world on one core of this machine\n\n{table}"))
+}
+
+/// A way to run a plan.
+type Run = fn(&Plan, RunOptions) -> Result<Outcome, RunError>;
+
+impl Arguments {
+    fn figures(&self) -> Result<Vec<Figure>, Box<Failure>> {
+        let mut figures = Vec::new();
+        for (nodes, goal) in MESSAGES_PER_SECOND {
+            let (sent, time) = self.network_alone(nodes, DENSE_EVERY_US)?;
+            let what = "messages/s, the network alone";
+            figures.push(Figure { what, nodes, reached: per_second(sent, time), goal });
+        }
+        for (nodes, goal) in TIMES_REAL {
+            let (sent, time) = self.network_alone(nodes, SPARSE_EVERY_US)?;
+            // What the messages cover: the run's idle end would only flatter it.
+            let simulated_s = sent / u64::from(nodes) * SPARSE_EVERY_US / 1_000_000;
+            let what = "simulated over real time";
+            figures.push(Figure { what, nodes, reached: per_second(simulated_s, time), goal });
+        }
+        let mut goal = ADMISSIONS_PER_SECOND;
+        for nodes in [10, 1_000] {
+            let streams = u32::from(nodes) * STREAMS_PER_NODE;
+            let per_stream = (self.messages / 10 / streams).max(FEWEST_PER_STREAM);
+            let plan = yardstick::admissions(nodes, per_stream, Crypto::KeyedHash);
+            let (outcome, time) = self.fastest(&plan, run)?;
+            let reached = per_second(outcome.dispatched, time);
+            figures.push(Figure { what: "durable admissions/s", nodes, reached, goal });
+            goal = reached / 2;
+        }
+        Ok(figures)
+    }
+
+    /// Messages that were sent and delivered, and how long that took.
+    fn network_alone(&self, nodes: u16, every_us: u64) -> Result<(u64, Duration), Box<Failure>> {
+        let plan = yardstick::messages(nodes, self.messages / u32::from(nodes), every_us);
+        let (outcome, time) = self.fastest(&plan, run_transport_alone)?;
+        Ok((outcome.events / 2, time))
+    }
+
+    fn fastest(&self, plan: &Plan, run: Run) -> Result<(Outcome, Duration), Box<Failure>> {
+        let runs = (0..self.repeat).map(|_| timed(plan, run)).collect::<Result<Vec<_>, _>>()?;
+        Ok(runs.into_iter().min_by_key(|(_, time)| *time).expect("everything is measured at least once"))
+    }
+}
+
+/// Runs a plan, alone in this process. Gives how long the run had a core; that of one that went wrong says nothing.
+pub(super) fn timed(plan: &Plan, run: Run) -> Result<(Outcome, Duration), Box<Failure>> {
+    let processor_time = || {
+        let time = clock_gettime(ClockId::ProcessCPUTime);
+        Duration::new(time.tv_sec.cast_unsigned(), time.tv_nsec as u32)
+    };
+    let began = processor_time();
+    let outcome = run(plan, RunOptions::default());
+    let time = processor_time() - began;
+    let failure = match outcome {
+        Ok(outcome) if outcome.held() && outcome.dispatched == outcome.intended => {
+            return Ok((outcome, time));
+        }
+        Ok(Outcome { violations, dispatched, intended, .. }) => {
+            let arrived = format!("{dispatched} of {intended} messages arrived");
+            let broken = violations.into_iter().next().map(|violation| (violation.invariant, violation.saw));
+            let (what, saw) = broken.unwrap_or(("bench world", arrived));
+            Failure::new(Exit::Broken, what, saw)
+        }
+        Err(error) => Failure::new(Exit::Incomplete, "groundhog itself", error.to_string()),
+    };
+    Err(Box::new(failure.detail("measured", &plan.scenario)))
+}

@@ -1,0 +1,5 @@
+//! Sizing experiments with fixed plans.
+
+pub mod custody;
+mod ramp;
+pub mod slot_floor;

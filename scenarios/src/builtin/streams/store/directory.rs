@@ -1,0 +1,81 @@
+//! A store's directory on this machine, and why nothing can be done with it.
+
+use crate::support::Result;
+use groundhog_engine::host::Host;
+use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
+use groundhog_engine::host::native::{NativeError, NativeMachine};
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::store::OpenError;
+use groundhog_engine::store::look::{Cleared, clear};
+use groundhog_engine::store::name::FileName;
+use groundhog_engine::streams::inspect::{Inspection, inspect};
+use std::path::Path;
+use std::sync::Arc;
+
+/// A node's store of streams, in the directory of its data.
+const STORE: &str = "transaction-replay";
+
+/// Whoever opens a store leaves this in it.
+const LOCK: &str = ".lock";
+
+/// What lies in a directory, as far as it can be listed: what cannot be is told by the look that follows.
+fn names(path: &Path) -> Vec<String> {
+    let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
+    let mut names: Vec<_> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+    names.sort_unstable();
+    names
+}
+
+fn is_foreign(name: &String) -> bool {
+    name != LOCK && FileName::parse(name) == FileName::Foreign
+}
+
+/// Names in it that are none of the store's, in their order.
+pub fn foreign(path: &Path) -> Vec<String> {
+    names(path).into_iter().filter(is_foreign).collect()
+}
+
+/// Everything in a store, which must be there.
+pub fn inspected(path: &Path) -> Result<Inspection> {
+    let refused = |what: String| Err(format!("{} {what}", path.display()).into());
+    let store = format!("the directory `{STORE}` of a node's data");
+    if !path.is_dir() {
+        return refused(format!("is no directory; name {store}"));
+    }
+    if let Err(why) = std::fs::read_dir(path) {
+        return refused(format!("cannot be looked into: {why}; call this as somebody who may read it"));
+    }
+    if names(path).iter().all(is_foreign) {
+        let inside = Some(path.join(STORE)).filter(|inside| inside.is_dir());
+        let next = inside.map_or(store, |inside| inside.display().to_string());
+        return refused(format!("holds no store; name {next}"));
+    }
+    on(path, NativeMachine::only_looking, async |host| inspect(&host, &DiskPath::root()).await)
+}
+
+/// Removes one record and its marker.
+pub fn cleared(path: &Path, name: RecordName) -> Result<Cleared> {
+    on(path, NativeMachine::new, async |host| clear(&host, &DiskPath::root(), name).await)
+}
+
+/// Does `work` on a machine whose disk is the directory.
+fn on<T>(
+    path: &Path,
+    machine: fn(&Path) -> Result<Arc<NativeMachine>, NativeError>,
+    work: impl AsyncFnOnce(Host) -> Result<T, OpenError>,
+) -> Result<T> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let done = runtime.block_on(async { Ok::<_, NativeError>(work(machine(path)?.host()).await) })?;
+    done.map_err(|why| {
+        let what = match why {
+            OpenError::Locked { .. } => " is held by a node that runs; stop it first".to_owned(),
+            OpenError::Disk(DiskError {
+                kind: kind @ (DiskErrorKind::PermissionDenied | DiskErrorKind::ReadOnly),
+                operation: "lock directory" | "remove",
+                ..
+            }) => format!(" cannot be changed: {kind}; call this as somebody who may write there"),
+            why => format!(": {why}"),
+        };
+        format!("{}{what}", path.display()).into()
+    })
+}

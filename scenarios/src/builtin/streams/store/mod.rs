@@ -1,0 +1,198 @@
+//! `groundhog store`: look into a store's directory, ask what an open would say, clear one stream.
+//!
+//! Promise: looking changes nothing; only `clear` does, with `--yes`, and never while a node holds the directory.
+
+mod describe;
+mod directory;
+
+pub use describe::charged_to;
+
+use crate::runner::exit::{answered, print_failures};
+use crate::support::Result;
+use crate::support::invocation::this_call;
+use crate::support::print::text::{self, width, wrapped};
+use clap::{Args, Subcommand};
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::identity::Did;
+use groundhog_engine::store::name::{FileName, record_name};
+use groundhog_engine::streams::inspect::{Inspected, Inspection};
+use groundhog_engine::streams::key::{Class, NetworkId, StreamKey, Table};
+use groundhog_engine::streams::record::storage_key;
+use groundhog_reports::{Exit, Failure, count};
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+/// What is done with a store.
+#[derive(Subcommand)]
+pub enum What {
+    /// List every record: whose stream it is, what it holds, and what it costs.
+    List(Look),
+    /// What would an open say of each record? Exit code 1 where one does not restore.
+    Check(Look),
+    /// Clear one stream: remove its record and its presence marker, while its node is stopped.
+    Clear(Clear),
+}
+
+#[derive(Args)]
+pub struct Look {
+    /// The store's directory.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// For machines.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Lists the records.
+pub fn list(look: &Look) -> Result<Exit> {
+    let inspection = directory::inspected(&look.directory)?;
+    if look.json {
+        text::json(&json!({ "records": inspection.records.iter().map(describe::data).collect::<Vec<_>>() }));
+    } else {
+        text::out(&told(inspection.records.iter(), &inspection));
+    }
+    Ok(Exit::Passed)
+}
+
+/// Says what an open would say.
+pub fn check(look: &Look) -> Result<Exit> {
+    let (inspection, foreign) = (directory::inspected(&look.directory)?, directory::foreign(&look.directory));
+    let (records, temporaries) = (&inspection.records, inspection.temporaries);
+    let bad = || records.iter().filter(|record| record.finding.is_err());
+    let unmarked = records.iter().filter(|record| !record.is_marked).count();
+    let (lost, of) = (count(bad().count() as u64), count(records.len() as u64));
+    let effect = if bad().any(is_unreadable) {
+        "each fails its own stream closed. An unreadable record may be intact: check its permissions and the device \
+         first, because clearing a stream allows replays"
+    } else {
+        "each fails its own stream closed, until `groundhog store clear`"
+    };
+    let saw = format!("{lost} of {of} records do not restore: {effect}");
+    let failure = bad().next().map(|_| Failure::new(Exit::Broken, "store check", saw).repeat(this_call()));
+    if look.json {
+        text::json(&json!({
+            "healthy": failure.is_none(), "records": records.len(), "bad": bad().map(describe::data).collect::<Vec<_>>(),
+            "unmarked": unmarked, "temporaries": temporaries, "foreign": foreign,
+        }));
+        return Ok(failure.map_or(Exit::Passed, |failure| failure.exit));
+    }
+    text::out(&told(bad(), &inspection));
+    let first = foreign.first().map_or("", String::as_str);
+    let other_names = format!("with names that no record has, {first:?} first: no open reads them");
+    for (number, what) in [
+        (unmarked, "without a presence marker, which the next open makes"),
+        (temporaries, "left over from a write that was cut short, which the next open removes"),
+        (foreign.len(), &other_names),
+    ] {
+        if number > 0 {
+            text::out(&format!("{}\n", wrapped(&format!("{number} {what}"), width(), 2)));
+        }
+    }
+    Ok(print_failures(failure.as_slice(), false))
+}
+
+fn is_unreadable(record: &Inspected) -> bool {
+    record.finding.as_ref().is_err_and(|why| why.id() == "unreadable")
+}
+
+/// Some records, and all of them in one line.
+fn told<'r>(shown: impl Iterator<Item = &'r Inspected>, inspection: &Inspection) -> String {
+    let shown: String = shown.map(|record| describe::entry(record) + "\n").collect();
+    let records = &inspection.records;
+    let of = |table| {
+        let table_of = |record: &Inspected| record.finding.as_ref().ok().map(|stored| stored.table());
+        count(records.iter().filter(|record| table_of(record) == table).count() as u64)
+    };
+    let [senders, receivers, bad] = [Some(Table::Sender), Some(Table::Receiver), None].map(of);
+    let bytes = count(records.iter().filter_map(|record| record.file_bytes).sum());
+    let all = format!(
+        "{senders} sender and {receivers} receiver streams, {bad} that do not restore, {bytes} bytes"
+    );
+    format!("{shown}{}\n", wrapped(&all, width(), 0))
+}
+
+#[derive(Args)]
+#[command(
+    after_help = "A stream is named by the file name of its record, or by its origin, destination, class and table:\n\n  \
+    groundhog store clear DIR 1f3a...\n  \
+    groundhog store clear DIR 0x01ab... 0x77fe... application receiver --yes"
+)]
+pub struct Clear {
+    /// The store's directory.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// The record's file name, or the origin.
+    #[arg(value_name = "RECORD|ORIGIN")]
+    first: String,
+    /// The destination.
+    #[arg(value_name = "DESTINATION", requires = "class")]
+    destination: Option<String>,
+    /// The class.
+    #[arg(value_name = "CLASS", requires = "table", value_parser = named::<Class>)]
+    class: Option<Class>,
+    /// The table.
+    #[arg(value_name = "TABLE", value_parser = named::<Table>)]
+    table: Option<Table>,
+    /// The stream's network id. Needed only if the store's records do not determine it.
+    #[arg(long, value_name = "ID", requires = "destination", hide = true)]
+    network_id: Option<u32>,
+    /// Do it.
+    #[arg(long)]
+    yes: bool,
+}
+
+/// Reads the name of a class or of a table.
+fn named<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+    serde_json::from_value(text.into()).map_err(|error| error.to_string())
+}
+
+/// Clears one stream, or says what that would cost.
+pub fn clear(arguments: &Clear) -> Result<Exit> {
+    let Clear { directory, yes, .. } = arguments;
+    let records = directory::inspected(directory)?.records;
+    let (name, table) = record(arguments, &records)?;
+    let Some(found) = records.iter().find(|record| record.record == name) else {
+        let what = format!("{} holds no record {name}, and no marker of one", directory.display());
+        return Err(format!("{what}; `groundhog store list` shows what it holds").into());
+    };
+    let table = table.or_else(|| found.finding.as_ref().ok().map(|stored| stored.table()));
+    text::out(&format!("{}\n{}\n", describe::entry(found), wrapped(describe::cost(table), width(), 0)));
+    if !yes {
+        return Err("nothing was changed; say --yes to clear it".into());
+    }
+    let cleared = directory::cleared(directory, name)?;
+    let what = match (cleared.record, cleared.marker) {
+        (true, true) => "its record and its marker",
+        (true, false) => "its record, which had no marker",
+        (false, _) => "its marker, whose record was gone",
+    };
+    answered(&format!("\nremoved {what}\n"))
+}
+
+/// The record that the call names, and its table where the call says it.
+fn record(arguments: &Clear, records: &[Inspected]) -> Result<(RecordName, Option<Table>)> {
+    let Clear { first, destination, class, table, .. } = arguments;
+    let (Some(destination), Some(class), Some(table)) = (destination, *class, *table) else {
+        if let (FileName::Record(name), None) = (FileName::parse(first), destination) {
+            return Ok((name, None));
+        }
+        let what = "name a stream by the 40 lower-case hex digits of its record's file, or by ORIGIN DESTINATION CLASS TABLE";
+        return Err(format!("{first:?} names no record: {what}").into());
+    };
+    let did = |text: &String| {
+        named::<Did>(text)
+            .map_err(|_| format!("{text:?} is no account: that is 0x and 40 lower-case hex digits"))
+    };
+    let (origin, destination) = (did(first)?, did(destination)?);
+    let told = records.iter().filter_map(|record| record.spells.map(|(_, stream)| stream.network_id));
+    let told = told.collect::<BTreeSet<NetworkId>>();
+    let network_id = match (arguments.network_id, told.first()) {
+        (Some(id), _) => NetworkId(id),
+        (None, Some(id)) if told.len() == 1 => *id,
+        _ => return Err("the store's records do not determine the network id; pass --network-id".into()),
+    };
+    let stream = StreamKey { network_id, origin, destination, class };
+    Ok((record_name(&storage_key(table, &stream)), Some(table)))
+}

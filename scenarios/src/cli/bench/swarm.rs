@@ -1,0 +1,110 @@
+//! `groundhog bench swarm`: how many seeds detect each injected bug, with and without swarm testing.
+
+use crate::runner::campaign::pool;
+use crate::runner::exit::{answered, at_once};
+use crate::runner::options::{Jobs, enough_seeds};
+use crate::support::Result;
+use crate::support::catalogue::scenario_of;
+use crate::support::invocation::this_call;
+use crate::support::print::text;
+use crate::support::target::{self, Target};
+use clap::Args;
+use groundhog_engine::bugs::Bug;
+use groundhog_reports::{Exit, count, table};
+use groundhog_sim::plan::{Crypto, Plan};
+use groundhog_sim::protection::{self, detected_by};
+use groundhog_sim::run::{RunOptions, run};
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
+
+/// Count the seeds that detect each injected bug, with and without --swarm.
+#[derive(Args)]
+pub struct Arguments {
+    /// Injected bugs to measure [default: all]
+    #[arg(value_parser = target::bug)]
+    bugs: Vec<Bug>,
+    /// Number of seeds for each bug.
+    #[arg(long, value_name = "N", default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    seeds: u64,
+    /// The first seed.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    from: u64,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// The result of one bug's seeds in one mode.
+#[derive(Clone, Copy, Default)]
+struct Detections {
+    seeds: u64,
+    real_time: Duration,
+}
+
+/// Runs the benchmark.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let Arguments { seeds, from, .. } = *arguments;
+    enough_seeds(from, seeds)?;
+    let bugs = if arguments.bugs.is_empty() { protection::bugs() } else { arguments.bugs.clone() };
+    let measure = |bug: &Bug| Ok([arguments.detect(*bug, false)?, arguments.detect(*bug, true)?]);
+    let results = at_once(&this_call(), || bugs.iter().map(measure).collect::<Result<Vec<_>>>())??;
+    if !arguments.json {
+        let row = |(bug, [plain, swarm]): (&Bug, &[Detections; 2])| {
+            vec![bug.id().to_owned(), count(seeds), count(plain.seeds), count(swarm.seeds)]
+        };
+        let rows: Vec<_> = bugs.iter().zip(&results).map(row).collect();
+        let head = ["injected bug", "seeds", "detected without swarm", "detected with swarm"];
+        return answered(&table(&head, &rows, text::width()));
+    }
+    let mut rows = Vec::new();
+    for (bug, result) in bugs.iter().zip(&results) {
+        let mut row = json_total(bug.id(), &[*result], seeds);
+        row["scenario"] = scenario_of(*bug)?.into();
+        row["law"] = detected_by(*bug).0.into();
+        rows.push(row);
+    }
+    text::json(
+        &json!({ "seeds": seeds, "from": from, "flaws": rows, "all": json_total("all", &results, seeds) }),
+    );
+    Ok(Exit::Passed)
+}
+
+/// The sum of some results, with the field names of release 84f2efc.
+fn json_total(name: &str, results: &[[Detections; 2]], seeds_per_bug: u64) -> Value {
+    let seeds = seeds_per_bug * results.len() as u64;
+    let mut row = json!({ "flaw": name, "seeds": seeds });
+    for (index, mode) in ["without_swarm", "with_swarm"].into_iter().enumerate() {
+        let detected: u64 = results.iter().map(|result| result[index].seeds).sum();
+        let real_time: Duration = results.iter().map(|result| result[index].real_time).sum();
+        row[format!("convicted_{mode}")] = detected.into();
+        row[format!("per_1000_seeds_{mode}")] = (detected * 1_000 / seeds.max(1)).into();
+        row[format!("real_time_ms_{mode}")] = json!(real_time.as_millis());
+    }
+    row
+}
+
+impl Arguments {
+    fn detect(&self, bug: Bug, swarm: bool) -> Result<Detections> {
+        let target = Target { swarm, ..target::find(scenario_of(bug)?, &[])?.remove(0) };
+        let invariant = detected_by(bug).0;
+        let work = |_, index: &u64| {
+            let began = Instant::now();
+            let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(self.from + index, &[bug]) };
+            run(&plan, RunOptions::default()).map(|outcome| (outcome.violations, began.elapsed()))
+        };
+        let mut detections = Detections::default();
+        let mut status = Ok(());
+        pool::run(self.jobs.threads(), 0..self.seeds, work, |_, result| match result {
+            Ok((violations, real_time)) => {
+                detections.seeds +=
+                    u64::from(violations.iter().any(|violation| violation.invariant == invariant));
+                detections.real_time += real_time;
+            }
+            Err(error) => status = Err(error),
+        });
+        status?;
+        Ok(detections)
+    }
+}

@@ -1,0 +1,45 @@
+//! `groundhog calibrate`: writes a machine profile of this machine.
+
+use crate::runner::calibration::{DEFAULT_ROUNDS, calibrate, warn_of_debug_build};
+use crate::runner::campaign::monitor::{Limits, Monitor};
+use crate::runner::exit::{answered, interrupted, now, print_failures};
+use crate::runner::scratch_directory;
+use crate::support::Result;
+use clap::Args;
+use groundhog_reports::Exit;
+use std::path::PathBuf;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// A directory on the disk to measure. A subdirectory is created and removed again [default: the temporary directory]
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
+    /// Write the profile to this file as well as to standard output.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Number of measurement rounds. Each creates about 350 small files and issues about 225 flushes.
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_ROUNDS, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    rounds: u32,
+}
+
+/// Runs the command.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let scratch = scratch_directory::fresh(arguments.dir.as_deref())?;
+    let comment = format!("Calibrated on {} at {}.", scratch_directory::described(&scratch), now());
+    let monitor = Monitor::listen(Limits::NONE)?;
+    let give_up = || print_failures(&[interrupted("the calibration was stopped")], false);
+    warn_of_debug_build();
+    let profile = monitor.during(&give_up, || calibrate(scratch.path(), arguments.rounds, &monitor.stop));
+    scratch_directory::remove(scratch);
+    if monitor.is_stopped() {
+        return Ok(give_up());
+    }
+    let profile = profile?.to_toml(&comment);
+    // Printed first, so that the measurement is not lost if the file cannot be written.
+    let exit = answered(&profile)?;
+    if let Some(path) = &arguments.out {
+        std::fs::write(path, &profile)
+            .map_err(|error| format!("--out: cannot write {}: {error}", path.display()))?;
+    }
+    Ok(exit)
+}

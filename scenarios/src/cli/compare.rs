@@ -1,0 +1,92 @@
+//! `groundhog compare`: what changed from one version to the next, and where it begins.
+
+use crate::runner::campaign::check;
+use crate::runner::exit::{at_once, print_failures};
+use crate::support::invocation::this_call;
+use crate::support::print::text;
+use crate::support::simulate::Manner;
+use crate::support::{Result, target};
+use clap::Args;
+use groundhog_reports::{Comparison, Exit, Failure, Measured, compare, exit, labelled, measured};
+use groundhog_sim::plan::Plan;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// What the older version gave: the folder that its `run --out` wrote, a baseline, or the folder of all baselines.
+    before: PathBuf,
+    /// What the newer one gave.
+    after: PathBuf,
+    /// The program of the older version. It runs the first seed that differs once more, beside this version, to name the first
+    /// event that differs.
+    #[arg(long = "with", value_name = "PROGRAM")]
+    program: Option<PathBuf>,
+    /// As JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Tells every difference.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let (before, after) = (measured(&arguments.before)?, measured(&arguments.after)?);
+    let (comparison, failures) = compare(&before, &after);
+    if comparison.scenarios.is_empty() {
+        let (before, after) = (arguments.before.display(), arguments.after.display());
+        return Err(format!("{before} and {after} have no scenario in common").into());
+    }
+    let parting =
+        arguments.program.as_ref().map(|program| parting(&comparison, &after, program)).transpose()?;
+    let failures: Vec<Failure> = failures.into_iter().map(|failure| failure.repeat(this_call())).collect();
+    if arguments.json {
+        let mut json = comparison.json(exit(&failures));
+        if let Some((saw, details)) = parting {
+            let details: serde_json::Map<_, _> =
+                details.into_iter().map(|(label, words)| (label.to_owned(), words.into())).collect();
+            json["first_event"] = serde_json::json!({ "saw": saw, "details": details });
+        }
+        text::json(&json);
+    } else {
+        text::out(&comparison.text(text::width()));
+        if let Some((saw, details)) = parting {
+            let width = text::width();
+            let details = details.iter().map(|(label, words)| labelled(label, words, 18, width));
+            text::out(&format!("\n{}\n{}", text::wrapped(&saw, width, 0), details.collect::<String>()));
+        }
+    }
+    Ok(print_failures(&failures, arguments.json))
+}
+
+/// Where two versions part: in a sentence, and more about it.
+type Parting = (String, Vec<(&'static str, String)>);
+
+/// Runs the first seed that differs with both versions, and says where they part.
+fn parting(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> Result<Parting> {
+    let first = comparison.scenarios.iter().find_map(|pair| Some((pair.scenario, pair.first_seed?)));
+    let Some((scenario, seed)) = first else {
+        return Ok(("No seed differs, so there is no event to look for.".to_owned(), Vec::new()));
+    };
+    let failed = |error: std::io::Error| format!("--with {}: {error}", program.display());
+    let version = Command::new(program).arg("--version").output().map_err(failed)?;
+    if !version.stdout.starts_with(b"groundhog ") {
+        return Err(format!("--with {}: it is no groundhog", program.display()).into());
+    }
+    let written = after.iter().find(|one| one.scenario == scenario).and_then(|one| one.plan.as_ref());
+    let plan = match written {
+        Some(plan) => Plan::from_json(plan)?,
+        None => target::find(scenario, &[])?.remove(0).plan(seed, &[]),
+    };
+    let compared = at_once(&this_call(), || check::event_by_event(program, &plan, &Manner::default()))?;
+    let whose = format!("{scenario} seed {seed}");
+    match compared.map_err(failed)? {
+        None => {
+            let saw =
+                "the same plan gives the same events in both versions, so it is their plans that differ";
+            Ok((format!("{whose}: {saw}. `groundhog plan` prints them."), Vec::new()))
+        }
+        Some(told) => {
+            let sides = format!("here is this version, there is {}", program.display());
+            Ok((format!("The versions part in {} ({sides}).", told.saw), told.details))
+        }
+    }
+}

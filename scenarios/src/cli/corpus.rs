@@ -1,0 +1,168 @@
+//! `groundhog corpus`: the regression cases, run, listed, and added to.
+
+use crate::runner::campaign::monitor::{Limits, Monitor};
+use crate::runner::corpus::{self, Corpus, RegressionCase};
+use crate::runner::exit::{answered, print_failures};
+use crate::runner::options::Jobs;
+use crate::support::Result;
+use crate::support::invocation::{command, this_call};
+use crate::support::print::text;
+use crate::support::registration::BROUGHT;
+use crate::support::simulate::{self, Manner};
+use crate::support::target::{self, unknown};
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, Subcommand};
+use groundhog_reports::{Exit, count, counted, file_stem, labelled};
+use groundhog_sim::explore::SCHEDULE_SEEDS;
+use groundhog_sim::plan::{Plan, Regression};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+#[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Arguments {
+    #[command(subcommand)]
+    what: Option<What>,
+    #[command(flatten)]
+    run: Run,
+}
+
+#[derive(Subcommand)]
+enum What {
+    /// Run regression cases: each must still show what it was added for.
+    Run(Run),
+    /// List them with what each shows and why it was added.
+    List(Folders),
+    /// Add a plan that failed, with the reason.
+    Add(Add),
+}
+
+#[derive(Args)]
+struct Run {
+    /// Regression cases to run, by name; all of them when none is named.
+    names: Vec<String>,
+    #[command(flatten)]
+    folders: Folders,
+    #[command(flatten)]
+    jobs: Jobs,
+}
+
+/// Where more regression cases lie.
+#[derive(Args, Clone, Debug, Default)]
+pub struct Folders {
+    /// A folder with more regression cases, beside those that come with the command. May be given more than once.
+    #[arg(long, value_name = "DIR")]
+    pub corpus: Vec<PathBuf>,
+}
+
+/// Runs, lists or adds.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    match &arguments.what {
+        None => run(&arguments.run),
+        Some(What::Run(arguments)) => run(arguments),
+        Some(What::List(folders)) => answered(&listed(&corpus::all(&folders.corpus)?)),
+        Some(What::Add(arguments)) => add(arguments),
+    }
+}
+
+fn run(arguments: &Run) -> Result<Exit> {
+    let mut corpus = corpus::all(&arguments.folders.corpus)?;
+    let names = || corpus.cases.iter().map(|case| case.name.as_str());
+    if let Some(name) = arguments.names.iter().find(|name| !names().any(|known| known == *name)) {
+        return Err(unknown("regression case", name, names()).into());
+    }
+    corpus.cases.retain(|case| arguments.names.is_empty() || arguments.names.contains(&case.name));
+    let monitor = Monitor::listen(Limits::NONE)?;
+    let left = |cases| corpus::left(cases, "interrupted before").repeat(this_call());
+    let give_up = || print_failures(&[left(corpus.cases.len() as u64)], false);
+    let manner = Manner::stopped_by(&monitor.stop);
+    let examine = || corpus::examine_all(&corpus, arguments.jobs.threads(), &manner, || {});
+    let mut account = monitor.during(&give_up, examine);
+    let part = account.part();
+    let cases = format!("{} of {}", count(part.passed), counted(part.of, "regression case"));
+    let (verdict, runs) = (part.verdict.coloured(text::colour()), counted(account.runs, "run"));
+    text::out(&format!("{verdict}   {cases}, {runs} under {SCHEDULE_SEEDS} schedule seeds\n"));
+    account.failures.extend((account.left > 0).then(|| left(account.left)));
+    Ok(print_failures(&account.failures, false))
+}
+
+fn listed(corpus: &Corpus) -> String {
+    let line = |RegressionCase { name, plan, shows, regression, .. }: &RegressionCase| {
+        let with = if plan.bugs.is_empty() { "" } else { ", with " };
+        let what = format!("{shows} since {}{with}{}", regression.added, plan.bugs.join(", "));
+        let [what, why] = [&what, &regression.reason].map(|words| text::wrapped(words, text::width(), 2));
+        format!("{name}\n  {what}\n  {why}\n")
+    };
+    corpus.cases.iter().map(line).collect()
+}
+
+#[derive(Args)]
+pub struct Add {
+    /// The plan; one that was cut down is worth most.
+    plan: String,
+    /// What it shows, in a sentence.
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    reason: String,
+    /// The invariant that it shows; left out, the one that the plan was cut down for, or the only one that it breaks.
+    #[arg(long, value_name = "ID", value_parser = target::invariant)]
+    invariant: Option<String>,
+    /// The name of the regression case; what is neither letter, digit, - nor _ in it becomes a -.
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    name: Option<String>,
+    /// The folder that it goes to. Only at the root of Groundhog's repository its own command knows one: scenarios/corpus.
+    #[arg(long, value_name = "DIR")]
+    corpus: Option<PathBuf>,
+    /// Take the place of another regression case with the same name.
+    #[arg(long)]
+    replace: bool,
+}
+
+/// Adds it.
+fn add(arguments: &Add) -> Result<Exit> {
+    let here = corpus::folder_here();
+    let nowhere = "name a folder for regression cases, such as --corpus corpus";
+    let folder = arguments.corpus.clone().or_else(|| here.clone()).ok_or(nowhere)?;
+    let plan = target::plan(&arguments.plan)?;
+    if plan.actions.is_empty() {
+        return Err(format!("{} has no action, so it would check nothing", arguments.plan).into());
+    }
+    let invariant = invariant(&plan, arguments)?;
+    let name = arguments.name.as_deref().map_or_else(|| corpus::name_of(&plan, &invariant), file_stem);
+    let added = jiff::Timestamp::now().strftime("%Y-%m-%d").to_string();
+    let regression = Some(Regression { added, reason: arguments.reason.clone() });
+    let plan = Plan { shows: Some(invariant.clone()), regression, ..plan };
+    let path = corpus::add(&folder, &name, &plan, arguments.replace)?;
+    let must =
+        if plan.bugs.is_empty() { "hold" } else { "break with its injected bugs and hold without them" };
+    let runs = if here.is_some_and(|here| path.starts_with(here)) {
+        "in every build from the next on, and until then with"
+    } else if BROUGHT.get().is_some() {
+        "in every build once `Own.corpus` lists it, and until then with"
+    } else {
+        "with"
+    };
+    let run = command(["corpus", "run", &name, "--corpus", &folder.display().to_string()]);
+    let item = |label, words: String| labelled(label, &words, 10, text::width());
+    let expects = item("expects", format!("{invariant} must {must}, under {SCHEDULE_SEEDS} schedule seeds"));
+    let runs = item("runs", runs.to_owned());
+    // In a line of its own, to be pasted.
+    answered(&format!("added     {}\n{expects}{runs}          {run}\n", path.display()))
+}
+
+/// The invariant that the plan shows: the one that was named, or that it was cut down for, or the only one that it breaks.
+fn invariant(plan: &Plan, arguments: &Add) -> Result<String> {
+    let outcome = simulate::simulate(plan, &Manner::default())?;
+    let broken: BTreeSet<&str> = outcome.violations.iter().map(|violation| violation.invariant).collect();
+    let broken: Vec<&str> = broken.into_iter().collect();
+    let named = arguments.invariant.clone().or_else(|| plan.shows.clone());
+    let nothing = "breaks no invariant; where it did before a change, name the invariant with --invariant";
+    let what = match (named, &broken[..]) {
+        // What was mended breaks nothing any more, and is worth having all the same.
+        (Some(shows), _) if plan.bugs.is_empty() || broken.contains(&shows.as_str()) => return Ok(shows),
+        (Some(shows), _) => format!("does not break {shows}"),
+        (None, [only]) => return Ok((*only).to_owned()),
+        (None, []) => nothing.to_owned(),
+        (None, _) => format!("breaks {}; name with --invariant the one that it shows", broken.join(", ")),
+    };
+    Err(format!("{} {what}", arguments.plan).into())
+}

@@ -1,0 +1,82 @@
+//! `groundhog explain`: what one name stands for.
+
+use crate::runner::exit::answered;
+use crate::runner::incidents::{self, Compared, Incident};
+use crate::support::Result;
+use crate::support::names::{self, Named};
+use crate::support::print::text::{self, wrapped};
+use crate::support::registration::BROUGHT;
+use crate::support::target::unknown;
+use clap::Args;
+use groundhog_reports::{Exit, table};
+
+#[derive(Args)]
+pub struct Arguments {
+    /// Any word of any output: a name that `groundhog list` knows, a label, a verdict, a cause of loss, a refusal, a fault.
+    #[arg(required = true)]
+    word: Vec<String>,
+}
+
+/// Explains it, in each of its senses.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let (asked, known) = (arguments.word.join(" "), names::everything());
+    let find = |asked: &str| -> Vec<&Named> {
+        known.iter().filter(|named| plain(named.name) == plain(asked)).collect()
+    };
+    let mut found = find(crate::compat::invariant(&asked));
+    if found.is_empty() {
+        // A figure of a night is several words, such as "latency control p99".
+        let words: Vec<_> = asked.split(' ').map(find).collect();
+        if words.iter().any(Vec::is_empty) {
+            return Err(not_known(&asked, &known).into());
+        }
+        found = words.concat();
+    }
+    let mut told: Vec<String> = found.into_iter().map(explained).collect();
+    for incident in incidents::all().iter().filter(|incident| incident.bug == asked) {
+        told.push(happened(incident)?);
+    }
+    answered(&told.join("\n"))
+}
+
+/// A name as every output has it: some write a hyphen where others have a blank.
+fn plain(name: &str) -> String {
+    name.to_lowercase().replace('-', " ")
+}
+
+/// That a word is none that is known here, and who may know it.
+fn not_known(asked: &str, known: &[Named]) -> String {
+    let unknown = unknown("word of an output", asked, known.iter().map(|named| named.name));
+    let reasons = "the reasons that a protection of your own gives are explained in its source alone";
+    if BROUGHT.get().is_some() { format!("{unknown}; {reasons}") } else { unknown }
+}
+
+fn explained(Named { sense, name, about, more }: &Named) -> String {
+    let width = text::width();
+    let more = more.iter().map(|(what, which)| {
+        // What is pasted stands on one line.
+        let which = if *what == "shown by" { which.clone() } else { wrapped(which, width, 18) };
+        format!("{what:<17} {which}\n")
+    });
+    let more = more.collect::<String>();
+    let gap = if more.is_empty() { "" } else { "\n" };
+    format!("{name}   {sense}\n\n{}\n{gap}{more}", wrapped(about, width, 0))
+}
+
+/// What was published of an injected bug that was real, beside what two runs show now.
+fn happened(incident: &Incident) -> Result<String> {
+    let (Incident { source, about, tolerance_percent, .. }, shown) = (incident, incident.command()?);
+    let width = text::width();
+    let row = |(what, both): (&str, [Compared; 2])| {
+        std::iter::once(what.to_owned()).chain(both.iter().flat_map(Compared::words)).collect()
+    };
+    let rows: Vec<Vec<String>> = incident.compare()?.into_iter().map(row).collect();
+    let head =
+        ["", "published with bug", "simulated with bug", "published without bug", "simulated without bug"];
+    Ok(format!(
+        "{}\n\n{}\npublished in      {}\ntolerance         {tolerance_percent} %\nsimulated by      {shown}\n",
+        wrapped(&format!("This has happened: {about}"), width, 0),
+        table(&head, &rows, width),
+        wrapped(source, width, 18),
+    ))
+}

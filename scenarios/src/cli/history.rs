@@ -1,0 +1,149 @@
+//! `groundhog history`: what nights found over time.
+
+use crate::runner::exit::answered;
+use crate::runner::results::history_file::History;
+use crate::support::Result;
+use crate::support::print::text;
+use clap::Args;
+use groundhog_reports::history::{Night, OfScenario, Trouble, figure_words};
+use groundhog_reports::{Exit, count, counted, labelled, simulated, table};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// The file that `groundhog nightly --history` adds to.
+    file: PathBuf,
+    /// What to look for: an invariant, or whatever else kept a night from passing; or a scenario. Left out, everything in short.
+    name: Option<String>,
+    /// A figure of the scenario, such as "latency control p99", night by night.
+    figure: Option<String>,
+}
+
+/// Columns of a label, its indent included.
+const LABEL: usize = 20;
+
+/// Answers.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let history = History::read(&arguments.file)?;
+    let is_cut = history.ends_truncated;
+    let notes = truncation_notes(&history);
+    let nights = history.into_nights();
+    let Some(last) = nights.last() else {
+        let (file, whole) = (arguments.file.display(), if is_cut { "whole " } else { "" });
+        return Err(
+            format!("{file} has no {whole}night: `groundhog nightly --history {file}` adds one").into()
+        );
+    };
+    let is_scenario = |name: &str| nights.iter().any(|night| night.scenarios.contains_key(name));
+    let answer = match (&arguments.name, &arguments.figure) {
+        (None, _) => everything(&nights, last),
+        (Some(name), Some(figure)) if is_scenario(name) => trend(&nights, name, figure)?,
+        (Some(name), None) if is_scenario(name) => of_scenario(&nights, name),
+        (Some(name), Some(figure)) => {
+            let none = "only a scenario has figures, and these nights ran none called";
+            return Err(format!("`{figure}`: {none} `{name}`").into());
+        }
+        (Some(name), None) => of_failures(&nights, name)?,
+    };
+    answered(&(answer + &notes))
+}
+
+/// Names the entries that were skipped because a crash truncated them.
+fn truncation_notes(history: &History) -> String {
+    let note = |line: &usize| {
+        let is_last = history.ends_truncated && history.truncated_lines.last() == Some(line);
+        let entry = if is_last { "The last entry".to_owned() } else { format!("Line {line}") };
+        let note = format!("{entry} of the file is incomplete, and was left out.");
+        format!("\n{}\n", text::wrapped(&note, text::width(), 0))
+    };
+    history.truncated_lines.iter().map(note).collect()
+}
+
+/// Everything that failed.
+fn failed(nights: &[Night]) -> BTreeSet<&str> {
+    nights.iter().flat_map(|night| &night.failures).map(|seen| seen.what.as_str()).collect()
+}
+
+/// What failed under this name, also while an injected bug was on.
+fn of_failures(nights: &[Night], name: &str) -> Result<String> {
+    let is_named = |what: &&str| what.split(" with ").next() == Some(name) || *what == name;
+    let one = |what| Some(told(what, &Trouble::find(nights, what)?, nights.len()));
+    let all: Vec<String> = failed(nights).into_iter().filter(is_named).filter_map(one).collect();
+    if !all.is_empty() {
+        return Ok(all.join("\n"));
+    }
+    if crate::support::target::invariant(name).is_err() {
+        return Err(format!("these nights ran no scenario `{name}`, and nothing of that name failed").into());
+    }
+    let nights = counted(nights.len() as u64, "night");
+    Ok(format!("{name} was not seen to break in {nights}. Not every night may have checked it.\n"))
+}
+
+fn item(label: &str, words: &str) -> String {
+    labelled(label, words, LABEL, text::width())
+}
+
+/// The night, in a few words.
+fn when(night: &Night) -> String {
+    format!("{}, {}", night.day(), night.commit_words())
+}
+
+fn everything(nights: &[Night], last: &Night) -> String {
+    let sum = |of: fn(&OfScenario) -> u64| {
+        nights.iter().flat_map(|night| night.scenarios.values()).map(of).fold(0, u64::saturating_add)
+    };
+    let mut lines = format!("{}\n", counted(nights.len() as u64, "night"));
+    lines += &item("last", &format!("{} on {}", last.verdict, when(last)));
+    lines += &item("seeds run", &count(sum(|scenario| scenario.seeds)));
+    lines += &item("simulated", &simulated(sum(|scenario| scenario.simulated_ms)));
+    let row = |what: &str| {
+        let trouble = Trouble::find(nights, what)?;
+        Some(vec![what.to_owned(), trouble.last.day().to_owned(), trouble.since.commit_words().to_owned()])
+    };
+    let rows: Vec<_> = failed(nights).into_iter().filter_map(row).collect();
+    if !rows.is_empty() {
+        lines += &format!("\n{}", table(&["", "last seen", "first bad commit"], &rows, text::width()));
+    }
+    lines
+}
+
+/// When something was last seen, and since when.
+fn told(what: &str, Trouble { last, since, without }: &Trouble<'_>, nights: usize) -> String {
+    let seen = last.saw(what).expect("it was found there");
+    let mut lines = format!("{what}\n") + &item("last", &when(last)) + &item("", &seen.saw);
+    lines += &item("first bad commit", &when(since));
+    let good = without.map_or_else(|| format!("none in {}", counted(nights as u64, "night")), when);
+    lines += &item("last good", &good);
+    // What is pasted stands on one line.
+    let repeat = seen.repeat.iter().map(|repeat| format!("  {:<1$}{repeat}\n", "repeat", LABEL - 2));
+    lines + &repeat.collect::<String>()
+}
+
+/// What was done of a scenario, and the figures of its last night.
+fn of_scenario(nights: &[Night], name: &str) -> String {
+    let mut all = nights.iter().filter_map(|night| Some((night, night.scenarios.get(name)?)));
+    let sum = |of: fn(&OfScenario) -> u64| count(all.clone().map(|(_, one)| of(one)).sum());
+    let seeds = item("seeds run", &format!("{}, {} failed", sum(|one| one.seeds), sum(|one| one.failed)));
+    let (night, last) = all.next_back().expect("a night ran it");
+    let row = |(figure, value): (&String, &u64)| vec![figure.clone(), figure_words(figure, *value)];
+    let figures =
+        table(&["figure", "last"], &last.figures.iter().map(row).collect::<Vec<_>>(), text::width());
+    format!("{name}\n{seeds}{}\n{figures}", item("last", &when(night)))
+}
+
+/// A figure of a scenario, night by night.
+fn trend(nights: &[Night], scenario: &str, figure: &str) -> Result<String> {
+    let all = nights.iter().filter_map(|night| Some((night, night.scenarios.get(scenario)?)));
+    let row = |(night, one): (&Night, &OfScenario)| {
+        let value = figure_words(figure, *one.figures.get(figure)?);
+        Some(vec![night.day().to_owned(), night.commit_words().to_owned(), value])
+    };
+    let rows: Vec<_> = all.clone().filter_map(row).collect();
+    if rows.is_empty() {
+        let known: BTreeSet<_> = all.flat_map(|(_, one)| one.figures.keys()).map(String::as_str).collect();
+        let known = known.into_iter().collect::<Vec<_>>().join(", ");
+        return Err(format!("{scenario} has no figure `{figure}`, but {known}").into());
+    }
+    Ok(format!("{scenario}: {figure}\n{}", table(&["night", "commit", "value"], &rows, text::width())))
+}

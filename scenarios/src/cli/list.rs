@@ -1,0 +1,127 @@
+//! `groundhog list`: everything that has a name.
+
+use crate::runner::exit::answered;
+use crate::support::Result;
+use crate::support::invocation::command;
+use crate::support::names::{self, Kind, Named};
+use crate::support::print::text::{self, wrapped};
+use clap::Args;
+use groundhog_reports::Exit;
+use groundhog_sim::protection;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// What to list; left out, the scenarios, and what else there is.
+    kind: Option<Kind>,
+    /// As JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Lists it.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let mut kinds = match arguments.kind {
+        None => Kind::shown(),
+        // What is recorded and is no injected bug stands beside the injected bugs.
+        Some(Kind::Bugs) => vec![Kind::Bugs, Kind::Behaviours],
+        Some(kind) => vec![kind],
+    };
+    let width = text::width();
+    if !arguments.json {
+        // A protection that somebody brought may have no injected bugs, and has no record of behaviours.
+        kinds.retain(|kind| Some(*kind) == arguments.kind || !names::all(*kind).is_empty());
+    }
+    answered(&match (arguments.json, arguments.kind) {
+        (true, _) => json(&kinds),
+        (false, None) => overview(&kinds, width),
+        (false, Some(_)) => lines(&kinds, width),
+    })
+}
+
+/// The scenarios by name, and how many of everything else there are.
+fn overview(kinds: &[Kind], width: usize) -> String {
+    let line = |kind: &Kind| {
+        let (all, list) = (names::all(*kind), command(["list", &text::id(kind)]));
+        let what = if all.len() == 1 { kind.one().to_owned() } else { plural(*kind) };
+        let line = format!("{:<26}{list}\n", format!("{} {what}", all.len()));
+        let names = || all.iter().map(|named| named.name).collect::<Vec<_>>().join(", ");
+        if *kind == Kind::Scenarios { format!("{line}  {}\n\n", wrapped(&names(), width, 2)) } else { line }
+    };
+    let (explain, run) = (command(["explain", "NAME"]), command(["run", "NAME"]));
+    let lines: String = kinds.iter().map(line).collect();
+    format!("{lines}\n{}\n", wrapped(&format!("{explain} says what it is; {run} runs a scenario."), width, 0))
+}
+
+fn plural(kind: Kind) -> String {
+    if kind == Kind::Faults { "kinds of fault".to_owned() } else { format!("{}s", kind.one()) }
+}
+
+fn lines(kinds: &[Kind], width: usize) -> String {
+    let of_kind = |kind: &Kind| {
+        let (note, shown) = read_together(*kind);
+        let note =
+            if note.is_empty() { String::new() } else { format!("  {}\n", wrapped(note, width - 2, 2)) };
+        let one = |Named { name, about, more, .. }: Named| {
+            let more = more.into_iter().filter(|(what, _)| shown.contains(what));
+            let lines = std::iter::once(about).chain(more.map(|(what, which)| format!("{what} {which}")));
+            let lines = lines.map(|line| format!("      {}\n", wrapped(&line, width - 6, 6)));
+            format!("  {name}\n{}", lines.collect::<String>())
+        };
+        format!("{}\n{note}{}", plural(*kind), names::all(*kind).into_iter().map(one).collect::<String>())
+    };
+    kinds.iter().map(of_kind).collect::<Vec<_>>().join("\n")
+}
+
+/// What a reader of a whole list is told once, and what with each name: a coverage point says little without how often it is due.
+const fn read_together(kind: Kind) -> (&'static str, &'static [&'static str]) {
+    match kind {
+        Kind::Bugs => (
+            "(groundhog explain BUG: the invariant that detects it, where, and the command that shows it)",
+            &[],
+        ),
+        Kind::Behaviours => (
+            "(B-R11 and the like: entries of the record of behaviours that were found in the field)",
+            &["shown by", "not shown"],
+        ),
+        Kind::Coverage => (
+            "(states that many seeds must reach; due: how many times in 1,000 seeds, of which one may count several)",
+            &["due"],
+        ),
+        Kind::Faults => ("", &["key", "heavy"]),
+        Kind::Keys => ("", &["values"]),
+        _ => ("", &[]),
+    }
+}
+
+fn json(kinds: &[Kind]) -> String {
+    let one = |kind: Kind, named: &Named| {
+        let mut one = serde_json::json!({ "name": named.name, "about": named.about });
+        let mut points = protection::coverage().into_iter().filter(|_| kind == Kind::Coverage);
+        if let Some(point) = points.find(|point| point.id == named.name) {
+            one["due_in_1000_seeds"] = point.per_thousand_seeds.into();
+            one["scenarios"] = point.scenarios.into();
+        }
+        one
+    };
+    let of_kind =
+        |kind: &Kind| (text::id(kind), names::all(*kind).iter().map(|named| one(*kind, named)).collect());
+    let mut topics = kinds.iter().map(of_kind).collect();
+    crate::compat::command_line::add_old_topics(&mut topics);
+    text::as_json(&topics)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_fits_80_columns_and_names_everything() {
+        let (listed, overview) = (lines(&Kind::shown(), 80), overview(&Kind::shown(), 80));
+        assert!(overview.lines().count() <= 60, "{overview}");
+        assert!((listed.lines().chain(overview.lines())).all(|line| line.chars().count() <= 80), "{listed}");
+        let as_json = json(&Kind::shown());
+        for named in Kind::shown().into_iter().flat_map(names::all) {
+            assert!(listed.contains(named.name) && as_json.contains(named.name), "{}", named.name);
+        }
+    }
+}

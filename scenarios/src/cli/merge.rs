@@ -1,0 +1,92 @@
+//! `groundhog merge`: several machines did a night, and this tells of it as one would have.
+//!
+//! Promise: a shard that is missing, or was killed, makes the night incomplete, and never passes for one that found nothing.
+
+use crate::cli::nightly;
+use crate::runner::campaign::monitor::{Limits, Monitor};
+use crate::runner::exit::{is_within, taken};
+use crate::runner::results::history::{self, HistoryTarget};
+use crate::runner::results::run_identity::Share;
+use crate::runner::results::saved::{self, Saved};
+use crate::runner::results::{Results, Shown};
+use crate::support::print::text;
+use crate::support::simulate::Manner;
+use crate::support::{Result, target};
+use clap::Args;
+use groundhog_reports::Exit;
+use std::path::PathBuf;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// The folders that the shards wrote, in any order.
+    #[arg(required = true, value_name = "DIR")]
+    folders: Vec<PathBuf>,
+    /// Where the page and the summary of all of them are written. What an earlier one left there is moved to DIR/earlier.
+    #[arg(long, value_name = "DIR", default_value = "out/merged")]
+    out: PathBuf,
+    /// Add the night to this history. See `groundhog history`.
+    #[arg(long, value_name = "FILE")]
+    history: Option<PathBuf>,
+    #[command(flatten)]
+    shown: Shown,
+    #[command(flatten)]
+    limits: Limits,
+}
+
+/// Joins them.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    for folder in &arguments.folders {
+        if is_within(folder, &arguments.out) {
+            let (out, folder) = (arguments.out.display(), folder.display());
+            return Err(format!("--out {out} would move {folder} away: name another folder").into());
+        }
+    }
+    history::check_location(arguments.history.as_deref(), &arguments.out)?;
+    // Archive the previous report first, so that a merge that fails does not leave an old verdict in place.
+    let out = taken(&arguments.out, None)?;
+    history::check(arguments.history.as_deref(), &arguments.out)?;
+    let mut shards = Vec::new();
+    let mut errors = Vec::new();
+    for folder in &arguments.folders {
+        match Saved::read(folder) {
+            Ok(saved) => shards.push((saved, folder.as_path())),
+            Err(error) => {
+                text::err(format_args!("warning: no shard results: {error}\n"));
+                errors.push((folder, error));
+            }
+        }
+    }
+    // So that everything comes in the order in which one machine meets it.
+    shards.sort_by_key(|(saved, _)| saved.share.shards.first().copied());
+    let shares: Vec<_> = shards.iter().map(|(saved, folder)| (&saved.share, *folder)).collect();
+    let share = Share::join(&shares)?;
+    let targets = share.night.targets()?;
+    let bugs = share.night.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
+    let monitor = Monitor::listen(arguments.limits)?;
+    let repeat = |target: usize, seed: u64| nightly::repeat(&targets[target], seed, &bugs);
+    let of = share.of;
+    let missing: Vec<u32> = (1..=of).filter(|number| !share.shards.contains(number)).collect();
+    let results = Results {
+        whole: share.whole.clone(),
+        out: Some(out),
+        shown: arguments.shown,
+        share: Some(share),
+        history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: true }),
+        ..Results::new(&targets, &bugs, &repeat, false)
+    };
+    monitor.during(&|| results.give_up(&monitor), || {
+        for (saved, folder) in shards {
+            results.add_saved(saved, folder);
+        }
+        for (folder, error) in errors {
+            // A shard that never started leaves an empty folder or none, and is reported as missing.
+            let is_absent = matches!(folder.join(saved::FILE).try_exists(), Ok(false));
+            if !is_absent || (missing.is_empty() && !folder.is_dir()) {
+                results.add_unreadable(error.to_string());
+            }
+        }
+        results.add_unfinished(missing.into_iter(), of, "is missing");
+        results.write_failing(&Manner::stopped_by(&monitor.stop), &monitor);
+    });
+    Ok(results.finish(monitor.reason().as_ref()))
+}

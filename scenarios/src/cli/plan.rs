@@ -1,0 +1,28 @@
+//! `groundhog plan`: the plan of one seed, as text.
+
+use crate::runner::exit::answered;
+use crate::runner::options::Drawing;
+use crate::support::Result;
+use crate::support::print::text;
+use clap::Args;
+use groundhog_reports::Exit;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// A scenario of the catalogue, or a scenario file.
+    scenario: String,
+    /// The seed; 0 where it is left out.
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    #[command(flatten)]
+    drawing: Drawing,
+}
+
+/// Prints it.
+pub fn main(Arguments { scenario, seed, drawing }: &Arguments) -> Result<Exit> {
+    let target = drawing.target(scenario, seed.unwrap_or(0))?;
+    if let Err(why) = target.draws("--seed", seed.is_some()) {
+        text::err(format_args!("note: {why}\n"));
+    }
+    answered(&target.plan(seed.unwrap_or(0), &drawing.bug).to_json())
+}

@@ -1,0 +1,159 @@
+//! `groundhog random-settings`, and the same runs as a phase of `groundhog nightly`.
+
+use crate::runner::campaign::monitor::{Limits, Monitor};
+use crate::runner::exit::print_failures;
+use crate::runner::night::Shard;
+use crate::runner::options::{Jobs, enough_seeds};
+use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally};
+use crate::runner::results::Results;
+use crate::support::Result;
+use crate::support::durations::YEAR;
+use crate::support::invocation::command;
+use crate::support::print::progress::Progress;
+use crate::support::print::text;
+use crate::support::target::{self, Target};
+use clap::Args;
+use groundhog_engine::bugs::Bug;
+use groundhog_reports::{Exit, Failure, counted, exit};
+use groundhog_sim::protection;
+use std::sync::Mutex;
+use std::time::Instant;
+
+/// The most runs of a nightly phase for which no number was requested.
+const DEFAULT_NIGHTLY_RUNS: u64 = 10_000;
+
+/// The memory that the command may use.
+const MAX_MEMORY_BYTES: u64 = 4 << 30;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// Scenarios, scenario files, or protections (for all of their scenarios).
+    #[arg(value_name = "SCENARIO", default_value = "all")]
+    scenarios: Vec<String>,
+    /// Number of runs.
+    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
+    runs: u64,
+    /// The first seed.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    from: u64,
+    /// Enable an injected bug.
+    #[arg(long, value_name = "ID", value_parser = target::bug)]
+    bug: Vec<Bug>,
+    /// Print the result and the repeat command of every run.
+    #[arg(long, short, conflicts_with = "json")]
+    verbose: bool,
+    /// Print the tally and every failure as JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    jobs: Jobs,
+}
+
+/// Runs the command.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    enough_seeds(arguments.from, arguments.runs)?;
+    let targets = targets(arguments)?;
+    let monitor = Monitor::listen(Limits { memory_bytes: MAX_MEMORY_BYTES, ..Limits::NONE })?;
+    let tally = Mutex::new(RandomTally::default());
+    let tally = || tally.lock().expect("counting does not panic");
+    tally().not_run = arguments.runs;
+    let finish = || print(&tally(), &monitor, arguments.json);
+    let runs = RandomRuns {
+        targets: &targets,
+        bugs: &arguments.bug,
+        jobs: arguments.jobs.threads(),
+        deadline: Instant::now() + YEAR,
+        monitor: &monitor,
+        give_up: &finish,
+        command,
+    };
+    let progress = Progress::new(Some(arguments.runs), "runs");
+    let seeds = (0..arguments.runs).map(|index| arguments.from + index);
+    monitor.during(&finish, || {
+        runs.run(seeds, |seed, repeat, verdict| {
+            if arguments.verbose {
+                progress.aside(|| text::out(&format!("{verdict}\n  {repeat}\n")));
+            }
+            tally().record(seed, verdict);
+            progress.step(|| tally().failed_runs());
+        });
+    });
+    progress.finish();
+    Ok(finish())
+}
+
+fn targets(arguments: &Arguments) -> Result<Vec<Target>> {
+    let mut targets = Vec::new();
+    for name in &arguments.scenarios {
+        if protection::all().iter().any(|protection| protection.id() == name) {
+            let all = target::find("all", &[])?;
+            targets.extend(all.into_iter().filter(|target| target.protection().id() == name));
+        } else {
+            targets.extend(target::find(name, &[])?);
+        }
+    }
+    if targets.is_empty() {
+        return Err(format!("there is no scenario for {}", arguments.scenarios.join(", ")).into());
+    }
+    targets.iter().try_for_each(|target| target.draws("random-settings", true))?;
+    for bug in &arguments.bug {
+        if !targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug)) {
+            return Err(format!("--bug {}: none of these scenarios has its protection", bug.id()).into());
+        }
+    }
+    Ok(targets)
+}
+
+fn print(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
+    let runs = counted(tally.runs, "run");
+    let mut failures = tally.failures();
+    if let Some(reason) = monitor.reason() {
+        let (what, saw) = reason.words(&runs, |_| PHASE);
+        failures.push(Failure::new(Exit::Incomplete, what, saw));
+    }
+    if failures.is_empty() && !tally.checked_anything() {
+        failures.push(Failure::new(Exit::NothingChecked, PHASE, "no run was checked to its end"));
+    }
+    if json {
+        text::json(tally);
+    } else {
+        let verdict = exit(&failures).coloured(text::colour());
+        text::out(&format!("{}{verdict}   {runs} with random settings\n", tally.table(text::width())));
+    }
+    print_failures(&failures, json)
+}
+
+/// One shard's part of the phase in a nightly run.
+pub struct NightlyPhase {
+    /// The number of runs over all shards. Without it, the phase may end at the deadline and still pass.
+    pub requested: Option<u64>,
+    pub first_seed: u64,
+    pub shard: Shard,
+    pub jobs: usize,
+    pub deadline: Instant,
+}
+
+impl NightlyPhase {
+    /// Does the runs that `results` does not have yet.
+    pub fn run(self, results: &Results<'_>, monitor: &Monitor) {
+        let Self { requested, first_seed, shard, jobs, deadline } = self;
+        let done = results.with_random(|tally| tally.runs);
+        let indices =
+            (0..requested.unwrap_or(DEFAULT_NIGHTLY_RUNS)).filter(|index| shard.has(*index as usize));
+        let seeds = indices.skip(done as usize).map(|index| first_seed.wrapping_add(index));
+        let remaining = requested.map(|_| seeds.clone().count() as u64);
+        results.with_random(|tally| tally.not_run = remaining.unwrap_or(0));
+        let give_up = &|| results.give_up(monitor);
+        let Results { targets, bugs, .. } = *results;
+        let progress = Progress::new(remaining, "runs with random settings");
+        RandomRuns { targets, bugs, jobs, deadline, monitor, give_up, command }.run(
+            seeds,
+            |seed, _, verdict| {
+                results.with_random(|tally| tally.record(seed, verdict));
+                progress.step(|| results.with_random(|tally| tally.failed_runs()));
+                results.write_so_far();
+            },
+        );
+        progress.finish();
+    }
+}

@@ -1,0 +1,179 @@
+//! `groundhog replay`: a plan again, as a timeline that a person reads, or as a picture.
+
+mod filter;
+mod printer;
+
+pub use filter::plan_node;
+
+use crate::cli::run::failures_of_one;
+use crate::runner::columns::{self, Columns, Until};
+use crate::runner::exit::{at_once, print_failures};
+use crate::runner::options::Polls;
+use crate::support::durations::seconds;
+use crate::support::invocation::{command, given};
+use crate::support::print::text::{self, wrapped};
+use crate::support::simulate::{self, Manner};
+use crate::support::{Result, target};
+use clap::Args;
+use filter::{Filter, Streams, Traffic};
+use groundhog_reports::{Exit, count, counted, hex};
+use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::outcome::{Outcome, Violation};
+use groundhog_sim::plan::Plan;
+use printer::Teller;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// The plan.
+    pub plan: String,
+    /// Only what happens at this node, such as 3; may be given more than once.
+    #[arg(long, value_name = "NODE", value_parser = filter::node)]
+    pub node: Vec<u16>,
+    /// Only what is about this stream, such as 'n3->n1/control' (quoted, or the shell writes a file) or n3/control, and
+    /// the deaths and faults of its ends; may be given more than once.
+    #[arg(long, value_name = "STREAM", value_parser = filter::streams)]
+    pub stream: Vec<Streams>,
+    /// Only what happens around this simulated time, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    pub around: Option<u64>,
+    /// How far around, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = seconds, default_value = "0.05", requires = "around")]
+    pub within: u64,
+    /// So many events before the broken invariant that `--invariant` is about.
+    #[arg(long, value_name = "N", default_value_t = 40, conflicts_with_all = ["all", "around", "columns"],
+        value_parser = events)]
+    pub last: usize,
+    /// Every event of the run.
+    #[arg(long, conflicts_with = "around")]
+    pub all: bool,
+    /// Up to where this invariant is first broken; left out, the one that the verdict names.
+    #[arg(long, value_name = "ID", conflicts_with_all = ["all", "around"], value_parser = target::invariant)]
+    pub invariant: Option<String>,
+    /// As a picture, with a column for each node that matters, and the disk's work told in a few words.
+    #[arg(long, conflicts_with = "json")]
+    pub columns: bool,
+    /// As JSON: an object for each event, and a last one with the fingerprint and the broken invariants.
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub polls: Polls,
+}
+
+fn events(text: &str) -> Result<usize, String> {
+    let count = text.parse().ok().filter(|count| (1..=1_000_000).contains(count));
+    count.ok_or_else(|| "expected a number from 1 to 1000000".to_owned())
+}
+
+impl Arguments {
+    /// What is wanted, and where it ends. Which traffic there is, and which invariant the verdict names, only a run tells.
+    fn asked(&self, plan: &Plan, manner: &Manner) -> Result<(Filter, Until)> {
+        let whole = (self.all || self.around.is_some()).then_some(Until::End);
+        let mut until = self.invariant.clone().map(Until::Invariant).or(whole);
+        let mut traffic = Traffic::default();
+        if until.is_none() || !self.stream.is_empty() {
+            let (outcome, found) = simulate::gather(plan, manner, traffic, Traffic::take)?;
+            traffic = found;
+            let failures = failures_of_one(plan, &outcome, "");
+            let broken = failures.into_iter().find(|failure| failure.exit == Exit::Broken);
+            until = until.or_else(|| Some(Until::Invariant(broken?.what)));
+        }
+        Ok((Filter::new(plan, self, &traffic)?, until.unwrap_or_default()))
+    }
+
+    /// The command that replays again what this one does, with these streams.
+    fn again(&self, streams: &[Streams]) -> String {
+        const OTHERS: [&str; 9] =
+            ["node", "around", "within", "last", "all", "invariant", "columns", "json", "max-polls"];
+        let streams = streams.iter().map(|stream| format!(" --stream '{stream}'"));
+        command(["replay", &self.plan]) + &given(&OTHERS) + &streams.collect::<String>()
+    }
+}
+
+/// Prints it.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let plan = target::plan(&arguments.plan)?;
+    let manner = Manner { max_polls: arguments.polls.max_polls, ..Manner::default() };
+    let shown = at_once(&arguments.again(&arguments.stream), || {
+        let (filter, until) = arguments.asked(&plan, &manner)?;
+        let again = arguments.again(&filter.streams);
+        let outcome = match arguments.columns {
+            true => picture(&plan, &manner, filter, until),
+            false => timeline(arguments, &plan, &manner, filter, until),
+        };
+        outcome.map(|outcome| failures_of_one(&plan, &outcome, &again))
+    });
+    Ok(print_failures(&shown??, arguments.json))
+}
+
+fn picture(plan: &Plan, manner: &Manner, filter: Filter, until: Until) -> Result<Outcome> {
+    let columns = Columns::new(plan, until, filter.columns().clone());
+    let take = |(columns, filter): &mut (Columns, Filter), line: &Line<'_>| {
+        columns.take(line, filter.wants(line));
+    };
+    let (outcome, (columns, filter)) = simulate::gather(plan, manner, (columns, filter), take)?;
+    let width = text::width();
+    let mut told = outcome.clone();
+    told.violations.retain(|violation| filter.is_near(violation.at));
+    let picture = columns::picture(&columns.story(&told, width), width);
+    text::out(&format!("{picture}\n{}", ending(&outcome)));
+    Ok(outcome)
+}
+
+fn timeline(
+    arguments: &Arguments,
+    plan: &Plan,
+    manner: &Manner,
+    filter: Filter,
+    until: Until,
+) -> Result<Outcome> {
+    let words = filter.words();
+    let teller = Teller::new(filter, until.clone(), arguments.last, arguments.json);
+    let (outcome, mut teller) = simulate::gather(plan, manner, teller, Teller::take)?;
+    teller.finish(outcome.events, &outcome.violations);
+    if arguments.json {
+        text::out(&last_object(&outcome));
+    } else {
+        let said = said(&outcome, teller.counts, &words, &until);
+        text::out(&format!("\n{}\n{}", wrapped(&said, text::width(), 0), ending(&outcome)));
+    }
+    Ok(outcome)
+}
+
+/// What was shown, and how to see the rest.
+fn said(outcome: &Outcome, (wanted, shown): (u64, u64), words: &str, until: &Until) -> String {
+    if *until == Until::End {
+        return format!("{} of {} events{words}.", count(shown), count(outcome.events));
+    }
+    let which = if shown < wanted { format!("The last {} of", count(shown)) } else { "All".to_owned() };
+    let events = format!("{which} {} events{words}", count(wanted));
+    let ends = match (outcome.violations.iter().find(|violation| until.is(violation)), until) {
+        (Some(broken), _) => format!("{events} until {} was first broken.", broken.invariant),
+        (None, Until::Invariant(invariant)) => format!("{invariant} was not broken. {events}."),
+        (None, _) => format!("No invariant was broken. {events}."),
+    };
+    format!("{ends} --all shows every event, --around SECONDS those around a time, --columns a picture.")
+}
+
+/// What stands last whatever was shown.
+fn ending(outcome: &Outcome) -> String {
+    format!("{}\nfingerprint {}\n", counted(outcome.events, "event"), hex(&outcome.fingerprint))
+}
+
+/// What a machine reads last.
+fn last_object(outcome: &Outcome) -> String {
+    let violation = |violation: &Violation| {
+        serde_json::json!({
+            "invariant": violation.invariant,
+            "at_us": violation.at.as_us(),
+            "node": violation.node.map(|node| node.0),
+            "saw": violation.saw,
+        })
+    };
+    let last = serde_json::json!({
+        "events": outcome.events,
+        "fingerprint": hex(&outcome.fingerprint),
+        "violations": outcome.violations.iter().map(violation).collect::<Vec<_>>(),
+        "cut": outcome.cut.as_ref().map(groundhog_reports::cut_id),
+    });
+    last.to_string() + "\n"
+}

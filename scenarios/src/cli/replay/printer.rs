@@ -1,0 +1,183 @@
+//! Prints the events that are wanted: at once, or the last of them once it is known which those are.
+//!
+//! Promise: what is not shown between two that are is counted, where it is enough to matter.
+
+use super::filter::{Filter, name};
+use crate::runner::columns::{Until, abbreviated, what};
+use crate::support::print::escape::escape;
+use crate::support::print::text::{self, wrapped};
+use groundhog_sim::ledger::names::HEAD_COLUMNS;
+use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::outcome::Violation;
+use std::collections::VecDeque;
+use std::io::{BufWriter, Stdout, Write};
+
+/// Events that somebody filtered out are counted from so many in a row on: nobody needs to hear of each.
+const LEAST_GAP: u64 = 10;
+
+/// From this width on time, place and kind stand in columns, and what happened is wrapped beside them.
+const WIDE: usize = 72;
+
+/// Takes every event of a run and prints those that are wanted.
+pub struct Teller {
+    filter: Filter,
+    until: Until,
+    /// How many are shown, where it ends before the run does.
+    last: usize,
+    /// Whether a machine reads it.
+    json: bool,
+    /// Columns that a line may have for a person.
+    width: usize,
+    /// Whether what is broken is coloured.
+    colour: bool,
+    output: BufWriter<Stdout>,
+    /// Places and texts of the last events that were wanted.
+    kept: VecDeque<(u64, String)>,
+    over: bool,
+    seen: Vec<Violation>,
+    /// How many events were wanted until the end of what is shown, and how many shown.
+    pub counts: (u64, u64),
+    /// The place of the event that would be next, had none been left out.
+    next: u64,
+}
+
+impl Teller {
+    /// Nothing is told yet.
+    pub fn new(filter: Filter, until: Until, last: usize, json: bool) -> Self {
+        let (width, colour, output) = (text::width(), text::colour(), BufWriter::new(std::io::stdout()));
+        let (kept, over, seen, counts, next) = Default::default();
+        Self { filter, until, last, json, width, colour, output, kept, over, seen, counts, next }
+    }
+
+    /// Takes the next event.
+    pub fn take(&mut self, line: &Line<'_>) {
+        self.seen.extend(line.broken.iter().cloned());
+        if self.over {
+            return;
+        }
+        if self.filter.wants(line) {
+            self.counts.0 += 1;
+            let text = self.event(line);
+            if self.until == Until::End {
+                self.print(line.index, &text);
+            } else {
+                self.kept.push_back((line.index, text));
+                self.kept.drain(..self.kept.len().saturating_sub(self.last));
+            }
+        }
+        self.over = line.broken.iter().any(|violation| self.until.is(violation));
+    }
+
+    /// The run is over, after so many events and with these violations: prints what was kept, and what invariants said at the
+    /// end.
+    pub fn finish(&mut self, events: u64, violations: &[Violation]) {
+        for (index, text) in std::mem::take(&mut self.kept) {
+            self.print(index, &text);
+        }
+        self.gap(events);
+        if !self.json && !self.over {
+            let is_new =
+                |violation: &&Violation| self.filter.is_near(violation.at) && !self.seen.contains(violation);
+            self.write(&self.broken(violations.iter().filter(is_new)));
+        }
+        // Whoever no longer reads has seen enough.
+        let _ = self.output.flush();
+    }
+
+    fn print(&mut self, index: u64, text: &str) {
+        self.gap(index);
+        self.next = index + 1;
+        self.counts.1 += 1;
+        self.write(text);
+    }
+
+    /// Says what lies between the last event that was shown and the one at `index`.
+    fn gap(&mut self, index: u64) {
+        let events = index.saturating_sub(self.next);
+        let least = if self.filter.is_open() { 1 } else { LEAST_GAP };
+        if !self.json && events >= least {
+            self.write(&format!("... {} not shown\n", groundhog_reports::counted(events, "event")));
+        }
+    }
+
+    fn write(&mut self, text: &str) {
+        // The run goes on for its verdict when nobody reads any more.
+        let _ = self.output.write_all(escape(text, self.colour).as_bytes());
+    }
+
+    /// One event, and the invariants that it broke.
+    fn event(&self, line: &Line<'_>) -> String {
+        if self.json {
+            let streams: Vec<String> = line.subjects.iter().map(|of| name(of, line.lane(of))).collect();
+            let event = serde_json::json!({
+                "index": line.index,
+                "at_us": line.at.as_us(),
+                "node": line.node.map(|node| node.0),
+                "kind": line.event.word(),
+                "stream": if let [stream] = &streams[..] { Some(stream) } else { None },
+                "streams": streams,
+                "text": what(line),
+                "broken": line.broken.iter().map(|violation| violation.invariant).collect::<Vec<_>>(),
+            });
+            return format!("{event}\n");
+        }
+        format!("{}\n{}", fitted(line.text, self.width), self.broken(line.broken.iter()))
+    }
+
+    fn broken<'v>(&self, violations: impl Iterator<Item = &'v Violation>) -> String {
+        violations.map(|violation| broken(violation, self.width, self.colour)).collect()
+    }
+}
+
+/// An invariant that was broken, in lines that are seen.
+fn broken(violation: &Violation, width: usize, colour: bool) -> String {
+    let (on, off) = if colour { ("\x1b[1;31m", "\x1b[0m") } else { ("", "") };
+    let said = format!("{}: {}", violation.invariant, abbreviated(&violation.saw));
+    let lines = wrapped(&said, width.saturating_sub(4), 0);
+    lines.lines().map(|line| format!("{on}!!! {line}{off}\n")).collect()
+}
+
+fn fitted(text: &str, width: usize) -> String {
+    match text.split_at_checked(HEAD_COLUMNS) {
+        _ if text.chars().count() <= width => text.to_owned(),
+        Some((head, rest)) if width >= WIDE => format!("{head}{}", wrapped(rest, width, HEAD_COLUMNS)),
+        _ => wrapped(text, width, 4),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use groundhog_sim::units::{NodeId, SimTime};
+
+    #[test]
+    fn a_line_fits_any_width_and_loses_no_word() {
+        let text =
+            "   0.616381 s n5.1    arrive       n4->n5/application#1 honest wall 1767225600616 ms copy 12";
+        let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+        for width in 40..=200 {
+            let lines = fitted(text, width);
+            assert!(lines.lines().all(|line| line.chars().count() <= width), "{width}\n{lines}");
+            assert_eq!(words(&lines), words(text), "{width}");
+        }
+        let expected = "   0.616381 s n5.1    arrive       n4->n5/application#1 honest wall\n\
+                        \x20                                  1767225600616 ms copy 12";
+        assert_eq!(fitted(text, 80), expected);
+    }
+
+    #[test]
+    fn a_broken_invariant_is_marked_on_every_line_and_its_digests_are_short() {
+        let saw = "node 3 returned the result of transition 0 computed from batch 1 of record \
+                   26077901945eea56cb884075f689debe8900d5cd; a power failure then could leave nothing whole";
+        let violation = Violation {
+            invariant: "commit/release",
+            at: SimTime(0),
+            node: Some(NodeId(3)),
+            saw: saw.to_owned(),
+        };
+        let expected = "!!! commit/release: node 3 returned the result of transition 0 computed from\n\
+                        !!! batch 1 of record 260779; a power failure then could leave nothing whole\n";
+        assert_eq!(broken(&violation, 80, false), expected);
+        assert_eq!(broken(&violation, 80, true).matches("\x1b[1;31m!!! ").count(), 2);
+    }
+}

@@ -1,0 +1,247 @@
+//! `groundhog run`: plans are drawn, run and judged; what came of them is printed, and written where it is asked for.
+
+use crate::cli::corpus::Folders;
+use crate::runner::campaign::Campaign;
+use crate::runner::campaign::monitor::{Limits, Monitor};
+use crate::runner::campaign::series::Seeds;
+use crate::runner::campaign::tally::Tally;
+use crate::runner::corpus;
+use crate::runner::exit::taken;
+use crate::runner::options::{Drawing, Jobs, Polls, enough_seeds};
+use crate::runner::results::{Results, Shown, causes, failures};
+use crate::runner::shrinking::Budget;
+use crate::support::Result;
+use crate::support::catalogue::{SEEDS, scenario_of};
+use crate::support::durations::{YEAR, time};
+use crate::support::invocation::{command, given};
+use crate::support::print::progress::Progress;
+use crate::support::print::text;
+use crate::support::simulate::{Invariants, Manner};
+use crate::support::sizing::requirement::Requirement;
+use crate::support::target::{self, Source, Target};
+use clap::Args;
+use groundhog_engine::bugs::Bug;
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+use groundhog_sim::protection::detected_by;
+use groundhog_sim::run::Plant;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// A scenario of the catalogue, `all` of them, a scenario file (.toml) or a plan (.json).
+    pub target: String,
+    /// Run this seed.
+    #[arg(long, value_name = "N", conflicts_with_all = ["seeds", "from", "for_time"])]
+    seed: Option<u64>,
+    /// Run so many seeds. Of `all`, a scenario takes the share that its file names.
+    #[arg(long, value_name = "N", conflicts_with = "for_time", value_parser = clap::value_parser!(u64).range(1..))]
+    seeds: Option<u64>,
+    /// The first of many seeds.
+    #[arg(long, value_name = "N")]
+    from: Option<u64>,
+    /// Run seeds for so long, such as 90s, 10m or 1h. Of `all`, the regression cases take the first part of the time.
+    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    for_time: Option<Duration>,
+    #[command(flatten)]
+    pub jobs: Jobs,
+    #[command(flatten)]
+    pub drawing: Drawing,
+    /// Exit with 5 unless a metric, over all seeds, meets a requirement such as 'p99<100ms'; repeatable
+    #[arg(long, value_name = "EXPR", value_parser = Requirement::parse)]
+    require: Vec<Requirement>,
+    /// Check only invariants of one kind.
+    #[arg(long, value_enum, default_value_t)]
+    pub invariants: Invariants,
+    /// Run each plan again in another process and name the first event that differs.
+    #[arg(long)]
+    pub check: bool,
+    /// Leave failing plans as they are; else the first failing one of each cause is cut down to what it needs.
+    #[arg(long)]
+    no_shrink: bool,
+    /// Write reports into this folder. What an earlier run left there is moved to DIR/earlier. Left out, only what fails is
+    /// written, into out/SCENARIO-SEED.
+    #[arg(long, value_name = "DIR")]
+    pub out: Option<PathBuf>,
+    #[command(flatten)]
+    pub folders: Folders,
+    #[command(flatten)]
+    pub shown: Shown,
+    #[command(flatten)]
+    pub polls: Polls,
+    #[command(flatten)]
+    pub limits: Limits,
+    /// Plant what must never be in a run, to examine the examination; `groundhog list plants` names them.
+    #[arg(long, value_name = "ID", value_parser = target::plant, hide = true)]
+    pub plant: Option<Plant>,
+}
+
+/// Options that change what comes of a seed.
+const OF_A_SEED: &str = "set bug swarm invariants check no-shrink max-polls max-memory watchdog plant";
+
+impl Arguments {
+    /// Which seeds are run.
+    pub fn series(&self) -> Seeds {
+        let count = if self.for_time.is_some() { None } else { self.seeds.or(Some(1)) };
+        Seeds { first: self.seed.or(self.from).unwrap_or(0), count }
+    }
+
+    /// What is run: of several scenarios those whose protection has invariants that are to be checked.
+    fn targets(&self) -> Result<Vec<Target>> {
+        let mut targets = self.drawing.targets(&self.target)?;
+        let selection = self.invariants.selection();
+        let has_any = |target: &Target| {
+            let protection = target.protection();
+            let mut invariants = protection.vocabulary().invariants.iter();
+            invariants.any(|invariant| selection.takes(invariant.id, invariant.kind))
+        };
+        targets.retain(has_any);
+        if targets.is_empty() {
+            let (kind, target) = (text::id(&self.invariants), &self.target);
+            return Err(
+                format!("--invariants {kind}: {target} runs a protection that has none of them").into()
+            );
+        }
+        self.fit(&targets).map(|()| targets)
+    }
+
+    /// Refuses options that mean nothing for what is run.
+    fn fit(&self, targets: &[Target]) -> Result<()> {
+        for target in targets {
+            target.draws("--seed", self.seed.is_some())?;
+            target.draws("--seeds", self.seeds.is_some())?;
+            target.draws("--from", self.from.is_some())?;
+            target.draws("--for", self.for_time.is_some())?;
+        }
+        if !self.folders.corpus.is_empty() && self.target != "all" {
+            return Err("--corpus: regression cases run with `run all`, or alone with `corpus run`".into());
+        }
+        enough_seeds(self.from.unwrap_or(0), self.seeds.unwrap_or(1))
+    }
+
+    /// The command that runs one seed of one target again, with every option that changes what comes of it.
+    pub fn repeat(&self, target: &Target, seed: u64) -> String {
+        if self.drawing.bug.is_empty() && is_small(target) {
+            return command(["replay", &target.spelled]);
+        }
+        let options = given(&OF_A_SEED.split(' ').collect::<Vec<_>>());
+        command(["run", &target.spelled]) + &target.seed_option(seed) + &options
+    }
+}
+
+/// Whether a target is a plan that was cut down.
+fn is_small(target: &Target) -> bool {
+    matches!(&target.source, Source::Plan(plan) if plan.shows.is_some())
+}
+
+/// Runs it.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let targets = arguments.targets()?;
+    let seeds = arguments.series();
+    // What lies there from an earlier run is not taken for this one, however this one ends.
+    let out = arguments.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
+    targets.iter().try_for_each(|target| arguments.drawing.check(target, seeds.first))?;
+    // Whoever runs everything runs the regression cases first.
+    let corpus = (arguments.target == "all").then(|| corpus::all(&arguments.folders.corpus)).transpose()?;
+    let corpus = corpus.filter(|corpus| !corpus.is_empty());
+    let monitor = Monitor::listen(arguments.limits)?;
+    let (invariants, max_polls, plant) = (arguments.invariants, arguments.polls.max_polls, arguments.plant);
+    let campaign = Campaign {
+        targets,
+        bugs: arguments.drawing.bug.clone(),
+        jobs: arguments.jobs.threads(),
+        manner: Manner { invariants, max_polls, plant, ..Manner::default() },
+        check_every: arguments.check.then_some(1),
+    };
+    let repeat = |target: usize, seed| arguments.repeat(&campaign.targets[target], seed);
+    let is_series = arguments.seeds.is_some() || arguments.for_time.is_some();
+    let is_one = !is_series && campaign.targets.len() == 1;
+    let shown = Shown { invariants, is_checked: arguments.check, ..arguments.shown };
+    let results = Results { out, shown, ..Results::new(&campaign.targets, &campaign.bugs, &repeat, is_one) };
+    results.write_so_far();
+    let bar = if is_one {
+        let end_us = campaign.targets[0].plan(seeds.first, &campaign.bugs).end_us;
+        Progress::of_run(Arc::clone(&campaign.manner.reached_us), end_us)
+    } else {
+        Progress::new(seeds.run_count(&campaign.shares()), "runs")
+    };
+    let give_up = || {
+        bar.finish();
+        results.give_up(&monitor)
+    };
+    let (end, stop) = (results.began + arguments.for_time.unwrap_or(YEAR), &campaign.manner.stop);
+    let runs = || {
+        if let Some(corpus) = &corpus {
+            // They are judged as they stand, whatever else is asked for.
+            let manner = Manner::stopped_by(stop);
+            results.add_corpus(corpus::examine_all(corpus, campaign.jobs, &manner, || {}));
+        }
+        let runs = seeds.runs(campaign.shares());
+        let cut_short = campaign.run(runs, &results.tally, &monitor, || {
+            bar.step(|| results.tally().failed());
+            results.write_so_far();
+        });
+        bar.finish();
+        monitor.reason().filter(|_| cut_short)
+    };
+    let reason = monitor.during(&give_up, || monitor.until(end, stop, &give_up, runs));
+    results.runs_are_done();
+    let met = results.check_requirements(&arguments.require);
+    // A plan that was cut down already is not again.
+    let is_whole = arguments.plant.is_none() && !campaign.targets.iter().any(is_small);
+    if reason.is_none() && is_whole && !arguments.no_shrink {
+        // The shrinker has a watch of its own: interrupted, it hands over what it has.
+        let budget = Budget { max_polls, ..arguments.jobs.budget() };
+        results.cut_down(None, &budget, &give_up);
+    }
+    // What failed is told even when the time for runs is over.
+    let manner = Manner { stop: Arc::clone(&monitor.stop), ..campaign.manner.clone() };
+    monitor.during(&give_up, || results.write_failing(&manner, &monitor));
+    let exit = results.finish(reason.as_ref());
+    if !shown.json && exit == Exit::Passed {
+        for requirement in met {
+            text::out(&format!("met {}\n", text::wrapped(&requirement, text::width() - 4, 4)));
+        }
+        text::out(&hints(&campaign));
+    }
+    Ok(exit)
+}
+
+/// What kept one run of a written plan from passing.
+pub fn failures_of_one(plan: &Plan, outcome: &Outcome, repeat: &str) -> Vec<Failure> {
+    let mut tally = Tally::new(std::iter::once(plan.scenario.as_str()), false);
+    tally.add(0, plan.clone(), Ok((outcome.clone(), None)));
+    let causes = causes::of(&tally.lanes, plan.shows.as_deref());
+    let broken = causes
+        .iter()
+        .map(|cause| failures::also_broke(failures::of_violation(&cause.violation, repeat), &cause.also));
+    let cut = failures::of_lane(&tally.lanes[0], false, &|_| repeat.to_owned());
+    let mut failures: Vec<Failure> = broken.chain(cut).collect();
+    if failures.is_empty() {
+        failures.extend(failures::unchecked(&tally.lanes[0].totals));
+    }
+    failures
+}
+
+/// Where each injected bug of a campaign that held is detected, a command each; nothing without injected bugs.
+fn hints(campaign: &Campaign) -> String {
+    let hint = |bug: &Bug| {
+        let scenario = match scenario_of(*bug) {
+            Ok(scenario) => scenario,
+            Err(why) => return format!("  hint       {}\n", text::wrapped(&why, text::width(), 13)),
+        };
+        let (invariant, _) = detected_by(*bug);
+        let runs_it = campaign.targets.iter().any(|target| target.scenario() == scenario);
+        let place = match runs_it {
+            true => format!("some seeds of {scenario}, and in none of these"),
+            false => format!("{scenario}, which was not run"),
+        };
+        let why = text::wrapped(&format!("{} breaks {invariant} in {place}", bug.id()), text::width(), 13);
+        let command = command(["run", scenario, "--bug", bug.id(), "--seeds", &SEEDS.to_string()]);
+        format!("  hint       {why}\n             {command}\n")
+    };
+    campaign.bugs.iter().map(hint).collect()
+}

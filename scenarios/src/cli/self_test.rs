@@ -1,0 +1,201 @@
+//! `groundhog self-test`: is every injected bug detected, how soon, by the invariant that is named for it, in how
+//! small a case?
+
+use crate::runner::campaign::monitor::watched;
+use crate::runner::campaign::{pool, signals};
+use crate::runner::exit::{interrupted, print_failures, taken};
+use crate::runner::options::{Jobs, enough_seeds};
+use crate::runner::self_test::{APART, Case, Terms, examine};
+use crate::support::catalogue::{SEEDS, scenario_of};
+use crate::support::invocation::{command, given};
+use crate::support::print::progress::Progress;
+use crate::support::print::text;
+use crate::support::{Result, target};
+use clap::Args;
+use groundhog_engine::bugs::Bug;
+use groundhog_reports::{Exit, Failure, counted, exit};
+use groundhog_sim::protection;
+use std::fmt::Write;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+#[derive(Args)]
+pub struct Arguments {
+    /// Injected bugs to detect; all of them when none is named.
+    #[arg(value_parser = target::bug)]
+    bugs: Vec<Bug>,
+    /// Seeds that an injected bug may survive from one start before it counts as not detected.
+    #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = clap::value_parser!(u64).range(1..=APART))]
+    seeds: u64,
+    /// The first seed of the first start; the next start is a million seeds further on.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    from: u64,
+    /// Starts; how many seeds it took is told of each.
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=1_000))]
+    starts: u64,
+    /// One start and no shrinking.
+    #[arg(long, conflicts_with = "starts")]
+    quick: bool,
+    /// Do not shrink the first failing seed of each injected bug.
+    #[arg(long)]
+    no_shrink: bool,
+    /// Generate each seed with fault kinds off, light or heavy.
+    #[arg(long, hide = true)]
+    swarm: bool,
+    /// Write each minimal case to this folder.
+    #[arg(long, value_name = "DIR", hide = true, conflicts_with_all = ["quick", "no_shrink"])]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// Print how each injected bug fared, and not only those that are not detected.
+    #[arg(long, short)]
+    verbose: bool,
+    /// As JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// How long runs and shrinkers have to stop themselves once they are told to.
+const GRACE: Duration = Duration::from_secs(20);
+
+/// Examines them.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let Arguments { seeds, from, swarm, json, .. } = *arguments;
+    let every = protection::bugs();
+    let bugs = if arguments.bugs.is_empty() { &every } else { &arguments.bugs };
+    let starts = if arguments.quick { 1 } else { arguments.starts };
+    let shrinks = !arguments.quick && !arguments.no_shrink;
+    enough_seeds(from, (starts - 1) * APART + seeds)?;
+    signals::listen()?;
+    let (began, width) = (Instant::now(), text::width());
+    let give_up = || print_failures(&[interrupted("before it was done")], json);
+    let (jobs, stop) = (arguments.jobs.threads(), Arc::default());
+    let folder = arguments.out.as_deref().map(|out| taken(out, None)).transpose()?;
+    let out = folder.as_ref().map(|folder| folder.path());
+    let terms = Terms { seeds, from, starts, swarm, shrinks, out, jobs, stop, give_up: &give_up };
+    let cases = examine_all(bugs, &terms, |case| {
+        let is_wanted = arguments.verbose || !arguments.bugs.is_empty() || !case.is_well();
+        if is_wanted && !json {
+            text::out(&told(case, width));
+        }
+    })?;
+    let options = given(&["seeds", "from", "starts", "quick", "no-shrink", "swarm"]);
+    let mut failures = failures(&cases, &|case| command(["self-test", case.bug]) + &options);
+    if cases.len() < bugs.len() {
+        failures.push(interrupted(format!("{} injected bugs were not examined", bugs.len() - cases.len())));
+    }
+    if bugs.is_empty() {
+        let saw = "no protection here has any to detect";
+        failures.push(Failure::new(Exit::NothingChecked, "injected bugs", saw));
+    }
+    let exit = exit(&failures);
+    if json {
+        text::json(&serde_json::json!({
+            "verdict": exit, "exit_code": exit.code(), "injected_bugs": cases,
+        }));
+    } else {
+        let examined = if cases.len() == bugs.len() { "" } else { " examined" };
+        text::out(&format!(
+            "{}   {} of {}{examined} injected bugs detected by the invariants named for them, {:.0} s\n{}",
+            exit.coloured(text::colour()),
+            cases.iter().filter(|case| case.is_well()).count(),
+            cases.len(),
+            began.elapsed().as_secs_f64(),
+            summary(&cases, seeds),
+        ));
+    }
+    Ok(print_failures(&failures, json))
+}
+
+/// Examines injected bugs on several cores and tells of each in their order. Fewer cases come back when it was interrupted.
+pub fn examine_all(bugs: &[Bug], terms: &Terms<'_>, tell: impl Fn(&Case) + Sync) -> Result<Vec<Case>> {
+    // Nobody waits for all the others to hear that one has no scenario.
+    bugs.iter().try_for_each(|bug| scenario_of(*bug).map(drop))?;
+    let progress = Progress::new(Some(bugs.len() as u64), "injected bugs");
+    let (mut cases, mut failed) = (Vec::new(), Ok(()));
+    let tells = || {
+        let is_interrupted = signals::is_interrupted();
+        terms.stop.fetch_or(is_interrupted, Ordering::Relaxed);
+        is_interrupted
+    };
+    watched(GRACE, tells, terms.give_up, || {
+        let left = bugs.iter().take_while(|_| !terms.is_stopped());
+        let examine = |_, bug: &&Bug| examine(**bug, terms);
+        pool::run(terms.jobs, left, examine, |_, case| match case {
+            Ok(None) => {}
+            Ok(Some(case)) => {
+                progress.aside(|| tell(&case));
+                progress.step(|| 0);
+                cases.push(case);
+            }
+            Err(error) => failed = Err(error),
+        });
+    });
+    failed.map(|()| cases)
+}
+
+/// One case, for a person.
+fn told(case: &Case, width: usize) -> String {
+    let word = match (case.is_detected(), case.is_well(), case.also().is_empty()) {
+        (true, true, _) => "detected",
+        (true, false, _) => "UNSOUND  ",
+        (false, _, false) => "ANOTHER  ",
+        (false, _, true) => "SURVIVES ",
+    };
+    let real = Duration::from_millis(case.real_time_ms).as_secs_f64();
+    let mut lines = Vec::new();
+    for trial in case.trials() {
+        let seeds =
+            trial.seeds.iter().map(|seeds| seeds.map_or("never".to_owned(), |seeds| seeds.to_string()));
+        let unit = if trial.seeds == [Some(1)] { "seed" } else { "seeds" };
+        lines.push(format!("{} after {} {unit}", trial.invariant, seeds.collect::<Vec<_>>().join(", ")));
+    }
+    if let Some(shrunk) = &case.shrunk {
+        lines.push(format!("shrunk to {}", shrunk.words));
+    }
+    if !case.also().is_empty() {
+        lines.push(format!("also breaks {}", case.also().join(", ")));
+    }
+    let lines = lines.iter().map(|line| format!("           {}\n", text::wrapped(line, width, 13)));
+    format!("{word}  {}  ({}, {real:.1} s)\n{}", case.bug, case.scenario, lines.collect::<String>())
+}
+
+/// Which injected bug took longest, and how small the cases are.
+fn summary(cases: &[Case], allowed: u64) -> String {
+    let mut text = String::new();
+    let slowest =
+        cases.iter().filter_map(|case| Some((case.outcome.seeds.iter().flatten().max()?, case.bug)));
+    if let Some((seeds, bug)) = slowest.max() {
+        let _ = writeln!(text, "  slowest  {bug}, {} of {allowed} allowed", counted(*seeds, "seed"));
+    }
+    let sizes: Vec<_> = cases.iter().filter_map(|case| Some(case.shrunk.as_ref()?.size)).collect();
+    if !sizes.is_empty() {
+        let (small, of) = (sizes.iter().filter(|size| size.actions + size.faults <= 10).count(), sizes.len());
+        let _ = writeln!(text, "  shrunk   {small} of {of} to at most 10 actions and faults together");
+    }
+    text
+}
+
+/// Every injected bug with which something is wrong.
+pub fn failures(cases: &[Case], repeat: &dyn Fn(&Case) -> String) -> Vec<Failure> {
+    let failure = |case: &Case| {
+        Failure::new(Exit::Uncovered, format!("injected bug {}", case.bug), wrong(case)).repeat(repeat(case))
+    };
+    cases.iter().filter(|case| !case.is_well()).map(failure).collect()
+}
+
+fn wrong(case: &Case) -> String {
+    let missing = case.trials().filter(|trial| !trial.detects()).map(|trial| trial.invariant);
+    let missing = missing.collect::<Vec<_>>().join(" and ");
+    let (scenario, also) = (case.scenario, case.also().join(", "));
+    match (case.is_detected(), case.broken_without, &case.not_shrunk) {
+        (false, ..) if also.is_empty() => format!("is not seen by {missing}"),
+        (false, ..) => format!("is not seen by {missing}, but breaks {also}"),
+        (_, Some(seed), _) => {
+            format!("seed {seed} of {scenario} does not hold without it, so it proves nothing")
+        }
+        (_, None, why) => format!("could not be shrunk: {}", why.as_deref().unwrap_or("for no reason")),
+    }
+}

@@ -1,0 +1,176 @@
+//! `groundhog shrink`: the smallest plan that still breaks the same invariant.
+
+use crate::runner::campaign::signals;
+use crate::runner::exit::{Unwritten, print_failures};
+use crate::runner::options::{Jobs, Polls};
+use crate::runner::results::failures::of_violation;
+use crate::runner::shrinking::{self, Budget, Small, folder_of};
+use crate::support::durations::time;
+use crate::support::invocation::command;
+use crate::support::print::text;
+use crate::support::simulate::{self, Manner};
+use crate::support::{Result, target};
+use clap::Args;
+use groundhog_reports::{Exit, Failure, count, hex};
+use groundhog_sim::explore::shrink::ShrinkError;
+use groundhog_sim::outcome::{Cut, Outcome};
+use groundhog_sim::plan::Plan;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// What the numbers mean that it ends with.
+const EXITS: &str = "\
+Exit codes: 1 the invariant is broken, by the smaller plan too, or nothing can be left out; \
+2 the call or the plan is wrong, or the plan breaks no invariant; 3 a run of the plan was cut short by a limit; \
+4 the plan, or the smaller one, does not give the same run twice, which is a defect of determinism.";
+
+#[derive(Args)]
+#[command(after_help = EXITS)]
+pub struct Arguments {
+    /// The plan that breaks an invariant.
+    plan: String,
+    /// The invariant; where it is left out the one that the plan was cut down or kept for,
+    /// else the first that the plan breaks.
+    #[arg(long, value_name = "ID", value_parser = target::invariant)]
+    invariant: Option<String>,
+    /// Real time that it may take; then the smallest plan so far is written [default: GROUNDHOG_SHRINK_TIME, or 60s]
+    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    for_time: Option<Duration>,
+    /// Write the smaller plan here; beside the plan, as PLAN-shrunk.json, where it is left out. Its timeline is
+    /// written beside it, as .txt.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    jobs: Jobs,
+    #[command(flatten)]
+    polls: Polls,
+    /// As JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Sentences of a plan that are printed at most: a plan that could not be cut down has hundreds.
+const MOST_SENTENCES: usize = 40;
+
+/// Shrinks it.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let Arguments { plan: path, json, polls: Polls { max_polls }, .. } = arguments;
+    let plan = target::plan(path)?;
+    let file = file(arguments)?;
+    // Whoever waits a minute for a plan wants to keep it.
+    let folder = folder_of(&file);
+    let held = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
+    held.map_err(|why| format!("{} cannot be written: {why}", file.display()))?;
+    signals::listen()?;
+    let stopped = |cut: &Cut| {
+        let saw = format!("its run was cut short ({cut:?}): what it breaks is not known");
+        let failure = Failure::new(Exit::Incomplete, path, saw).repeat(command(["run", path]));
+        Ok(print_failures(&[failure], *json))
+    };
+    let outcome = simulate::simulate(&plan, &Manner { max_polls: *max_polls, ..Manner::default() })?;
+    if let Some(cut) = &outcome.cut {
+        return stopped(cut);
+    }
+    let invariant = invariant(arguments, &plan, &outcome)?;
+    let time = arguments.for_time.unwrap_or_else(shrinking::time_limit);
+    let budget = Budget { time, max_polls: *max_polls, ..arguments.jobs.budget() };
+    let give_up = || {
+        text::err("error: a candidate's run does not end, and cannot be stopped: nothing is written\n");
+        Exit::Incomplete
+    };
+    let small = match shrinking::shrink(&plan, invariant, Some(outcome.fingerprint), &budget, &give_up) {
+        Ok(small) => small,
+        Err(ShrinkError::Cut(cut)) => return stopped(&cut),
+        Err(ShrinkError::Run(error)) => return Err(error.into()),
+        // The invariant was broken a moment ago.
+        Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
+            let failure = shrinking::flaky(&error).repeat(command(["run", path, "--check"]));
+            return Ok(print_failures(&[failure], *json));
+        }
+    };
+    let mut unwritten = Unwritten::default();
+    let written = unwritten.take(small.write(&file)).map(|_| file.display().to_string());
+    if *json {
+        tell_a_machine(&small, &file, written.is_some());
+    } else {
+        tell(&small, written.as_deref().unwrap_or("not written"));
+    }
+    let repeat = command(["replay", written.as_deref().unwrap_or(path)]);
+    let mut failures = vec![of_violation(&small.shrunk.violation, repeat)];
+    unwritten.tell(&mut failures);
+    Ok(print_failures(&failures, *json))
+}
+
+/// Where the smaller plan goes: neither it nor its picture takes the place of another file.
+fn file(arguments: &Arguments) -> Result<PathBuf> {
+    let is_free = |file: &Path| !file.exists() && !file.with_extension("txt").exists();
+    let Some(file) = &arguments.out else {
+        let plan = Path::new(&arguments.plan);
+        let stem = plan.file_stem().unwrap_or_default().to_string_lossy();
+        let numbered = (2..).map(|number| format!("{stem}-shrunk-{number}.json"));
+        let names = std::iter::once(format!("{stem}-shrunk.json")).chain(numbered);
+        let mut files = names.map(|name| plan.with_file_name(name));
+        return Ok(files.find(|file| is_free(file)).expect("some number is free"));
+    };
+    let what = if !is_free(file) {
+        "it or its .txt is there already; name another file"
+    } else if file.extension().is_none_or(|kind| kind != "json") {
+        "expected a file that ends with .json, as plans do"
+    } else {
+        return Ok(file.clone());
+    };
+    Err(format!("--out {}: {what}", file.display()).into())
+}
+
+/// The invariant that was asked for, or that the plan was cut down or kept for, or the first that was broken.
+fn invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Result<&'static str, String> {
+    let broken = || outcome.violations.iter().map(|violation| violation.invariant);
+    let named = |id: &String| broken().find(|invariant| invariant == id);
+    let path = &arguments.plan;
+    if let Some(asked) = &arguments.invariant {
+        return named(asked).ok_or_else(|| format!("{path} does not break {asked} in this build"));
+    }
+    let shown = plan.shows.as_ref().and_then(named).or_else(|| broken().next());
+    shown.ok_or_else(|| format!("{path} breaks no invariant in this build: there is nothing to shrink"))
+}
+
+fn tell(small: &Small, written: &str) {
+    let (width, shrunk) = (text::width(), &small.shrunk);
+    let minimal = if shrunk.one_minimal {
+        "Nothing more can be left out: without any one action, fault, node or link the invariant holds."
+    } else if signals::is_interrupted() {
+        "INTERRUPTED: more can perhaps be left out; this is as far as it came."
+    } else {
+        "The time was over: more can perhaps be left out; --for gives it more time."
+    };
+    let (line, runs, minimal) = (small.line(), count(shrunk.runs), text::wrapped(minimal, width, 0));
+    text::out(&format!("{line}, {runs} runs\n{minimal}\n\n{}", small.words(width, MOST_SENTENCES)));
+    if shrunk.holds_without_bugs == Some(true) {
+        let bugs = shrunk.plan.bugs.join(", ");
+        let holds = format!("The same plan without {bugs} does not break this invariant.");
+        text::out(&format!("\n{}\n", text::wrapped(&holds, width, 0)));
+    }
+    text::out(&format!("\nplan      {written}\n"));
+}
+
+fn tell_a_machine(small: &Small, file: &Path, written: bool) {
+    let (shrunk, violation) = (&small.shrunk, &small.shrunk.violation);
+    text::json(&serde_json::json!({
+        "invariant": violation.invariant,
+        "saw": violation.saw,
+        "at_us": violation.at.as_us(),
+        "node": violation.node,
+        "plan": file,
+        "timeline": file.with_extension("txt"),
+        "written": written,
+        "interrupted": signals::is_interrupted(),
+        "from": shrunk.from,
+        "to": shrunk.to,
+        "words": shrunk.plan.sentences(),
+        "runs": shrunk.runs,
+        "one_minimal": shrunk.one_minimal,
+        "holds_without_bugs": shrunk.holds_without_bugs,
+        "fingerprint": hex(&shrunk.fingerprint),
+        "real_time_ms": u64::try_from(small.took.as_millis()).unwrap_or(u64::MAX),
+    }));
+}

@@ -1,0 +1,260 @@
+//! A question checked against its scenario, and the scenario settings of each trial.
+
+use super::{Arguments, Ramp};
+use crate::runner::options::{Drawing, enough_seeds};
+use crate::support::Result;
+use crate::support::catalogue::{CATALOGUE, questions};
+use crate::support::scenario_file::question::Question;
+use crate::support::scenario_file::{Setting, nearest};
+use crate::support::sizing::axis::Axis;
+use crate::support::sizing::requirement::Requirement;
+use crate::support::sizing::search::{Options, PRECISION_PERCENT};
+use crate::support::target::{self, Target};
+use clap::Subcommand;
+use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
+use groundhog_sim::traffic::AMOUNT_KEYS;
+use std::path::Path;
+
+/// The only numeric key that is not in a protection's vocabulary.
+const NODES: &str = "nodes";
+
+/// How many times longer a confirmation runs, and by default how many times more seeds it has.
+const CONFIRMATION_FACTOR: u32 = 2;
+
+/// Each key that sets the duration of a steady load, with the keys that switch that load on.
+const DURATIONS: [(&str, &[&str]); 2] =
+    [("traffic.duration_ms", &AMOUNT_KEYS), ("mail.lost_for_days", &["mail.lost_per_day"])];
+
+/// The values to try, as the scenario stores them.
+pub enum Values {
+    Range { low: i64, high: i64 },
+    List(Vec<i64>),
+}
+
+/// Everything that decides which trials are run.
+pub struct Experiment<'a> {
+    /// The scenario as the command line names it.
+    pub name: &'a str,
+    pub varied: VariedKey,
+    pub values: Values,
+    pub by: Option<Axis>,
+    pub requirements: Vec<Requirement>,
+    pub show: Vec<String>,
+    pub seeds: u64,
+    pub confirm_seeds: u64,
+    pub options: Options,
+    drawing: &'a Drawing,
+    first_seed: u64,
+}
+
+impl<'a> Experiment<'a> {
+    /// Combines the command line with the scenario's own question, and rejects what cannot be run.
+    pub fn new(name: &'a str, arguments: &'a Arguments) -> Result<Self> {
+        let drawing = &arguments.drawing;
+        let question = combined_question(name, arguments)?;
+        let vary = question.vary.ok_or_else(|| {
+            format!(
+                "{name} has no question of its own: add --vary KEY=LO..HI and --require, such as 'p99<100ms'"
+            )
+        })?;
+        if vary.is_range && question.require.is_empty() {
+            return Err(
+                "a search needs --require, such as 'p99<100ms'; --vary KEY=a,b,c only measures".into()
+            );
+        }
+        if !vary.is_range
+            && (arguments.question.precision.is_some() || arguments.question.confirm_seeds.is_some())
+        {
+            return Err("--precision and --confirm-seeds apply only to a range, KEY=LO..HI".into());
+        }
+        let mut taken: Vec<String> = drawing.settings().into_iter().map(|setting| setting.key).collect();
+        for Axis { key, .. } in question.by.iter().chain([&vary]) {
+            if taken.contains(key) {
+                return Err(format!("{key} can be in only one of --vary, --by and --set").into());
+            }
+            taken.push(key.clone());
+        }
+        let seeds = question.seeds.unwrap_or(1);
+        let confirm_seeds = question.confirm_seeds.unwrap_or(seeds * CONFIRMATION_FACTOR);
+        enough_seeds(arguments.from, seeds.max(confirm_seeds).into())?;
+
+        let (varied, values) = read_values(name, arguments, &vary, question.by.as_ref())?;
+        let precision_percent = question.precision.unwrap_or(PRECISION_PERCENT);
+        Ok(Self {
+            name,
+            varied,
+            values,
+            by: question.by,
+            requirements: question.require,
+            show: question.show,
+            seeds: seeds.into(),
+            confirm_seeds: confirm_seeds.into(),
+            options: Options { precision_percent, confirm: confirm_seeds > 0 },
+            drawing,
+            first_seed: arguments.from,
+        })
+    }
+
+    /// The `--by` setting of each search.
+    pub fn cases(&self) -> Vec<Option<Setting>> {
+        cases(self.by.as_ref())
+    }
+
+    /// The scenario with the settings of one trial.
+    pub fn target(&self, settings: &[Setting]) -> Result<Target> {
+        target_with(self.name, self.drawing, settings, self.first_seed)
+    }
+
+    /// The settings that lengthen the steady loads of a trial, except those whose duration the trial itself sets.
+    pub fn longer(&self, settings: &[Setting]) -> Result<Vec<Setting>> {
+        let target = self.target(settings)?;
+        let scenario = scenario_of(&target);
+        let largest = |key: &Key| scenario.draw(key).bounds().1;
+        let mut longer = Vec::new();
+        for (path, switches) in DURATIONS {
+            let is_on = switches.iter().filter_map(|path| key_of(scenario, path)).any(|key| largest(key) > 0);
+            let is_free = settings.iter().all(|setting| setting.key != path);
+            if is_on
+                && is_free
+                && let Some(key) = key_of(scenario, path)
+            {
+                let value = largest(key).saturating_mul(CONFIRMATION_FACTOR.into()).min(*key.range.end());
+                longer.push(Setting { key: path.to_owned(), value: key.format(value) });
+            }
+        }
+        Ok(longer)
+    }
+}
+
+/// The key that `--vary` names.
+#[derive(Clone, Copy)]
+pub enum VariedKey {
+    Nodes,
+    Section(&'static Key),
+}
+
+impl VariedKey {
+    pub fn path(self) -> &'static str {
+        match self {
+            Self::Nodes => NODES,
+            Self::Section(key) => key.path,
+        }
+    }
+
+    /// A stored value as `--set` takes it.
+    pub fn format(self, value: i64) -> String {
+        match self {
+            Self::Nodes => value.to_string(),
+            Self::Section(key) => key.format(value),
+        }
+    }
+
+    /// A stored value as a JSON number.
+    pub fn number(self, value: i64) -> serde_json::Number {
+        self.format(value).parse().expect("only numeric keys are varied")
+    }
+
+    pub fn setting(self, value: i64) -> Setting {
+        Setting { key: self.path().to_owned(), value: self.format(value) }
+    }
+
+    /// The key and its value in a scenario, if that is a single number.
+    fn read(scenario: &Scenario, path: &str) -> Option<(Self, i64)> {
+        if path == NODES {
+            return Some((Self::Nodes, scenario.nodes.into()));
+        }
+        let key = key_of(scenario, path)?;
+        match (key.notation(), scenario.draw(key)) {
+            (Notation::Integer | Notation::Decimal, Draw::Fixed(value)) => Some((Self::Section(key), value)),
+            _ => None,
+        }
+    }
+}
+
+/// The options of the command line, with the scenario's `[question]` as their defaults.
+fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
+    let settings = arguments.drawing.settings();
+    let entries = || questions().iter().chain(CATALOGUE.iter());
+    let text = match entries().find(|entry| entry.name == name) {
+        Some(entry) => entry.text.to_owned(),
+        None if name.ends_with(".toml") => target::text_of(Path::new(name))?,
+        None if name == "all" || name.contains('.') => {
+            return Err(format!("{name}: expected one question, scenario or scenario file (.toml)").into());
+        }
+        None => {
+            let ramps = Ramp::augment_subcommands(clap::Command::new("size"));
+            let mut names: Vec<&str> = entries().map(|entry| entry.name).collect();
+            names.extend(ramps.get_subcommands().map(clap::Command::get_name));
+            let hint = match nearest(name, names.into_iter()) {
+                Some(near) => format!("the nearest is `{near}`"),
+                None => "see `list questions` and `list scenarios`".to_owned(),
+            };
+            return Err(format!("no question or scenario is called `{name}`; {hint}").into());
+        }
+    };
+    let mut defaults = Question::of_file(name, &text, &settings)?;
+    let given = arguments.question.clone();
+    if defaults.vary.is_none() && given.vary.is_none() {
+        // A misspelled key explains the missing question better than its absence does.
+        arguments.drawing.targets(name)?;
+    }
+    // Setting or varying the file's `by` key replaces the file's list of values.
+    let mut overridden =
+        settings.iter().map(|setting| &setting.key).chain(given.vary.iter().map(|vary| &vary.key));
+    defaults.by.take_if(|by| overridden.any(|key| *key == by.key));
+    Ok(given.or(defaults))
+}
+
+/// Has the scenario reader check every combination of values before anything runs.
+fn read_values(
+    name: &str,
+    arguments: &Arguments,
+    vary: &Axis,
+    by: Option<&Axis>,
+) -> Result<(VariedKey, Values)> {
+    let mut varied = VariedKey::Nodes;
+    let mut values = Vec::new();
+    for case in cases(by) {
+        values.clear();
+        for setting in vary.settings() {
+            let settings: Vec<Setting> = case.iter().cloned().chain([setting]).collect();
+            let target = target_with(name, &arguments.drawing, &settings, arguments.from)?;
+            let (key, value) = VariedKey::read(scenario_of(&target), &vary.key).ok_or_else(|| {
+                format!("--vary {}: expected a numeric key and numbers; --by takes any key", vary.key)
+            })?;
+            varied = key;
+            values.push(value);
+        }
+    }
+    match values[..] {
+        _ if !vary.is_range => Ok((varied, Values::List(values))),
+        [low, high] if low < high => Ok((varied, Values::Range { low, high })),
+        _ => Err(format!("--vary {}: LO must be less than HI", vary.key).into()),
+    }
+}
+
+fn cases(by: Option<&Axis>) -> Vec<Option<Setting>> {
+    by.map_or_else(|| vec![None], |by| by.settings().map(Some).collect())
+}
+
+fn target_with(name: &str, drawing: &Drawing, settings: &[Setting], seed: u64) -> Result<Target> {
+    let mut drawing = drawing.clone();
+    drawing.set.extend_from_slice(settings);
+    drawing.target(name, seed).map_err(|error| {
+        let settings: Vec<String> = settings.iter().map(assignment).collect();
+        format!("trial with {}: {error}", settings.join(" and ")).into()
+    })
+}
+
+fn scenario_of(target: &Target) -> &Scenario {
+    target.drawn().expect("a plan accepts no settings")
+}
+
+fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
+    scenario.protection.vocabulary().keys().find(|key| key.path == path)
+}
+
+/// `KEY=VALUE`.
+pub fn assignment(setting: &Setting) -> String {
+    format!("{}={}", setting.key, setting.value)
+}

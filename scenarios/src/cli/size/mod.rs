@@ -1,0 +1,116 @@
+//! `groundhog size`: finds the load that a limit sustains, or the limit that a load needs.
+//!
+//! Simulated metrics are exact, so the same command always gives the same answer.
+
+mod answer;
+mod experiment;
+mod output;
+mod summary;
+mod trials;
+
+use crate::builtin::streams::size::{custody, slot_floor};
+use crate::runner::campaign::monitor::{Limits, Monitor};
+use crate::runner::exit::{Unwritten, print_failures, taken};
+use crate::runner::options::{Drawing, Jobs, Polls};
+use crate::support::Result;
+use crate::support::print::text;
+use crate::support::scenario_file::question::Question;
+use clap::{Args, Subcommand};
+use experiment::Experiment;
+use groundhog_reports::Exit;
+use output::Results;
+use std::path::PathBuf;
+use trials::{Runner, stopped};
+
+#[derive(Args)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    subcommand_negates_reqs = true,
+    arg_required_else_help = true
+)]
+pub struct Arguments {
+    #[command(subcommand)]
+    ramp: Option<Ramp>,
+    /// A question (`groundhog list questions`), a scenario, or a scenario file (.toml)
+    #[arg(required = true)]
+    scenario: Option<String>,
+    #[command(flatten)]
+    question: Question,
+    /// The first seed of each trial
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    from: u64,
+    #[command(flatten)]
+    drawing: Drawing,
+    /// Run the scenario once and list the metrics that a requirement can name
+    #[arg(long, conflicts_with_all = ["Question", "json", "csv", "out"])]
+    metrics: bool,
+    /// Print the answer and the trials as JSON
+    #[arg(long)]
+    json: bool,
+    /// Print the trials as CSV
+    #[arg(long, conflicts_with = "json")]
+    csv: bool,
+    /// Write report.html, its charts, summary.json and trials.csv into this folder
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    jobs: Jobs,
+    #[command(flatten)]
+    polls: Polls,
+    #[command(flatten)]
+    limits: Limits,
+}
+
+/// Fixed series of runs that are compared with a formula.
+#[derive(Subcommand)]
+enum Ramp {
+    SlotFloor(slot_floor::Arguments),
+    Custody(custody::Arguments),
+}
+
+/// Runs the command.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    match (&arguments.ramp, &arguments.scenario) {
+        (Some(Ramp::SlotFloor(arguments)), _) => slot_floor::main(arguments),
+        (Some(Ramp::Custody(arguments)), _) => custody::main(arguments),
+        (None, Some(name)) if arguments.metrics => list_metrics(name, arguments),
+        (None, Some(name)) => answer(name, arguments),
+        (None, None) => unreachable!("clap requires a scenario"),
+    }
+}
+
+fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
+    let experiment = Experiment::new(name, arguments)?;
+    let folder = arguments.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
+    let is_machine_readable = arguments.json || arguments.csv;
+    let monitor = Monitor::listen(arguments.limits)?;
+    let give_up = || print_failures(&[stopped(&monitor, name)], is_machine_readable);
+    let record = monitor.during(&give_up, || Runner::new(arguments, &monitor).conduct(&experiment))?;
+
+    let mut results = Results::new(&experiment, record);
+    let mut unwritten = Unwritten::default();
+    if let Some(folder) = &folder {
+        unwritten.take(results.write(folder.path()));
+    }
+    unwritten.tell(&mut results.failures);
+    if arguments.json {
+        text::json(&summary::of_search(&results));
+    } else if arguments.csv {
+        text::out(&results.csv());
+        // The trials alone would hide the warnings.
+        text::err(results.answers_text());
+    } else {
+        text::out(&results.terminal());
+    }
+    Ok(print_failures(&results.failures, is_machine_readable))
+}
+
+fn list_metrics(name: &str, arguments: &Arguments) -> Result<Exit> {
+    let target = arguments.drawing.target(name, arguments.from)?;
+    target.draws("--from", arguments.from > 0)?;
+    let monitor = Monitor::listen(arguments.limits)?;
+    let give_up = || print_failures(&[stopped(&monitor, name)], false);
+    let (metrics, failures) = monitor.during(&give_up, || Runner::new(arguments, &monitor).sample(target));
+    text::out(&output::metrics_table(&metrics));
+    Ok(print_failures(&failures, false))
+}

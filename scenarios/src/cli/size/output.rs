@@ -1,0 +1,219 @@
+//! Presents the results of `size` on the terminal, as CSV and as an HTML report.
+
+use super::answer::{Answer, Status};
+use super::experiment::{Experiment, assignment};
+use super::summary;
+use super::trials::{Record, Series, Trial};
+use crate::support::invocation::this_call;
+use crate::support::print::text;
+use crate::support::sizing::column::{Column, Selector, Unit};
+use crate::support::sizing::metrics::{Metric, Metrics};
+use crate::support::sizing::requirement::Check;
+use crate::support::sizing::search::Phase;
+use groundhog_reports::sizing::{self as report, SearchReport};
+use groundhog_reports::{Exit, Failure, ReportError, count, csv, labelled, table, write_files};
+use std::path::Path;
+
+/// The width of a label with its indent, as in the output of `run`.
+const LABEL_WIDTH: usize = 18;
+
+/// The trials of an experiment with their interpretation.
+pub struct Results<'a> {
+    pub experiment: &'a Experiment<'a>,
+    pub checks: Vec<Check>,
+    pub columns: Vec<Column>,
+    pub searches: Vec<(Series, Answer)>,
+    pub failures: Vec<Failure>,
+}
+
+impl<'a> Results<'a> {
+    pub fn new(experiment: &'a Experiment<'a>, record: Record) -> Self {
+        let Record { checks, columns, series, mut failures } = record;
+        let mut searches = Vec::new();
+        for series in series {
+            let answer = Answer::new(experiment, &checks, &series);
+            if answer.status == Status::NonePass {
+                failures.push(Failure::new(Exit::Slow, "requirements", &answer.sentence));
+            }
+            searches.push((series, answer));
+        }
+        Self { experiment, checks, columns, searches, failures }
+    }
+
+    /// The sentences of all searches.
+    pub fn answer(&self) -> String {
+        if self.is_table_only() {
+            let keys: Vec<&str> = self.keys().collect();
+            return format!("Measurements of {} by {}.", self.experiment.name, keys.join(" and "));
+        }
+        let sentences: Vec<&str> = self.searches.iter().map(|(_, answer)| answer.sentence.as_str()).collect();
+        sentences.join(" ")
+    }
+
+    fn is_table_only(&self) -> bool {
+        self.searches
+            .iter()
+            .all(|(_, answer)| answer.status == Status::Measured && answer.details().is_empty())
+    }
+
+    /// Each answer with its details, as paragraphs.
+    pub fn answers_text(&self) -> String {
+        let width = text::width();
+        if self.is_table_only() {
+            return text::wrapped(&self.answer(), width, 0) + "\n\n";
+        }
+        let mut out = String::new();
+        for (_, answer) in &self.searches {
+            out += &text::wrapped(&answer.sentence, width, 0);
+            out.push('\n');
+            out.extend(
+                answer.details().iter().map(|(label, text)| labelled(label, text, LABEL_WIDTH, width)),
+            );
+            out.push('\n');
+        }
+        out
+    }
+
+    /// The answers, a table of trials for each search, and the repeat command.
+    pub fn terminal(&self) -> String {
+        let mut out = self.answers_text();
+        for (series, _) in self.searches.iter().filter(|(series, _)| !series.trials.is_empty()) {
+            if let Some(case) = &series.case {
+                out += &text::wrapped(&assignment(case), text::width(), 0);
+                out.push('\n');
+            }
+            out += &self.trials_table(series);
+            out.push('\n');
+        }
+        format!("{out}{:LABEL_WIDTH$}{}\n", "  repeat", this_call())
+    }
+
+    fn trials_table(&self, series: &Series) -> String {
+        let has_verdicts = !self.checks.is_empty();
+        let varied = self.experiment.varied;
+        // The answer has the full key, so the table saves the width of its section.
+        let mut head = vec![varied.path().split_once('.').map_or(varied.path(), |(_, name)| name)];
+        if has_verdicts {
+            head.push("result");
+        }
+        head.extend(self.columns.iter().map(|column| column.label.as_str()));
+        let mut trials = Vec::from_iter(&series.trials);
+        trials.sort_by_key(|trial| trial.value);
+        let mut rows = Vec::new();
+        let mut footnote = "";
+        for trial in trials {
+            let mut row = vec![varied.format(trial.value)];
+            if has_verdicts {
+                let phase = if trial.phase == Phase::Confirm { "confirm: " } else { "" };
+                row.push(format!("{phase}{}", verdict(trial)));
+            }
+            for column in &self.columns {
+                let mut cell = column.format(&trial.metrics);
+                if column.is_sparse(&trial.metrics) {
+                    cell.insert(0, '~');
+                    footnote = "  ~ fewer than ten samples are above it\n";
+                }
+                row.push(cell);
+            }
+            rows.push(row);
+        }
+        table(&head, &rows, text::width()) + footnote
+    }
+
+    /// The trials in the order in which they ran, with unrounded values.
+    pub fn csv(&self) -> String {
+        let heading = |column: &Column| match column.unit {
+            Unit::Number => column.name.clone(),
+            Unit::Percent => format!("{}_percent", column.name),
+            Unit::PerSecond => format!("{}_per_s", column.name),
+            Unit::Nanoseconds => format!("{}_ns", column.name),
+        };
+        let metrics: Vec<String> = self.columns.iter().map(heading).collect();
+        let head = self.keys().chain(["phase", "seeds", "result"]).chain(metrics.iter().map(String::as_str));
+        let mut rows = Vec::new();
+        for (series, _) in &self.searches {
+            for trial in &series.trials {
+                let phase = if trial.phase == Phase::Confirm { "confirm" } else { "search" };
+                let values = self.columns.iter().map(|column| column.value(&trial.metrics));
+                let mut row = Vec::from_iter(series.case.iter().map(|case| case.value.clone()));
+                row.push(self.experiment.varied.format(trial.value));
+                row.extend([phase.to_owned(), trial.seeds.to_string(), verdict(trial).to_owned()]);
+                row.extend(values.map(|value| value.map(|value| value.to_string()).unwrap_or_default()));
+                rows.push(row);
+            }
+        }
+        csv(&Vec::from_iter(head), &rows)
+    }
+
+    /// Writes every file of `--out`.
+    pub fn write(&self, folder: &Path) -> Result<(), ReportError> {
+        let summary = text::as_json(&summary::of_search(self));
+        write_files(folder, &[("summary.json".to_owned(), summary), ("trials.csv".to_owned(), self.csv())])?;
+        self.report().write(folder).map(drop)
+    }
+
+    fn keys(&self) -> impl Iterator<Item = &str> {
+        self.experiment.by.iter().map(|by| by.key.as_str()).chain([self.experiment.varied.path()])
+    }
+
+    fn report(&self) -> SearchReport {
+        let Experiment { name, varied, by, .. } = self.experiment;
+        let position = |value| varied.number(value).as_f64().unwrap_or_default();
+        let mut page =
+            SearchReport::new(&format!("Sizing {name}"), &self.answer(), varied.path(), &this_call());
+        page.by = by.as_ref().map(|by| by.key.clone());
+        page.metrics = self.columns.iter().map(|column| self.charted(column)).collect();
+        for Failure { exit, what, saw, .. } in &self.failures {
+            page.notes.push(format!("{} {what}: {saw}", exit.verdict()));
+        }
+        for (series, answer) in &self.searches {
+            let case =
+                series.case.as_ref().map(|case| format!(" ({})", assignment(case))).unwrap_or_default();
+            page.notes.extend(answer.details().iter().map(|(label, text)| format!("{label}{case}: {text}")));
+            let mut search = report::Search::new(series.case.as_ref().map_or("", |case| &case.value));
+            search.last_good = answer.boundary.map(|boundary| position(boundary.good));
+            search.first_bad = answer.boundary.map(|boundary| position(boundary.bad));
+            for trial in &series.trials {
+                let measured = |column: &Column| Some((column.label.clone(), column.value(&trial.metrics)?));
+                let mut point = report::Trial::new(position(trial.value), trial.passed);
+                point.is_confirmation = trial.phase == Phase::Confirm;
+                point.measured = self.columns.iter().filter_map(measured).collect();
+                search.trials.push(point);
+            }
+            page.searches.push(search);
+        }
+        page
+    }
+
+    fn charted(&self, column: &Column) -> report::Metric {
+        let unit = match column.unit {
+            Unit::Number => report::Unit::Count,
+            Unit::Percent => report::Unit::Percent,
+            Unit::PerSecond => report::Unit::PerSecond,
+            Unit::Nanoseconds => report::Unit::Nanoseconds,
+        };
+        let checks = self.checks.iter().filter(|check| check.column == *column);
+        let mut metric = report::Metric::new(&column.label, unit);
+        metric.bounds =
+            checks.map(|check| (check.requirement.text.clone(), check.requirement.threshold)).collect();
+        metric
+    }
+}
+
+fn verdict(trial: &Trial) -> &'static str {
+    if trial.passed { "pass" } else { "fail" }
+}
+
+/// Every metric that a run measured, with its value.
+pub fn metrics_table(metrics: &Metrics) -> String {
+    let row = |(name, metric): (&str, Metric)| {
+        let column = Selector { name: name.to_owned(), unit: None }.resolve(&[metrics]).ok()?;
+        let mut value = column.unit.format(Some(column.value(metrics)?));
+        if let Metric::Gauge(used) = metric {
+            value += &format!(" of {}", count(used.limit));
+        }
+        Some(vec![name.to_owned(), value])
+    };
+    let rows: Vec<_> = metrics.iter().filter_map(row).collect();
+    table(&["metric", "value"], &rows, text::width())
+}

@@ -1,0 +1,365 @@
+//! `groundhog sweep`: every crash point of a plan.
+//!
+//! Promise: what is printed as done was done, by this command or by one like it that was interrupted; a failing point is
+//! left behind as a plan that fails when it is run. A journal has the name of the sweep
+//! that it is of: the same plan, swept in the same way by the same build.
+
+mod report;
+
+use crate::cli::replay::plan_node;
+use crate::runner::campaign::monitor::{Limits, Monitor, Reason};
+use crate::runner::campaign::pool;
+use crate::runner::exit::taken;
+use crate::runner::options::{Drawing, Jobs};
+use crate::support::Result;
+use crate::support::durations::seconds;
+use crate::support::print::progress::Progress;
+use crate::support::simulate::Invariants;
+use crate::support::target::{Target, unusable};
+use clap::Args;
+use groundhog_reports::{Exit, RunFolder, count, moved};
+use groundhog_sim::explore::sweep::{self, Done, Job, MOST_DEPTH, Runner, Settings, Stopped, Survey, Tally};
+use groundhog_sim::ledger::LedgerOptions;
+use groundhog_sim::plan::{Crypto, FaultKind, Plan};
+use groundhog_sim::run::{RunError, RunOptions};
+use groundhog_sim::units::{NodeId, SimTime};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+/// Real time that one run may take, and memory that the process may hold.
+const LIMITS: Limits = Limits { run_time: Duration::from_secs(300), memory_bytes: 4 << 30 };
+
+/// Points that are explored together and written down as one part, for each thread.
+const POINTS_A_THREAD: u64 = 4;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// A scenario of the catalogue, a scenario file (.toml), a plan (.json), or one that comes along: `group-commit`,
+    /// `retirement-batch`, `custody-take`.
+    target: String,
+    /// The seed whose plan is swept; 0 where it is left out.
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    /// Sweep this node's life; every node's where none is named.
+    #[arg(long, value_name = "N")]
+    node: Vec<u16>,
+    #[command(flatten)]
+    drawing: Drawing,
+    /// Check only invariants of one kind.
+    #[arg(long, value_enum, default_value_t)]
+    invariants: Invariants,
+    /// How deep recoveries are swept: 0 for not at all, 2 for the recovery from the recovery.
+    #[arg(long, value_name = "N", default_value_t = MOST_DEPTH, value_parser = clap::value_parser!(u8).range(0..=i64::from(MOST_DEPTH)))]
+    depth: u8,
+    /// First deaths from this simulated time on, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    from: Option<u64>,
+    /// First deaths before this simulated time, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    until: Option<u64>,
+    /// Downtime after each crash, in simulated microseconds.
+    #[arg(long, value_name = "US", hide = true, default_value_t = sweep::DOWN_US, value_parser = clap::value_parser!(u64).range(..=3_600_000_000))]
+    down_us: u64,
+    /// Maximum number of disk images to run for one crash.
+    #[arg(long, value_name = "N", hide = true, default_value_t = sweep::MOST_IMAGES as u32, value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
+    most_images: u32,
+    /// Stop at the first run that breaks an invariant, instead of counting on.
+    #[arg(long)]
+    first: bool,
+    /// Leave failing plans as they are; else the first failing one of each cause is cut down to what it needs.
+    #[arg(long)]
+    no_shrink: bool,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// The folder of failing plans and of the journal, by which an interrupted sweep goes on when it is started again;
+    /// out/sweep-... where it is left out.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// A sweep: what is swept, and what was done.
+struct Sweep<'a> {
+    arguments: &'a Arguments,
+    target: Target,
+    plan: Plan,
+    settings: Settings,
+    folder: RunFolder,
+    journal: PathBuf,
+    began: Instant,
+    monitor: Monitor,
+    progress: Progress,
+    known: Mutex<Known>,
+}
+
+/// What was done.
+#[derive(Clone, Debug, Default)]
+struct Known {
+    survey: Survey,
+    tally: Tally,
+    /// Points done, and of these done by an earlier command.
+    points: u64,
+    resumed: u64,
+    /// Runs of this command, and those of them that broke an invariant.
+    runs: u64,
+    broken: u64,
+    stopped: Option<Stopped>,
+    /// Why the journal could not be written, which ends a sweep.
+    unwritten: Option<String>,
+}
+
+/// Sweeps.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let sweep = Sweep::new(arguments)?;
+    let give_up = || {
+        sweep.progress.finish();
+        sweep.finish(Some(&sweep.monitor.reason().unwrap_or(Reason::Stuck)), None)
+    };
+    let is_whole = sweep.monitor.during(&give_up, || sweep.all())?;
+    sweep.progress.finish();
+    let reason = sweep.monitor.reason();
+    let shrinks = reason.is_none() && !arguments.no_shrink;
+    let exit = sweep.finish(reason.as_ref(), shrinks.then_some(&give_up));
+    if is_whole {
+        // Only now is everything that was found in a file of its own. A journal that stays is gone on with, to the same result.
+        let _ = fs::remove_file(&sweep.journal);
+    }
+    Ok(exit)
+}
+
+impl<'a> Sweep<'a> {
+    fn new(arguments: &'a Arguments) -> Result<Self> {
+        let (drawing, seed) = (&arguments.drawing, arguments.seed.unwrap_or(0));
+        let target = drawing.target(&arguments.target, seed)?;
+        target.draws("--seed", arguments.seed.is_some())?;
+        // Replaces what thousands of runs would do again and again, and changes no verdict.
+        let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, &drawing.bug) };
+        let nodes: BTreeSet<NodeId> =
+            arguments.node.iter().map(|node| plan_node(&plan, *node)).collect::<Result<_, _>>()?;
+        let at = |us: Option<u64>, none| SimTime(us.map_or(none, |us| us.saturating_mul(1_000)));
+        let settings = Settings {
+            nodes: nodes.into_iter().collect(),
+            depth: arguments.depth,
+            within: at(arguments.from, 0)..at(arguments.until, u64::MAX),
+            most_images: arguments.most_images as usize,
+        };
+        // An interrupted sweep goes on in its folder.
+        let usual = || PathBuf::from("out").join(format!("sweep-{}-{}", plan.scenario, plan.seed));
+        let name = journal_name(&plan, &settings, arguments);
+        let folder = taken(&arguments.out.clone().unwrap_or_else(usual), Some(&name))?;
+        let journal = folder.path().join(name);
+        if let (false, Some(earlier)) = (journal.exists(), moved(&journal)) {
+            std::fs::rename(earlier, &journal).map_err(unusable(&journal))?;
+        }
+        let (began, monitor) = (Instant::now(), Monitor::listen(LIMITS)?);
+        let (progress, known) = (Progress::new(None, "runs"), Mutex::default());
+        Ok(Self { arguments, target, plan, settings, folder, journal, began, monitor, progress, known })
+    }
+
+    /// Applies `--down-us` to the crashes that the sweep added to `struck`. They have the highest fault ids.
+    fn with_downtime(&self, mut struck: Plan) -> Plan {
+        let last_planned = self.plan.faults.iter().map(|fault| fault.id).max();
+        for fault in struck.faults.iter_mut().filter(|fault| Some(fault.id) > last_planned) {
+            if let FaultKind::Crash { down_us, .. } = &mut fault.kind {
+                *down_us = self.arguments.down_us;
+            }
+        }
+        struck
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().expect("nobody panics while holding it")
+    }
+
+    /// Sweeps part by part, each written down once it is done. Gives whether all was swept.
+    fn all(&self) -> Result<bool> {
+        let survey = match Survey::of(&self.plan, &self.settings, &mut &*self) {
+            Ok(survey) => survey,
+            Err(stopped) => {
+                self.known().stopped = Some(stopped);
+                return Ok(false);
+            }
+        };
+        self.known().survey.clone_from(&survey);
+        if self.arguments.first && !survey.broken.is_empty() {
+            return Ok(false);
+        }
+        if survey.points() == 0 {
+            return Err(self.nothing_to_sweep().into());
+        }
+        let (journal, done) = opened(&self.journal).map_err(unusable(&self.journal))?;
+        // Parts are done in order.
+        let mut done_until = BTreeMap::new();
+        for part in done {
+            done_until.insert(part.node, part.points.end);
+            self.known().add(part);
+        }
+        let resumed = self.known().points;
+        self.known().resumed = resumed;
+        let points_a_part = POINTS_A_THREAD * self.arguments.jobs.threads() as u64;
+        for node in &survey.nodes {
+            let mut from = done_until.get(&node.node).copied().unwrap_or(node.points.start);
+            while from < node.points.end {
+                let points = from..node.points.end.min(from + points_a_part);
+                from = points.end;
+                if !self.part(&survey, node.node, points, &journal) {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Sweeps one part and writes it down. Gives whether the sweep goes on.
+    fn part(&self, survey: &Survey, node: NodeId, points: Range<u64>, journal: &File) -> bool {
+        let (tally, stopped) =
+            sweep::explore(&self.plan, survey, &self.settings, node, points.clone(), &mut &*self);
+        if stopped.is_some() {
+            // Counts of half a part would be counted again when it is gone on with; what was found is told.
+            self.known().tally.add(Tally { levels: Vec::new(), ..tally });
+            self.known().stopped = stopped;
+            return false;
+        }
+        let part = Part { node, points, tally };
+        let written = write_down(journal, &part);
+        let mut known = self.known();
+        known.add(part);
+        known.unwritten = written.err().map(|error| error.to_string());
+        let broken = match known.broken {
+            0 => String::new(),
+            broken => format!(", {broken} runs broke an invariant"),
+        };
+        let points = format!("{} of {} points{broken}", count(known.points), count(survey.points()));
+        self.progress.at(known.runs, &points);
+        known.unwritten.is_none()
+    }
+
+    /// A sweep of nothing would hold whatever the engine does.
+    fn nothing_to_sweep(&self) -> String {
+        let within = &self.settings.within;
+        let until =
+            if within.end == SimTime(u64::MAX) { "the end".to_owned() } else { within.end.to_string() };
+        let (scenario, from) = (self.target.scenario(), within.start);
+        let end = SimTime(self.plan.end_us.saturating_mul(1_000));
+        let advice = "ask for other --from, --until or --node";
+        format!("{scenario} has no crash point from {from} until {until}: its plan ends at {end}; {advice}")
+    }
+}
+
+impl Known {
+    fn add(&mut self, part: Part) {
+        self.points += part.points.end - part.points.start;
+        self.tally.add(part.tally);
+    }
+}
+
+/// Runs of a sweep on all cores.
+impl Runner for &Sweep<'_> {
+    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<Done, RunError>>> {
+        if self.arguments.first && self.known().broken > 0 {
+            return None;
+        }
+        let work = |worker, job: &Job| {
+            // Nobody asks for the fingerprint of one of thousands of runs.
+            let invariants = self.arguments.invariants.selection();
+            let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
+            let options =
+                RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
+            self.monitor.run(worker, 0, job.plan.seed, || job.run(options))
+        };
+        let mut all = Vec::with_capacity(jobs.len());
+        let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
+        let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
+        pool::run(self.arguments.jobs.threads(), jobs, work, |_, done| all.push(done));
+        if self.monitor.is_stopped() {
+            return None;
+        }
+        let mut known = self.known();
+        known.runs += all.len() as u64;
+        let broken = all.iter().flatten().filter(|done| !done.violations.is_empty());
+        known.broken += broken.count() as u64;
+        Some(all)
+    }
+}
+
+/// One part that is done.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Part {
+    /// Whose life.
+    pub node: NodeId,
+    /// Its points, by number.
+    pub points: Range<u64>,
+    /// What came of them.
+    pub tally: Tally,
+}
+
+/// The file of the journal of a sweep: it names the plan, what of it is swept, which invariants are asked, and the program.
+fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> String {
+    let mut hash = Sha256::new_with_prefix(b"groundhog sweep\0");
+    hash.update(plan.to_json());
+    hash.update(format!("{settings:?} {:?} {}", arguments.invariants, arguments.down_us));
+    // Another build may do other things; where the system does not say what the program is, its version has to do.
+    let program = crate::runner::campaign::executable::path().and_then(fs::metadata);
+    let built = program.and_then(|program| Ok((program.len(), program.modified()?)));
+    if let Ok((length, modified)) = built {
+        let age = modified.duration_since(UNIX_EPOCH).unwrap_or_default();
+        hash.update(format!("{length} {}", age.as_nanos()));
+    }
+    hash.update(env!("CARGO_PKG_VERSION"));
+    format!("sweep-{}.journal", groundhog_reports::hex(&hash.finalize()[..8]))
+}
+
+/// Opens a journal, or begins one. Gives what was done already.
+fn opened(path: &Path) -> io::Result<(File, Vec<Part>)> {
+    let file = OpenOptions::new().create(true).append(true).open(path)?;
+    let (text, mut parts, mut length) = (fs::read(path)?, Vec::new(), 0);
+    for line in text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
+        let Ok(part) = serde_json::from_slice(line) else { break };
+        parts.push(part);
+        length += line.len();
+    }
+    file.set_len(length as u64)?;
+    Ok((file, parts))
+}
+
+fn write_down(mut journal: &File, part: &Part) -> io::Result<()> {
+    journal.write_all((serde_json::to_string(part)? + "\n").as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn part(from: u64) -> Part {
+        Part { node: NodeId(3), points: from..from + 4, tally: Tally::default() }
+    }
+
+    #[test]
+    fn what_was_written_is_read_back_and_gone_on_with_and_a_torn_line_is_written_over() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("a.journal");
+        let (first, none) = opened(&path).expect("a journal");
+        assert!(none.is_empty());
+        for from in [0, 4, 8] {
+            write_down(&first, &part(from)).expect("written");
+        }
+        drop(first);
+        let text = fs::read_to_string(&path).expect("text");
+        for torn in [&text[..text.len() - 3], &text[..text.len() - 1]] {
+            fs::write(&path, torn).expect("written");
+            let (again, parts) = opened(&path).expect("a journal");
+            assert_eq!(parts, [part(0), part(4)]);
+            write_down(&again, &part(8)).expect("written");
+            assert_eq!(fs::read_to_string(&path).expect("text"), text);
+        }
+    }
+}

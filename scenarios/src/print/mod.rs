@@ -1,7 +1,0 @@
-//! What a person sees, apart from what is decided.
-
-pub mod columns;
-pub mod escape;
-pub mod github;
-pub mod progress;
-pub mod text;

@@ -1,0 +1,100 @@
+//! Measures this machine's disk and CPU primitives and turns them into a machine profile.
+//!
+//! No protection engine runs here, so comparing a simulation with the real engine is an independent test of the profile.
+
+mod cpu;
+mod fit;
+mod probe;
+mod simulated;
+
+pub use simulated::SimulatedMachine;
+
+use crate::support::print::progress::Progress;
+use crate::support::print::text;
+use crate::support::scenario_file::Setting;
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::native::NativeMachine;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// Gives 1,024 samples of each kind of flush, which is enough for a p99.
+pub const DEFAULT_ROUNDS: u32 = 32;
+
+/// Values of keys in `[machines]`.
+#[derive(Clone, Debug, Default, serde::Serialize)]
+pub struct MachineProfile(BTreeMap<String, u64>);
+
+impl MachineProfile {
+    fn set(&mut self, key: &str, value: u64) {
+        self.0.insert(key.to_owned(), value);
+    }
+
+    /// Sets a key in microseconds, to at least 1 because 0 would mean unset.
+    fn set_us(&mut self, key: &str, ns: u64) {
+        self.set(key, ((ns + 500) / 1_000).max(1));
+    }
+
+    /// The profile as settings of a scenario.
+    pub fn settings(&self) -> Vec<Setting> {
+        self.0
+            .iter()
+            .map(|(key, value)| Setting { key: format!("machines.{key}"), value: value.to_string() })
+            .collect()
+    }
+
+    /// The profile as a file that starts with a one-line comment.
+    pub fn to_toml(&self, comment: &str) -> String {
+        let comment = comment.replace(char::is_control, " ");
+        let keys: String = self.0.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
+        format!("# {comment}\nformat = 1\n\n[machines]\n{keys}")
+    }
+}
+
+/// Calibrates in an empty directory, which the caller removes.
+///
+/// # Errors
+/// If a disk operation fails, a measurement is outside the range of its key, or `stop` is set.
+pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Result<MachineProfile> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let host = runtime.block_on(async { NativeMachine::new(directory) })?.host();
+    let progress = Progress::new(Some(rounds.into()), "rounds");
+    let stop = Arc::clone(stop);
+    // An engine runs on a worker thread, which is woken differently from the thread that calls `block_on`.
+    let measuring = runtime.spawn(async move {
+        let mut probe = probe::DiskProbe::new(host, DiskPath::root());
+        let mut samples = probe::DiskSamples::default();
+        for _ in 0..rounds {
+            if stop.load(Ordering::Relaxed) {
+                return Result::Err("the calibration was interrupted".into());
+            }
+            probe.round(&mut samples).await?;
+            progress.step(|| 0);
+        }
+        // Last, because freeing inodes and blocks slows later operations on some file systems.
+        samples.replace_ns = probe.replace().await?;
+        Ok(samples)
+    });
+    let mut profile = fit::disk_profile(&runtime.block_on(measuring)??)?;
+    cpu::measure(&mut profile);
+    SimulatedMachine::new(&profile.settings())
+        .map_err(|error| format!("this machine is too slow to simulate: {error}"))?;
+    Ok(profile)
+}
+
+/// The nearest-rank percentile of at least one sample.
+pub fn percentile_of(samples: &[u64], percent: usize) -> u64 {
+    let mut sorted = samples.to_vec();
+    sorted.sort_unstable();
+    sorted[(sorted.len() * percent).div_ceil(100).saturating_sub(1)]
+}
+
+/// Warns if real times are inflated by a build without full optimisation.
+pub fn warn_of_debug_build() {
+    if cfg!(debug_assertions) {
+        text::err("warning: this is a debug build; use --release for representative times\n");
+    }
+}

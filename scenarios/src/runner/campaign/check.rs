@@ -1,0 +1,346 @@
+//! The same plan in another process, and what the two runs do not share.
+//!
+//! Promise: runs are compared over everything, their events and every figure of their outcomes. Where events differ, the
+//! first that does is named, of two runs that were compared event by event while both went on: what makes runs differ may
+//! make them differ otherwise each time. The other process is told everything that its outcome depends on, and ends with
+//! whoever asked. Of an event that differs both sides are told, and time, node and task, each once where the two sides agree.
+
+use super::monitor::LOOK_EVERY;
+use crate::support::print::text::id;
+use crate::support::simulate::{self, Invariants, Manner};
+use crate::support::{Result, target};
+use clap::Args;
+use groundhog_reports::{Exit, Failure, count, hex};
+use groundhog_sim::figures::{Unlike, first_unlike};
+use groundhog_sim::ledger::compare::{Divergence, Lockstep, RecordedEvent, first_unlike_interval};
+use groundhog_sim::ledger::names::without_time_and_place;
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::Plant;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
+use std::path::Path;
+use std::process::{Child, ChildStdin, Command, Output, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+
+/// Pairs of runs that are compared event by event, at most, until one pair differs.
+const MOST_PAIRS: u32 = 5;
+
+/// What the other process is told on its command line; the plan comes on its standard input.
+#[derive(Args)]
+pub struct Arguments {
+    /// Say every event as it happens, and not the outcome.
+    #[arg(long)]
+    events: bool,
+    #[arg(long)]
+    max_polls: u64,
+    #[arg(long, value_enum)]
+    invariants: Invariants,
+    #[arg(long, value_parser = target::plant)]
+    plant: Option<Plant>,
+}
+
+/// What it says of its run.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Said {
+    Outcome { fingerprint: String, checkpoints: Vec<[u8; 8]>, figures: BTreeMap<String, String> },
+    Failed(String),
+}
+
+/// Runs `plan`, whose run here gave `outcome`, in another process and says what the two do not share.
+///
+/// # Errors
+/// When that process cannot be started or says something else.
+pub fn again(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Option<Failure>> {
+    let program = super::executable::path()?;
+    let (process, input) = started(&program, plan, manner, false)?;
+    let output = heard(process, input, &manner.stop)?;
+    let whose = whose(plan);
+    let (fingerprint, checkpoints, figures) = match records(&output.stdout[..]).last() {
+        Some(Said::Outcome { fingerprint, checkpoints, figures }) => (fingerprint, checkpoints, figures),
+        Some(Said::Failed(there)) => return Ok(Some(of_outcome(&whose, there))),
+        None => return Err(answered(&output.status, String::from_utf8_lossy(&output.stderr).trim())),
+    };
+    if fingerprint == hex(&outcome.fingerprint) {
+        return Ok(first_unlike(&outcome.values(), &figures).map(|unlike| of_figure(&whose, unlike)));
+    }
+    for _ in 0..MOST_PAIRS {
+        let difference = event_by_event(&program, plan, manner)?;
+        if difference.is_some() || manner.stop.load(Ordering::Relaxed) {
+            return Ok(difference);
+        }
+    }
+    // Equal checkpoints and unlike fingerprints cannot be: the last checkpoint covers every event.
+    let among = first_unlike_interval(&outcome.checkpoints, &checkpoints).unwrap_or(0..outcome.events);
+    let among = format!("events {} to {}", count(among.start), count(among.end.saturating_sub(1)));
+    let failure = not_the_same(format!("{whose}, now and then"))
+        .detail("first", format!("{among} hold the first that differed in two runs"))
+        .detail("then", format!("{MOST_PAIRS} pairs of runs, compared event by event, were equal"));
+    Ok(Some(failure))
+}
+
+/// What the process says, which ends early when its input is closed: once everything is told to stop.
+fn heard(process: Child, input: ChildStdin, stop: &AtomicBool) -> io::Result<Output> {
+    std::thread::scope(|scope| {
+        let (hearing, is_over) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            let _open = input;
+            while !stop.load(Ordering::Relaxed)
+                && is_over.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout)
+            {}
+        });
+        let _hearing = hearing;
+        process.wait_with_output()
+    })
+}
+
+/// The records that the other process wrote. Node code shares its standard output and may leave a line unfinished, so a
+/// record is the end of a line, and all other output is skipped.
+fn records<T: DeserializeOwned>(output: impl BufRead) -> impl Iterator<Item = T> {
+    output.split(b'\n').map_while(io::Result::ok).filter_map(|line| {
+        let mut starts = (0..line.len()).filter(|start| line[*start] == b'{');
+        starts.find_map(|start| serde_json::from_slice(&line[start..]).ok())
+    })
+}
+
+/// Writes a record in one piece, so that output of node code cannot end up inside it.
+fn write_record(output: &mut impl Write, record: &impl Serialize) -> io::Result<()> {
+    let mut line = serde_json::to_vec(record)?;
+    line.push(b'\n');
+    output.write_all(&line)
+}
+
+fn whose(plan: &Plan) -> String {
+    format!("{} seed {}", plan.scenario, plan.seed)
+}
+
+fn answered(status: &std::process::ExitStatus, said: &str) -> io::Error {
+    io::Error::other(format!("the second run's process answered {status}: {said}"))
+}
+
+/// Runs the plan here and in another process of `program`, which is this command or another version of it, and compares the two
+/// while they go on; `None` when they are equal, or when this run was interrupted.
+///
+/// # Errors
+/// When that process cannot be started or says something else.
+pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Result<Option<Failure>> {
+    let (mut process, input) = started(program, plan, manner, true)?;
+    let events =
+        records::<RecordedEvent>(BufReader::new(process.stdout.take().expect("its output is piped")));
+    let (asked, enough) = (Arc::clone(&manner.stop), Arc::new(AtomicBool::new(false)));
+    let here = Manner { stop: Arc::clone(&enough), ..manner.clone() };
+    let run = simulate::gather(plan, &here, Lockstep::beside(events), move |lockstep, line| {
+        if !lockstep.event(line) || asked.load(Ordering::Relaxed) {
+            enough.store(true, Ordering::Relaxed);
+        }
+    });
+    // Where it said no more, its run was over, or it is itself.
+    let mut said_all = false;
+    let difference = match run {
+        _ if manner.stop.load(Ordering::Relaxed) => None,
+        Ok((_, lockstep)) => lockstep.end().map(|divergence| {
+            said_all = divergence.right.is_none();
+            of_event(&whose(plan), &divergence)
+        }),
+        Err(error) => Some(of_outcome(&whose(plan), error.to_string())),
+    };
+    if !said_all {
+        process.kill()?;
+    }
+    let status = process.wait()?;
+    drop(input);
+    if said_all && !status.success() {
+        return Err(answered(&status, "it may not know this plan"));
+    }
+    Ok(difference)
+}
+
+/// The process, and the input that ends it when it is closed.
+fn started(program: &Path, plan: &Plan, manner: &Manner, events: bool) -> io::Result<(Child, ChildStdin)> {
+    let mut command = Command::new(program);
+    let polls = manner.max_polls.to_string();
+    command.args(["say-checkpoints", "--max-polls", &polls, "--invariants", &id(&manner.invariants)]);
+    command.args(manner.plant.iter().flat_map(|plant| ["--plant", plant.id()]));
+    // Nobody would read what it says beside its events before it ends.
+    command.args(events.then_some("--events"));
+    command.stderr(if events { Stdio::null() } else { Stdio::piped() });
+    // A signal to the group ends whoever asks in good order, and this one by its closed input.
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
+    let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let mut input = process.stdin.take().expect("its input is piped");
+    // The program may be an earlier release, which rejects this field.
+    let mut plan = plan.clone();
+    plan.clear_adjustments();
+    // The other process reads its one line before it says anything.
+    serde_json::to_writer(&mut input, &plan)?;
+    input.write_all(b"\n")?;
+    Ok((process, input))
+}
+
+/// Runs the plan on the standard input and says what was asked: this is the other process.
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    let mut plan = String::new();
+    io::stdin().lock().read_line(&mut plan)?;
+    let plan = Plan::from_json(&plan)?;
+    // The input is held open by whoever asked: once it closes nobody listens, and a run that hangs must not outlive them.
+    let listen = || {
+        let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
+        std::process::exit(Exit::Incomplete.code().into());
+    };
+    std::thread::Builder::new().name("groundhog-asked".to_owned()).spawn(listen)?;
+    let Arguments { events, max_polls, invariants, plant } = *arguments;
+    let manner = Manner { invariants, max_polls, plant, ..Manner::default() };
+    let mut output = BufWriter::new(io::stdout());
+    if events {
+        let stop = Arc::clone(&manner.stop);
+        // A run that fails has said its last event.
+        let _ = simulate::gather(&plan, &manner, output, move |output, line| {
+            if write_record(output, &RecordedEvent::of(line)).is_err() {
+                // Whoever asked has heard enough.
+                stop.store(true, Ordering::Relaxed);
+            }
+        });
+        return Ok(Exit::Passed);
+    }
+    let said = simulate::simulate(&plan, &manner).map_or_else(
+        |error| Said::Failed(error.to_string()),
+        |outcome| Said::Outcome {
+            fingerprint: hex(&outcome.fingerprint),
+            figures: outcome.values(),
+            checkpoints: outcome.checkpoints,
+        },
+    );
+    write_record(&mut output, &said)?;
+    Ok(Exit::Passed)
+}
+
+/// That two runs of one plan are not the same.
+pub fn not_the_same(saw: String) -> Failure {
+    Failure::new(Exit::NotDeterministic, "not deterministic", saw)
+}
+
+/// The run here has an outcome, and of the other there is only what the simulator said. `whose` names the plan.
+fn of_outcome(whose: &str, there: String) -> Failure {
+    let failure = not_the_same(format!("{whose}, only one run has an outcome"));
+    failure.detail("here", "an outcome").detail("there", there)
+}
+
+/// Every event is the same, and a figure is not: the ledger counts what no event says.
+fn of_figure(whose: &str, Unlike { name, left, right }: Unlike) -> Failure {
+    let value = |value: Option<String>| value.unwrap_or_else(|| "nothing".to_owned());
+    let saw = format!("{whose}: equal events, unlike figures");
+    let failure = Failure::new(Exit::NotDeterministic, "defect of the ledger", saw);
+    failure.detail("figure", name).detail("here", value(left)).detail("there", value(right))
+}
+
+/// Says in a word where an event stands.
+type Place<'p> = &'p dyn Fn(&RecordedEvent) -> String;
+
+/// This event is not the same, and none before it differs.
+fn of_event(whose: &str, Divergence { index, left, right }: &Divergence) -> Failure {
+    let mut failure = not_the_same(format!("{whose}, at event {}", count(*index)));
+    // To the nanosecond: less would hide where two runs part.
+    let time =
+        |event: &RecordedEvent| format!("{}.{:09} s", event.at.0 / 1_000_000_000, event.at.0 % 1_000_000_000);
+    let node = |event: &RecordedEvent| match (event.node, event.life) {
+        (Some(node), Some(life)) => format!("{}, life {}", node.0, life.0),
+        (Some(node), None) => node.0.to_string(),
+        (None, _) => "none".to_owned(),
+    };
+    let task = |event: &RecordedEvent| event.task.clone();
+    let places: [(_, _, Place<'_>); 3] =
+        [("time", "time there", &time), ("node", "node there", &node), ("task", "task there", &task)];
+    for (label, label_there, place) in places {
+        failure = match (left.as_ref().map(place), right.as_ref().map(place)) {
+            (Some(here), Some(there)) if here != there => {
+                failure.detail(label, here).detail(label_there, there)
+            }
+            (Some(one), _) | (None, Some(one)) => failure.detail(label, one),
+            (None, None) => failure,
+        };
+    }
+    let line = |event: &Option<RecordedEvent>| {
+        let line = event.as_ref().map(|event| without_time_and_place(&event.line).to_owned());
+        line.unwrap_or_else(|| "nothing: the run was over".to_owned())
+    };
+    failure = failure.detail("here", line(left)).detail("there", line(right));
+    let (Some(left), Some(right)) = (left, right) else { return failure };
+    if without_time_and_place(&left.line) != without_time_and_place(&right.line) {
+        return failure;
+    }
+    let same = left.encoded.iter().zip(&right.encoded).take_while(|(left, right)| left == right).count();
+    let byte = |event: &RecordedEvent| {
+        event.encoded.get(same).map_or_else(|| "none".to_owned(), |byte| format!("{byte:02x}"))
+    };
+    let words = format!("the first unlike one is byte {same}: {} here, {} there", byte(left), byte(right));
+    failure.detail("bytes", words)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use groundhog_sim::units::{Life, NodeId, SimTime};
+
+    fn recorded(at: u64, text: &str, encoded: &[u8]) -> RecordedEvent {
+        RecordedEvent {
+            index: 2_314,
+            at: SimTime(at),
+            node: Some(NodeId(3)),
+            life: Some(Life(1)),
+            task: "sender of application".to_owned(),
+            encoded: encoded.to_vec(),
+            line: format!("{:>4}.{:06} s n3.1    {text}", at / 1_000_000_000, at / 1_000 % 1_000_000),
+        }
+    }
+
+    fn told(left: Option<RecordedEvent>, right: Option<RecordedEvent>) -> Vec<(&'static str, String)> {
+        let failure = of_event("crash-mid-batch seed 7", &Divergence { index: 2_314, left, right });
+        assert_eq!((failure.exit, failure.what.as_str()), (Exit::NotDeterministic, "not deterministic"));
+        assert_eq!(failure.saw, "crash-mid-batch seed 7, at event 2,314");
+        failure.details
+    }
+
+    fn expected(details: &[(&'static str, &str)]) -> Vec<(&'static str, String)> {
+        details.iter().map(|(label, text)| (*label, (*text).to_owned())).collect()
+    }
+
+    #[test]
+    fn an_event_is_told_with_what_both_sides_share_said_once() {
+        let one = recorded(412_345_678, "send  one", &[1, 2]);
+        let same = [("time", "0.412345678 s"), ("node", "3, life 1"), ("task", "sender of application")];
+        let other = recorded(412_345_678, "send  other", &[1, 3]);
+        let sides = [("here", "send  one"), ("there", "send  other")];
+        assert_eq!(told(Some(one.clone()), Some(other)), expected(&[&same[..], &sides].concat()));
+        let over = [("here", "send  one"), ("there", "nothing: the run was over")];
+        assert_eq!(told(Some(one.clone()), None), expected(&[&same[..], &over].concat()));
+        let mut later = recorded(500_000_000, "send  one", &[1, 3]);
+        later.task = "reader of control from node 2".to_owned();
+        assert_eq!(
+            told(Some(one), Some(later)),
+            expected(&[
+                ("time", "0.412345678 s"),
+                ("time there", "0.500000000 s"),
+                ("node", "3, life 1"),
+                ("task", "sender of application"),
+                ("task there", "reader of control from node 2"),
+                ("here", "send  one"),
+                ("there", "send  one"),
+                ("bytes", "the first unlike one is byte 1: 02 here, 03 there"),
+            ])
+        );
+    }
+
+    #[test]
+    fn a_figure_is_named_with_both_values_and_is_a_defect_of_the_ledger() {
+        let unlike = Unlike { name: "messages intended".to_owned(), left: Some("3".to_owned()), right: None };
+        let failure = of_figure("a seed 1", unlike);
+        assert_eq!(failure.what, "defect of the ledger");
+        let details = expected(&[("figure", "messages intended"), ("here", "3"), ("there", "nothing")]);
+        assert_eq!(failure.details, details);
+    }
+}

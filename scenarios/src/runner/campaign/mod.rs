@@ -1,0 +1,206 @@
+//! Many seeds of one target or several: which there are, running them on all cores, and what came of them.
+
+pub mod check;
+pub mod executable;
+pub mod monitor;
+pub mod pool;
+pub mod series;
+pub mod signals;
+pub mod tally;
+
+use crate::support::simulate::{self, Manner};
+use crate::support::target::Target;
+use groundhog_engine::bugs::Bug;
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::executor;
+use groundhog_sim::outcome::{Cut, Outcome};
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::RunError;
+use monitor::{Monitor, Reason};
+use std::any::Any;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tally::Tally;
+
+/// Runs at the same time where nobody says how many: one a core.
+pub fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
+}
+
+/// What is run, and how.
+pub struct Campaign {
+    /// What plans come from.
+    pub targets: Vec<Target>,
+    /// Injected bugs switched on.
+    pub bugs: Vec<Bug>,
+    /// Threads.
+    pub jobs: usize,
+    /// How each plan is run.
+    pub manner: Manner,
+    /// Of each target one seed in so many is run again in another process.
+    pub check_every: Option<u64>,
+}
+
+/// What came of one run: an outcome, and where a second run of the plan parted from it. There is none where what was asked for cannot
+/// be run, or Groundhog failed.
+pub type Ended = Result<(Outcome, Option<Failure>), Box<Failure>>;
+
+/// Why a run was cut short that was told to stop: the monitor knows it.
+fn told_by(monitor: &Monitor) -> Cut {
+    match monitor.reason() {
+        Some(Reason::Memory { limit_bytes, .. }) => Cut::Memory { limit_bytes },
+        Some(Reason::RunTime { limit, .. }) => {
+            Cut::Watchdog { limit_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX) }
+        }
+        _ => Cut::Interrupted,
+    }
+}
+
+/// Reports a panic outside the simulation, such as in a protection's plan generator, as the failure of one seed.
+fn panic_failure(scenario: &str, seed: u64, panic: &(dyn Any + Send)) -> Failure {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
+    let saw = format!("seed {seed} of {scenario} panicked outside the simulation: {message}");
+    Failure::new(Exit::Incomplete, "groundhog itself", saw)
+}
+
+/// Without madsim, third-party code can read real time and entropy unnoticed. In that case the first call prints a note and
+/// returns true, so that one run is checked for determinism.
+fn claim_portable_check() -> bool {
+    static CLAIMED: AtomicBool = AtomicBool::new(false);
+    if executor::INTERCEPTS_STD
+        || crate::support::registration::BROUGHT.get().is_none()
+        || CLAIMED.swap(true, Ordering::Relaxed)
+    {
+        return false;
+    }
+    crate::support::print::text::err(
+        "note: without --cfg madsim, std clocks and entropy are real; checking one seed for determinism\n",
+    );
+    true
+}
+
+impl Campaign {
+    /// Makes these runs, each a seed and a target, and says whether any of it was cut short: a limit that is hit once all runs are
+    /// done cuts nothing. `progress` is told after each run. The tally is behind a lock so that the monitor can print what was
+    /// done when it has to end the process.
+    pub fn run(
+        &self,
+        runs: impl Iterator<Item = (u64, usize)> + Send,
+        tally: &Mutex<Tally>,
+        monitor: &Monitor,
+        progress: impl Fn() + Sync,
+    ) -> bool {
+        let cut_short = AtomicBool::new(false);
+        let is_stopped = || {
+            let is_stopped = self.manner.stop.load(Ordering::Relaxed);
+            cut_short.fetch_or(is_stopped, Ordering::Relaxed);
+            is_stopped
+        };
+        // Gives nothing where there was no time for a run, or not for all of it: that says nothing of the seed.
+        let run_seed = |worker, seed: u64, target: usize| {
+            if is_stopped() {
+                return None;
+            }
+            let plan = self.targets[target].plan(seed, &self.bugs);
+            let mut ended = monitor.run(worker, target, plan.seed, || self.one(target, &plan));
+            if let Ok((outcome, _)) = &mut ended
+                && outcome.cut == Some(Cut::Interrupted)
+            {
+                cut_short.store(true, Ordering::Relaxed);
+                if !monitor.is_stopped() {
+                    return None;
+                }
+                outcome.cut = Some(told_by(monitor));
+            }
+            Some((plan, ended))
+        };
+        let work = |worker, &(seed, target): &(u64, usize)| {
+            catch_unwind(AssertUnwindSafe(|| run_seed(worker, seed, target)))
+        };
+        pool::run(self.jobs, runs.take_while(|_| !is_stopped()), work, |(seed, target), result| {
+            let mut tally = tally.lock().expect("the tally's holders do not panic");
+            match result {
+                Ok(Some((plan, ended))) => tally.add(target, plan, ended),
+                Ok(None) => tally.lanes[target].postpone(seed),
+                Err(panic) => {
+                    let failure = panic_failure(self.targets[target].scenario(), seed, &*panic);
+                    tally.lanes[target].fail(seed, failure);
+                }
+            }
+            drop(tally);
+            progress();
+        });
+        cut_short.into_inner()
+    }
+
+    /// Of a thousand seeds, how many each target takes. Who asks for one target asks for all of it.
+    pub fn shares(&self) -> Vec<u64> {
+        let is_alone = self.targets.len() == 1;
+        let share = |target: &Target| if is_alone { 1_000 } else { target.seeds_per_thousand() };
+        self.targets.iter().map(share).collect()
+    }
+
+    fn one(&self, target: usize, plan: &Plan) -> Ended {
+        let failed = |exit, what: &str, saw: String| Box::new(Failure::new(exit, what, saw));
+        let outcome = simulate::simulate(plan, &self.manner).map_err(|error| match error {
+            RunError::Plan(why) if !self.targets[target].pristine => {
+                let saw = format!("the plan of seed {} cannot be run: {why}; change what was set", plan.seed);
+                failed(Exit::Wrong, &plan.scenario, saw)
+            }
+            error => failed(Exit::Incomplete, "groundhog itself", error.to_string()),
+        })?;
+        // Not the same seeds for all: a night begins with one seed of each.
+        let number = plan.seed.wrapping_add(target as u64);
+        let is_checked =
+            claim_portable_check() || self.check_every.is_some_and(|every| number.is_multiple_of(every));
+        // Whoever interrupts a run, the clock on the wall decides when, and not the plan alone.
+        let is_repeatable = matches!(outcome.cut, None | Some(Cut::Polls { .. } | Cut::Livelock { .. }));
+        if !is_checked || !is_repeatable {
+            return Ok((outcome, None));
+        }
+        match check::again(plan, &outcome, &self.manner) {
+            Ok(difference) => Ok((outcome, difference)),
+            // Whoever ends the command may have ended the other process too.
+            Err(_) if self.manner.stop.load(Ordering::Relaxed) => Ok((outcome, None)),
+            Err(error) => Err(failed(Exit::Incomplete, "groundhog itself", format!("--check: {error}"))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runner::campaign::monitor::Limits;
+    use crate::support::target;
+
+    /// Runs two small seeds under a monitor that tells everything to stop at this moment: before all of it, or after.
+    fn runs_stopped(before: bool) -> (bool, u64) {
+        let settings = ["nodes=2", "load.bursts=2", "crypto=keyed-hash"];
+        let settings = settings.map(|setting| target::setting(setting).expect("it is a setting"));
+        let monitor = Monitor::new(Limits::NONE);
+        monitor.stop.store(before, Ordering::Relaxed);
+        let campaign = Campaign {
+            targets: target::find("lane-interleaving", &settings).expect("it is in the catalogue"),
+            bugs: Vec::new(),
+            jobs: 1,
+            manner: Manner::stopped_by(&monitor.stop),
+            check_every: None,
+        };
+        let tally = Mutex::new(Tally::new(std::iter::once("lane-interleaving"), false));
+        let done = std::sync::atomic::AtomicU64::new(0);
+        let cut_short = campaign.run([(0, 0), (1, 0)].into_iter(), &tally, &monitor, || {
+            if done.fetch_add(1, Ordering::Relaxed) == 1 {
+                campaign.manner.stop.store(true, Ordering::Relaxed);
+            }
+        });
+        (cut_short, done.into_inner())
+    }
+
+    #[test]
+    fn what_is_told_to_stop_once_all_runs_are_done_was_not_cut_short() {
+        assert_eq!(runs_stopped(false), (false, 2));
+        assert_eq!(runs_stopped(true), (true, 0));
+    }
+}

@@ -1,0 +1,291 @@
+//! Watches work from outside: whoever asks it to end, real time of each run, and memory. Work that does not stop itself is
+//! ended with the process, after whatever is known has been printed.
+//!
+//! Promise: however the work hangs, the command ends, once, with what is known on the screen.
+
+use super::signals;
+use crate::support::durations::time;
+use crate::support::print::text;
+use clap::Args;
+use clap::builder::TypedValueParser;
+use groundhog_reports::{Exit, count};
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+/// How often somebody looks.
+pub(super) const LOOK_EVERY: Duration = Duration::from_millis(20);
+
+/// How long runs have to stop themselves once they are told to.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// The default of `--max-memory`.
+const DEFAULT_MEMORY_MIB: u64 = 4_096;
+
+/// Says what is known, and how the command ends that could not wait.
+pub type GiveUp<'a> = &'a (dyn Fn() -> Exit + Sync);
+
+/// Does `work` and looks on. `tells` is asked until it says that it told the work to stop; from then on that has `grace` left,
+/// or until somebody asks a second time for an end.
+pub fn watched<T>(
+    grace: Duration,
+    tells: impl Fn() -> bool + Sync,
+    give_up: GiveUp<'_>,
+    work: impl FnOnce() -> T,
+) -> T {
+    /// Of several that look on, one inside the other, one has the last word.
+    static LAST_WORD: Mutex<()> = Mutex::new(());
+    std::thread::scope(|scope| {
+        let (working, is_over) = mpsc::channel();
+        scope.spawn(|| {
+            if is_stuck(is_over, grace, &tells, signals::requests) {
+                let _last = LAST_WORD.lock();
+                std::process::exit(give_up().code().into());
+            }
+        });
+        // Gone with the work, also when that panics: a scope waits for all of its threads.
+        let _working: mpsc::Sender<()> = working;
+        work()
+    })
+}
+
+/// Looks until the work is over, or goes on though it was told to stop.
+fn is_stuck(work: Receiver<()>, grace: Duration, tells: &dyn Fn() -> bool, asked: impl Fn() -> u8) -> bool {
+    let mut told: Option<Instant> = None;
+    while work.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
+        match told {
+            None => told = tells().then(Instant::now),
+            Some(since) if since.elapsed() >= grace || asked() > 1 => return true,
+            Some(_) => {}
+        }
+    }
+    false
+}
+
+/// The limits that a monitor watches.
+#[derive(Args, Clone, Copy, Debug)]
+pub struct Limits {
+    /// Memory that the process may hold, in MiB.
+    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB,
+        value_parser = clap::value_parser!(u64).range(1..=1_048_576).map(|mib| mib << 20))]
+    pub memory_bytes: u64,
+    /// Real time that one run may take, once its plan is drawn.
+    #[arg(long = "watchdog", value_name = "TIME", default_value = "5m", value_parser = time)]
+    pub run_time: Duration,
+}
+
+impl Limits {
+    /// None at all.
+    pub const NONE: Self = Self { run_time: Duration::MAX, memory_bytes: u64::MAX };
+
+    /// If memory use cannot be measured, rejects a limit that the user chose, and warns that the default limit is off.
+    fn check_enforceable(self, can_measure: bool) -> std::io::Result<()> {
+        if self.memory_bytes == Self::NONE.memory_bytes || can_measure {
+            return Ok(());
+        }
+        let cause = "this system does not report memory use (on Linux, mount /proc)";
+        if self.memory_bytes != DEFAULT_MEMORY_MIB << 20 {
+            return Err(std::io::Error::other(format!("--max-memory cannot be enforced: {cause}")));
+        }
+        text::err(format_args!("warning: running without a memory limit: {cause}\n"));
+        Ok(())
+    }
+}
+
+/// Why everything is to stop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// Ctrl-C, or another of the signals in [`super::signals`].
+    Interrupted,
+    /// A run takes longer than its limit.
+    RunTime {
+        /// Of which target.
+        target: usize,
+        /// Of which seed.
+        seed: u64,
+        /// The limit.
+        limit: Duration,
+    },
+    /// The process holds more memory than its limit.
+    Memory {
+        /// What it holds.
+        bytes: u64,
+        /// The limit.
+        limit_bytes: u64,
+    },
+    /// A run was told to stop, and does not.
+    Stuck,
+}
+
+impl Reason {
+    /// What was hit, and what was seen, after so much was done. `scenario` names a target.
+    pub fn words<'s>(&self, done: &str, scenario: impl Fn(usize) -> &'s str) -> (&'static str, String) {
+        match self {
+            Self::Interrupted => ("interrupted", format!("after {done}")),
+            Self::RunTime { target, seed, limit } => {
+                let scenario = scenario(*target);
+                ("real time", format!("seed {seed} of {scenario} took more than {} ms", limit.as_millis()))
+            }
+            Self::Stuck => ("real time", "a run does not stop though it was told to".to_owned()),
+            Self::Memory { bytes, limit_bytes } => {
+                let (bytes, limit) = (count(*bytes), count(*limit_bytes));
+                ("memory", format!("after {done} the process held {bytes} bytes, of at most {limit}"))
+            }
+        }
+    }
+}
+
+/// The monitor of many runs.
+pub struct Monitor {
+    limits: Limits,
+    /// Set to stop every run.
+    pub stop: Arc<AtomicBool>,
+    /// By worker: which target and seed it runs, and since when.
+    runs: Mutex<BTreeMap<usize, (usize, u64, Instant)>>,
+    reason: Mutex<Option<Reason>>,
+}
+
+impl Monitor {
+    /// One whom nobody can ask to end.
+    pub fn new(limits: Limits) -> Self {
+        Self { limits, stop: Arc::default(), runs: Mutex::default(), reason: Mutex::default() }
+    }
+
+    /// Listens for requests to end from now on.
+    ///
+    /// # Errors
+    /// When the system gives no thread or no signal handler, or cannot enforce the memory limit.
+    pub fn listen(limits: Limits) -> std::io::Result<Self> {
+        limits.check_enforceable(resident_bytes().is_some())?;
+        signals::listen().map(|()| Self::new(limits))
+    }
+
+    /// Makes one run of a worker under its limit of time.
+    pub fn run<T>(&self, worker: usize, target: usize, seed: u64, run: impl FnOnce() -> T) -> T {
+        let runs = || self.runs.lock().expect("watching does not panic");
+        runs().insert(worker, (target, seed, Instant::now()));
+        // A run that panics must not stay registered and trigger the watchdog later.
+        let done = catch_unwind(AssertUnwindSafe(run));
+        runs().remove(&worker);
+        done.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+
+    /// Why everything was told to stop, if it was.
+    pub fn reason(&self) -> Option<Reason> {
+        self.reason.lock().expect("watching does not panic").clone()
+    }
+
+    /// Whether everything was told to stop.
+    pub fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+
+    /// Does `work` and looks meanwhile.
+    pub fn during<T>(&self, give_up: GiveUp<'_>, work: impl FnOnce() -> T) -> T {
+        watched(GRACE, || self.tells(), give_up, work)
+    }
+
+    /// Does `work`, and sets `stop` when its time is over or everything is told to stop. What does not stop even then is given up by
+    /// whoever looks on in [`Self::during`].
+    pub fn until<T>(
+        &self,
+        end: Instant,
+        stop: &AtomicBool,
+        give_up: GiveUp<'_>,
+        work: impl FnOnce() -> T,
+    ) -> T {
+        let tells = || {
+            let is_over = Instant::now() >= end || self.is_stopped();
+            stop.fetch_or(is_over, Ordering::Relaxed) || is_over
+        };
+        // Work whose time is already over must not get a head start on the first poll.
+        tells();
+        watched(Duration::MAX, tells, give_up, work)
+    }
+
+    /// Tells the runs to stop when there is a reason for it.
+    fn tells(&self) -> bool {
+        let Some(reason) = self.trouble(signals::is_interrupted()) else { return false };
+        *self.reason.lock().expect("watching does not panic") = Some(reason);
+        self.stop.store(true, Ordering::Relaxed);
+        true
+    }
+
+    fn trouble(&self, is_interrupted: bool) -> Option<Reason> {
+        if is_interrupted {
+            return Some(Reason::Interrupted);
+        }
+        let Limits { run_time: limit, memory_bytes: limit_bytes } = self.limits;
+        let runs = self.runs.lock().expect("watching does not panic");
+        if let Some((target, seed, _)) = runs.values().find(|(_, _, since)| since.elapsed() >= limit) {
+            return Some(Reason::RunTime { target: *target, seed: *seed, limit });
+        }
+        let bytes = resident_bytes()?;
+        (bytes > limit_bytes).then_some(Reason::Memory { bytes, limit_bytes })
+    }
+}
+
+/// What the process holds in memory, where the system says so.
+fn resident_bytes() -> Option<u64> {
+    memory_stats::memory_stats().map(|stats| stats.physical_mem as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_beyond_its_time_is_named_and_told_to_stop() {
+        let monitor = Monitor::new(Limits { run_time: Duration::ZERO, ..Limits::NONE });
+        monitor.run(0, 1, 42, || assert!(monitor.tells() && monitor.is_stopped()));
+        assert_eq!(monitor.reason(), Some(Reason::RunTime { target: 1, seed: 42, limit: Duration::ZERO }));
+    }
+
+    #[test]
+    fn nothing_is_told_to_stop_while_all_is_well() {
+        let monitor = Monitor::new(Limits::NONE);
+        monitor.run(0, 0, 1, || ());
+        monitor.during(&|| unreachable!("all is well"), || ());
+        assert!(!monitor.tells() && !monitor.is_stopped());
+    }
+
+    #[test]
+    fn a_chosen_memory_limit_is_rejected_if_memory_cannot_be_measured() {
+        let limit = |mib: u64| Limits { memory_bytes: mib << 20, ..Limits::NONE };
+        assert!(limit(100).check_enforceable(true).is_ok());
+        assert!(limit(100).check_enforceable(false).is_err());
+        assert!(limit(DEFAULT_MEMORY_MIB).check_enforceable(false).is_ok());
+        assert!(Limits::NONE.check_enforceable(false).is_ok());
+    }
+
+    #[test]
+    fn memory_and_interrupts_are_seen() {
+        let monitor = Monitor::new(Limits { memory_bytes: 1, ..Limits::NONE });
+        assert!(matches!(monitor.trouble(false), Some(Reason::Memory { limit_bytes: 1, .. })));
+        assert_eq!(monitor.trouble(true), Some(Reason::Interrupted));
+    }
+
+    #[test]
+    fn what_was_told_to_stop_and_does_not_is_given_up_after_its_grace_or_a_second_interrupt() {
+        const LONG: Duration = Duration::from_secs(3_600);
+        for (grace, interrupts) in [(LONG, 2), (Duration::ZERO, 0)] {
+            let (_working, is_over) = mpsc::channel();
+            assert!(is_stuck(is_over, grace, &|| true, || interrupts));
+        }
+        let (working, is_over) = mpsc::channel::<()>();
+        std::thread::scope(|scope| {
+            let looking = scope.spawn(|| is_stuck(is_over, LONG, &|| true, || 1));
+            std::thread::sleep(3 * LOOK_EVERY);
+            drop(working);
+            assert!(!looking.join().expect("looking does not panic"), "it stopped in time");
+        });
+    }
+
+    #[test]
+    fn work_that_is_done_in_time_is_left_alone() {
+        assert_eq!(watched(Duration::ZERO, || false, &|| unreachable!("all is well"), || 7), 7);
+    }
+}

@@ -1,0 +1,280 @@
+//! Steps as text: time at the left, a line for each node's life, words beside it, arrows between them.
+//!
+//! Promise: no line is wider than the width that was given, down to [`LEAST_WIDTH`]; every letter is ASCII unless an
+//! invariant's own words are not.
+
+use super::rows::Row;
+use crate::support::print::text::wrapped;
+use groundhog_reports::{Mark, Place, Step, Story};
+use groundhog_sim::units::{NodeId, SimTime};
+use std::collections::BTreeSet;
+
+/// The narrowest width that a picture is laid out for.
+const LEAST_WIDTH: usize = 40;
+
+/// The narrowest column in which words are still read and not spelled, and the widest: beyond, the eye loses which line a word
+/// stands beside.
+const LEAST_COLUMN: usize = 20;
+const MOST_COLUMN: usize = 44;
+
+/// Columns of the time and of the gap after it.
+const TIME: usize = 13;
+
+/// Lines after which the names of the nodes stand again.
+const LINES_A_HEADER: usize = 60;
+
+/// How many nodes' columns fit.
+pub fn most_columns(width: usize) -> usize {
+    (width.max(LEAST_WIDTH) - TIME) / LEAST_COLUMN
+}
+
+/// How many lines a row takes.
+pub fn lines_of(row: &Row, nodes: &[NodeId], width: usize) -> usize {
+    let mut sheet = Sheet::new(nodes, width);
+    sheet.step(&row.step(&BTreeSet::new(), 0));
+    sheet.lines
+}
+
+/// A story, the last line ended.
+pub fn text(story: &Story, width: usize) -> String {
+    let mut sheet = Sheet::new(&story.nodes, width);
+    story.steps.iter().for_each(|step| sheet.step(step));
+    sheet.gap(story.passed);
+    sheet.text
+}
+
+/// A picture that is being laid out, a column for each of `nodes`.
+struct Sheet<'n> {
+    nodes: &'n [NodeId],
+    width: usize,
+    column: usize,
+    told: Option<SimTime>,
+    text: String,
+    /// Lines since the names of the nodes.
+    lines: usize,
+}
+
+impl<'n> Sheet<'n> {
+    /// With the names of the nodes, in lines of at most `width` columns.
+    fn new(nodes: &'n [NodeId], width: usize) -> Self {
+        let width = width.max(LEAST_WIDTH);
+        let column = ((width - TIME) / nodes.len().max(1)).min(MOST_COLUMN);
+        let mut sheet = Self { nodes, width, column, told: None, text: String::new(), lines: 0 };
+        sheet.header();
+        sheet
+    }
+
+    /// A step in its place.
+    fn step(&mut self, step: &Step) {
+        self.gap(step.passed);
+        if self.lines > LINES_A_HEADER {
+            self.header();
+        }
+        match step.place {
+            Place::Broken(invariant) => {
+                // The event that broke it says when, if it is drawn.
+                if self.told != Some(step.at) {
+                    self.row(step.at, self.lines(&step.down));
+                }
+                let said = wrapped(&format!("{invariant}: {}", step.words), self.width - 4, 0);
+                said.lines().for_each(|part| self.push(&format!("!!! {part}")));
+            }
+            Place::Across => {
+                let time = self.time(step.at);
+                self.push(&format!("{time}{}", wrapped(&step.words, self.width, TIME)));
+            }
+            Place::At(node, mark) => self.at(step, node, &step.words, mark),
+            Place::Between(from, to) => self.arrow(step, from, to),
+        }
+    }
+
+    /// Where a node's line stands.
+    fn line_of(&self, node: NodeId) -> Option<usize> {
+        let place = self.nodes.iter().position(|with_column| *with_column == node)?;
+        Some(TIME + place * self.column)
+    }
+
+    fn header(&mut self) {
+        let name = |node: &NodeId| format!("{:<width$}", format!("n{}", node.0), width = self.column);
+        let names: String = self.nodes.iter().map(name).collect();
+        self.push(&format!("{:TIME$}{names}", ""));
+        self.lines = 0;
+    }
+
+    fn gap(&mut self, events: u64) {
+        if events > 0 {
+            self.push(&format!("{:TIME$}... {} not shown", "", groundhog_reports::counted(events, "event")));
+        }
+    }
+
+    /// The time, where it is not that of the step before.
+    fn time(&mut self, at: SimTime) -> String {
+        if self.told.replace(at) == Some(at) {
+            return format!("{:TIME$}", "");
+        }
+        let us = at.as_us();
+        format!("{:>width$} s ", format!("{}.{:06}", us / 1_000_000, us % 1_000_000), width = TIME - 3)
+    }
+
+    /// The lines of all lives but of those that are `down`.
+    fn lines(&self, down: &BTreeSet<NodeId>) -> Vec<char> {
+        let mut letters = vec![' '; self.width];
+        for (place, _) in self.nodes.iter().enumerate().filter(|(_, node)| !down.contains(node)) {
+            letters[TIME + place * self.column] = '|';
+        }
+        letters
+    }
+
+    fn at(&mut self, step: &Step, node: NodeId, text: &str, mark: Mark) {
+        let Some(line) = self.line_of(node) else { return };
+        // Words stop before the next line; those of the last column go to the edge.
+        let is_last = self.nodes.last() == Some(&node);
+        let room = if is_last { (self.width - line - 2).min(MOST_COLUMN) } else { self.column - 3 };
+        let mut time = self.time(step.at);
+        let life = if step.down.contains(&node) { ' ' } else { '|' };
+        let (mut letter, next) = match mark {
+            Mark::Plain => (life, life),
+            Mark::Death => ('X', ' '),
+            Mark::Boot => ('o', '|'),
+            Mark::Fault => ('*', life),
+            Mark::Wrong => ('!', life),
+        };
+        for part in wrapped(text, room, 0).lines() {
+            let mut letters = self.lines(&step.down);
+            letters[line] = std::mem::replace(&mut letter, next);
+            write_over(&mut letters, line + 2, part);
+            write_over(&mut letters, 0, &std::mem::take(&mut time));
+            self.push(&letters.iter().collect::<String>());
+        }
+    }
+
+    fn arrow(&mut self, step: &Step, from: NodeId, to: NodeId) {
+        let (label, length) = (&step.words, step.words.chars().count());
+        let Some(head) = self.line_of(to) else { return };
+        let tail = self.line_of(from).filter(|tail| tail.abs_diff(head) >= length + 7);
+        // Without room for the label, or without a column to come from, the arrow stands as words.
+        let Some(tail) = tail else {
+            return self.at(step, to, &format!("<- n{} {label}", from.0), Mark::Plain);
+        };
+        let (left, right) = (tail.min(head), tail.max(head));
+        let mut letters = self.lines(&step.down);
+        letters[left + 1..right].fill('-');
+        letters[if head == right { right - 1 } else { left + 1 }] = if head == right { '>' } else { '<' };
+        write_over(&mut letters, left + 1 + (right - left - 1 - length) / 2, label);
+        self.row(step.at, letters);
+    }
+
+    fn row(&mut self, at: SimTime, mut letters: Vec<char>) {
+        write_over(&mut letters, 0, &self.time(at));
+        self.push(&letters.iter().collect::<String>());
+    }
+
+    fn push(&mut self, line: &str) {
+        self.text.push_str(line.trim_end());
+        self.text.push('\n');
+        self.lines += line.lines().count();
+    }
+}
+
+fn write_over(letters: &mut [char], from: usize, text: &str) {
+    for (place, letter) in letters.iter_mut().skip(from).zip(text.chars()) {
+        *place = letter;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::rows::steps;
+    use super::*;
+
+    fn row(us: u64, place: Place, text: &str) -> Row {
+        Row::new(SimTime::from_us(us), place, text)
+    }
+
+    fn at(us: u64, node: u16, text: &str, mark: Mark) -> Row {
+        row(us, Place::At(NodeId(node), mark), text)
+    }
+
+    fn arrow(us: u64, from: u16, to: u16, label: &str) -> Row {
+        row(us, Place::Between(NodeId(from), NodeId(to)), label)
+    }
+
+    /// Everything that a picture can hold.
+    fn rows() -> Vec<Row> {
+        let saw = "node 3 dispatched node 0->node 3/storage#0 twice (t=0.206189 s, t=0.260000 s)";
+        vec![
+            row(4_126, Place::Across, "all faults have ended"),
+            at(204_627, 0, "signs and sends storage#0 to n3", Mark::Plain),
+            arrow(206_029, 0, 3, "storage#0"),
+            at(206_189, 3, "n0 storage#0: first, batch 2", Mark::Plain),
+            at(206_189, 3, "dispatches n0 storage#0", Mark::Plain),
+            at(207_000, 1, "does something that is passed over", Mark::Plain),
+            at(208_259, 3, "process crash; batch 2: temporary flushed (3 disk ops)", Mark::Death),
+            arrow(209_000, 3, 0, "late#1"),
+            at(244_615, 3, "boots again", Mark::Boot),
+            at(245_000, 1, "disk-error", Mark::Fault),
+            arrow(250_000, 9, 1, "app#7"),
+            at(260_000, 3, "dispatches n0 storage#0", Mark::Plain),
+            row(260_000, Place::Broken("streams/at-most-once"), saw),
+        ]
+    }
+
+    fn picture(rows: &[Row], nodes: &[NodeId], width: usize) -> String {
+        let (steps, passed) = steps(rows, |row| !rows[row].words().contains("passed over"));
+        text(&Story { nodes: nodes.to_vec(), steps, passed, ..Story::default() }, width)
+    }
+
+    #[test]
+    fn a_picture_of_three_nodes_reads_as_it_stands_here() {
+        let told = picture(&rows(), &[NodeId(0), NodeId(1), NodeId(3)], 80);
+        let expected = "\x20            n0                    n1                    n3
+  0.004126 s all faults have ended
+  0.204627 s | signs and sends     |                     |
+             | storage#0 to n3     |                     |
+  0.206029 s |-----------------storage#0---------------->|
+  0.206189 s |                     |                     | n0 storage#0: first,
+             |                     |                     | batch 2
+             |                     |                     | dispatches n0
+             |                     |                     | storage#0
+             ... 1 event not shown
+  0.208259 s |                     |                     X process crash; batch
+             |                     |                       2: temporary flushed
+             |                     |                       (3 disk ops)
+  0.209000 s |<-----------------late#1-------------------
+  0.244615 s |                     |                     o boots again
+  0.245000 s |                     * disk-error          |
+  0.250000 s |                     | <- n9 app#7         |
+  0.260000 s |                     |                     | dispatches n0
+             |                     |                     | storage#0
+!!! streams/at-most-once: node 3 dispatched node 0->node 3/storage#0 twice
+!!! (t=0.206189 s, t=0.260000 s)
+";
+        assert_eq!(told, expected, "\n{told}");
+    }
+
+    #[test]
+    fn no_line_is_wider_than_the_width_and_nothing_is_lost_on_the_way() {
+        let nodes = [0, 1, 3].map(NodeId);
+        for width in 40..=200 {
+            let told = picture(&rows(), &nodes[..nodes.len().min(most_columns(width))], width);
+            let widest = told.lines().map(|line| line.chars().count()).max();
+            assert!(widest <= Some(width), "{width}\n{told}");
+            assert!(told.is_ascii() && told.contains("!!! streams/at-most-once:"), "{told}");
+        }
+        assert_eq!((most_columns(40), most_columns(80)), (1, 3));
+    }
+
+    #[test]
+    fn a_node_that_died_where_nothing_is_shown_has_no_line_until_it_boots() {
+        let rows = [
+            at(1, 0, "passed over", Mark::Death),
+            at(2, 1, "works", Mark::Plain),
+            at(3, 0, "passed over", Mark::Boot),
+            at(4, 1, "rests", Mark::Plain),
+        ];
+        let told = picture(&rows, &[NodeId(0), NodeId(1)], 60);
+        let line = |word| told.lines().find(|line| line.contains(word)).expect("it is told").to_owned();
+        assert!(!line("works")[TIME..TIME + 1].contains('|'), "{told}");
+        assert!(line("rests")[TIME..TIME + 1].contains('|'), "{told}");
+    }
+}

@@ -1,0 +1,282 @@
+//! A run as a picture in text: a column for each node that takes part, time from above, messages as arrows.
+//!
+//! Promise: what is told is what the ledger saw; what is left out is counted.
+
+mod layout;
+mod rows;
+
+pub use rows::what;
+
+use crate::support::print::text::{first_of, wrapped};
+use crate::support::simulate::{self, Manner};
+use groundhog_reports::{Mark, Place, Story, count};
+use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::outcome::{Outcome, Violation};
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::RunError;
+use groundhog_sim::units::NodeId;
+use rows::{Row, Rows};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Lines of a page, without what is said below the picture.
+const MOST_LINES: usize = 52;
+
+/// What is planned is told up to so many actions and faults.
+const MOST_PLANNED: usize = 12;
+
+/// Nodes named at most that have no column.
+const MOST_NAMED: usize = 8;
+
+/// Digits of a digest that are shown, and hexadecimal digits in a row that are a digest and no number.
+const DIGITS: usize = 6;
+const LEAST_DIGEST: usize = 16;
+
+/// Where what is shown of a run ends.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Until {
+    /// With the first broken invariant.
+    #[default]
+    Broken,
+    /// With the first time that this invariant is broken.
+    Invariant(String),
+    /// With the run.
+    End,
+}
+
+impl Until {
+    /// Whether it ends with this.
+    pub fn is(&self, violation: &Violation) -> bool {
+        match self {
+            Self::Broken => true,
+            Self::Invariant(invariant) => violation.invariant == invariant,
+            Self::End => false,
+        }
+    }
+}
+
+/// Takes a run's events and chooses what is told of them.
+#[derive(Default)]
+pub struct Columns {
+    planned: Vec<String>,
+    rows: Rows,
+    until: Until,
+    /// Nodes that were asked for: no other has a column.
+    wanted: BTreeSet<NodeId>,
+    /// Nodes that the invariant is about, the one where it broke first.
+    concerned: Vec<NodeId>,
+    taken: u64,
+    over: bool,
+    seen: Vec<Violation>,
+    /// Invariants that broke on the way to the one that the picture is about.
+    others: BTreeSet<&'static str>,
+}
+
+impl Columns {
+    /// Of a run of `plan` that has not begun.
+    pub fn new(plan: &Plan, until: Until, wanted: BTreeSet<NodeId>) -> Self {
+        let is_short = plan.actions.len() + plan.faults.len() <= MOST_PLANNED;
+        let planned = if is_short { plan.sentences() } else { Vec::new() };
+        Self { planned, rows: Rows::new(plan), until, wanted, ..Self::default() }
+    }
+
+    /// Takes the next event; one that is not `shown` has no place in the picture.
+    pub fn take(&mut self, line: &Line<'_>, shown: bool) {
+        if self.over {
+            return;
+        }
+        self.taken += 1;
+        self.rows.take(line, shown);
+        for violation in line.broken.iter().filter(|_| shown) {
+            self.broken(violation);
+            if self.over || self.until == Until::End {
+                let ends = line.subjects.iter().flat_map(|stream| [stream.origin, stream.destination]);
+                self.concerned.extend(ends);
+            }
+        }
+    }
+
+    /// A picture is about one invariant, unless it is of a whole run.
+    fn broken(&mut self, violation: &Violation) {
+        let turns = self.until.is(violation) && !self.over;
+        if turns || self.until == Until::End {
+            self.concerned.extend(violation.node);
+            self.rows.broken(violation);
+        } else {
+            self.others.insert(violation.invariant);
+        }
+        self.over |= turns;
+        self.seen.push(violation.clone());
+    }
+
+    /// The run is over: what of it fits a page of lines of at most `width` columns.
+    pub fn story(mut self, outcome: &Outcome, width: usize) -> Story {
+        // Invariants that spoke when the run was over.
+        for violation in &outcome.violations {
+            if !self.over && !self.seen.contains(violation) {
+                self.broken(violation);
+            }
+        }
+        let (nodes, others) = self.nodes(layout::most_columns(width));
+        let chosen = self.chosen(&nodes, width);
+        let (steps, passed) = rows::steps(&self.rows.all, |row| chosen[row]);
+        let broken = Vec::from_iter(self.others).join(", ");
+        let others: Vec<String> = others.iter().map(|node| format!("n{}", node.0)).collect();
+        let after = outcome.events.saturating_sub(self.taken);
+        let notes = [
+            (!broken.is_empty()).then(|| format!("Also broken by then: {broken}.")),
+            (!others.is_empty()).then(|| format!("Nodes not shown: {}.", first_of(&others, MOST_NAMED))),
+            (after > 0).then(|| format!("Events after this point: {}.", count(after))),
+        ];
+        let notes = notes.into_iter().flatten().collect::<Vec<_>>().join(" ");
+        Story { planned: self.planned, nodes, steps, passed, notes }
+    }
+
+    /// The nodes with columns, and the others that take part: first those that the invariant is about, then those at which most
+    /// happens.
+    fn nodes(&self, most: usize) -> (Vec<NodeId>, Vec<NodeId>) {
+        let asked = self.wanted.iter().chain(&self.concerned);
+        let mut parts: BTreeMap<NodeId, u64> = asked.map(|node| (*node, 0)).collect();
+        for row in self.rows.all.iter().filter(|row| row.shown) {
+            row.nodes().into_iter().for_each(|node| *parts.entry(node).or_default() += row.events);
+        }
+        let rank = |node: NodeId| {
+            let place = self.concerned.iter().position(|concerned| *concerned == node);
+            (!self.wanted.contains(&node), place.unwrap_or(usize::MAX))
+        };
+        let mut nodes: Vec<NodeId> = parts.keys().copied().collect();
+        nodes.sort_by_key(|node| (rank(*node), Reverse(parts[node]), *node));
+        let most = if self.wanted.is_empty() { most } else { most.min(self.wanted.len()) };
+        let others = nodes.split_off(nodes.len().min(most));
+        nodes.sort_unstable();
+        (nodes, others)
+    }
+
+    /// Which rows fit on a page, the most telling first and of two alike the later one, which is nearer to what went wrong.
+    /// Whoever asks for a whole run gets all of it.
+    fn chosen(&self, nodes: &[NodeId], width: usize) -> Vec<bool> {
+        let has_column = |row: &Row| row.nodes().last().is_none_or(|node| nodes.contains(node));
+        let rank = |row: &Row| match row.place {
+            Place::Broken(_) => 0,
+            Place::At(node, mark) if mark != Mark::Plain && self.concerned.contains(&node) => 1,
+            _ => 2,
+        };
+        let rows = self.rows.all.iter().enumerate().filter(|(_, row)| row.shown && has_column(row));
+        let mut ranked: Vec<_> = rows.map(|(place, row)| (rank(row), Reverse(place))).collect();
+        ranked.sort_unstable();
+        let mut chosen = vec![false; self.rows.all.len()];
+        let mut room = if self.until == Until::End { usize::MAX } else { MOST_LINES };
+        for (rank, Reverse(place)) in ranked {
+            let lines = layout::lines_of(&self.rows.all[place], nodes, width);
+            if rank > 0 && lines > room {
+                break;
+            }
+            room = room.saturating_sub(lines);
+            chosen[place] = true;
+        }
+        chosen
+    }
+}
+
+/// What an invariant saw, with each digest cut short.
+pub fn abbreviated(saw: &str) -> String {
+    let short = |word: &str| {
+        let digits = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
+        let ends = word[digits..].chars().all(|letter| !letter.is_ascii_alphanumeric());
+        let shown = if digits >= LEAST_DIGEST && ends { DIGITS } else { digits };
+        format!("{}{}", &word[..shown], &word[digits..])
+    };
+    saw.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()).map(short).collect()
+}
+
+/// Runs a plan and tells it until its story ends, as it fits a page of lines of at most `width` columns.
+///
+/// # Errors
+/// When the plan cannot be run.
+pub fn story(plan: &Plan, until: Until, width: usize) -> Result<Story, RunError> {
+    let columns = Columns::new(plan, until, BTreeSet::new());
+    let take = |columns: &mut Columns, line: &Line<'_>| columns.take(line, true);
+    let (outcome, columns) = simulate::gather(plan, &Manner::default(), columns, take)?;
+    Ok(columns.story(&outcome, width))
+}
+
+/// A story as a picture, in lines of at most `width` columns.
+pub fn picture(story: &Story, width: usize) -> String {
+    let legend = "X death, o boot, * fault, ! failure, !!! broken invariant, --> arrival";
+    let notes = [&story.notes, legend].map(|note| wrapped(note, width, 0));
+    let notes = notes.iter().filter(|note| !note.is_empty()).map(|note| format!("\n{note}\n"));
+    layout::text(story, width) + &notes.collect::<String>()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::support::target;
+
+    fn drawn(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
+        story(plan, until, width).map(|story| picture(&story, width))
+    }
+
+    fn of_plan(plan: &Plan, width: usize) -> Result<String, RunError> {
+        drawn(plan, Until::Broken, width)
+    }
+
+    /// Few nodes and few messages, and what breaks invariants in every run of them.
+    fn plan(bugs: &[&str]) -> Plan {
+        let settings = ["nodes=3", "load.bursts=3", "crypto=keyed-hash"];
+        let settings = settings.map(|setting| target::setting(setting).expect("it is a setting"));
+        let bugs: Vec<_> = bugs.iter().map(|bug| target::bug(bug).expect("it is an injected bug")).collect();
+        target::find("crash-mid-batch", &settings).expect("it is in the catalogue")[0].plan(0, &bugs)
+    }
+
+    #[test]
+    fn the_picture_of_a_plan_ends_with_the_invariant_that_it_breaks_and_fits_a_page() {
+        let plan = plan(&["early-release"]);
+        for width in [40, 80, 120] {
+            let picture = of_plan(&plan, width).expect("the plan runs");
+            let lines: Vec<&str> = picture.lines().collect();
+            let told =
+                lines.iter().rposition(|line| line.starts_with("!!! ")).expect("an invariant is broken");
+            let after: Vec<&&str> = lines[told + 1..].iter().filter(|line| !line.is_empty()).collect();
+            assert!(
+                after.iter().all(|line| line.starts_with(|letter: char| letter.is_alphanumeric())),
+                "{picture}"
+            );
+            assert!(lines.len() <= 70, "{picture}");
+            assert!(lines.iter().all(|line| line.chars().count() <= width), "{picture}");
+            assert!(picture.contains("!!! commit/release:") && picture.contains("reserves "), "{picture}");
+            assert_eq!(picture, of_plan(&plan, width).expect("the plan runs"));
+        }
+    }
+
+    #[test]
+    fn a_picture_told_for_one_invariant_goes_on_to_it_past_others() {
+        let plan = plan(&["early-release"]);
+        let first = of_plan(&plan, 80).expect("the plan runs");
+        let later = drawn(&plan, Until::Invariant("streams/lease".to_owned()), 80).expect("the plan runs");
+        assert!(!first.contains("streams/lease"), "{first}");
+        let broken: Vec<&str> =
+            later.lines().filter(|line| line.starts_with("!!! ") && line.contains(": ")).collect();
+        assert!(broken.last().is_some_and(|last| last.starts_with("!!! streams/lease:")), "{later}");
+    }
+
+    #[test]
+    fn a_run_that_holds_is_told_to_its_end() {
+        let picture = of_plan(&plan(&[]), 80).expect("the plan runs");
+        assert!(!picture.contains("!!! s") && !picture.contains("after this point"), "{picture}");
+        assert!(picture.contains("all faults have ended"), "{picture}");
+    }
+
+    #[test]
+    fn digests_are_cut_short_and_numbers_are_not() {
+        for (saw, short) in [
+            ("of record 888392bba05886073c16e6215515fd5fa486aac8; a", "of record 888392; a"),
+            ("at 1767225600205 ms", "at 1767225600205 ms"),
+            ("(0123456789abcdef)", "(012345)"),
+            ("deadbeefdeadbeefx \u{2026}\u{e9}", "deadbeefdeadbeefx \u{2026}\u{e9}"),
+            ("", ""),
+        ] {
+            assert_eq!(abbreviated(saw), short);
+        }
+    }
+}

@@ -1,0 +1,16 @@
+//! Runs many simulations, shrinks failures and collects results. It builds on `support`.
+
+pub mod calibration;
+pub mod campaign;
+pub mod columns;
+pub mod corpus;
+pub mod exit;
+pub mod incidents;
+pub mod judge;
+pub mod night;
+pub mod options;
+pub mod random_settings;
+pub mod results;
+pub mod scratch_directory;
+pub mod self_test;
+pub mod shrinking;

@@ -1,0 +1,250 @@
+//! Which runs a night has, and which of them one machine of several makes.
+//!
+//! Promise: the list is fixed before the night begins, and begins with a seed of every scenario; N shards have between them what one
+//! whole night has.
+
+use crate::runner::campaign::series;
+use crate::support::catalogue::{CATALOGUE, plans};
+use crate::support::invocation::command;
+use crate::support::target::{self, Target, unknown};
+use groundhog_reports::history;
+use serde::{Deserialize, Serialize};
+
+/// What follows from it is the same on every machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Night {
+    /// The first seed, which every scenario takes.
+    pub first_seed: u64,
+    /// How many seeds there are; without end where only the time counts.
+    pub seeds: Option<u64>,
+    /// Each scenario, and how many of a thousand seeds it takes.
+    pub shares: Vec<(String, u64)>,
+    /// Injected bugs that are on in all of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bugs: Vec<String>,
+    /// The commit that is tried, where that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+}
+
+/// The number of seeds reserved for each day, which is more than any nightly run uses.
+pub const SEEDS_A_DAY: u64 = 100_000_000;
+
+/// The first seed reserved for the UTC day that contains this Unix time.
+pub const fn first_seed_of_day(time_s: u64) -> u64 {
+    const SECONDS_A_DAY: u64 = 86_400;
+    (time_s / SECONDS_A_DAY).saturating_mul(SEEDS_A_DAY)
+}
+
+/// How many nights back something counts that a scenario found, or cost.
+const RECENT: usize = 7;
+
+/// How much more a scenario is worth that recently found something.
+const WORTH: u64 = 4;
+
+/// The least that a scenario takes of a thousand seeds.
+const LEAST: u64 = 10;
+
+/// How many of a thousand seeds each scenario takes, as its share says, and as recent nights advise: most have the same number of
+/// events in all, those that found something several times that, and none has nothing.
+pub fn weighed(mut shares: Vec<(String, u64)>, nights: &[history::Night]) -> Vec<(String, u64)> {
+    let recent = &nights[nights.len().saturating_sub(RECENT)..];
+    // Seeds that so many events give, for each scenario that is known.
+    let worth = |name: &str| {
+        let all = || recent.iter().filter_map(|night| night.scenarios.get(name));
+        let (seeds, events) =
+            all().fold((0, 0), |(seeds, events), one| (seeds + one.seeds, events + one.events));
+        let worth = if all().any(|one| one.failed > 0) { WORTH } else { 1 };
+        (events > 0).then(|| (worth * seeds * 1_000_000 / events).max(1))
+    };
+    let mut known: Vec<u64> = shares.iter().filter_map(|(name, _)| worth(name)).collect();
+    known.sort_unstable();
+    let usual = known.get(known.len() / 2).copied().unwrap_or(1);
+    for (name, share) in &mut shares {
+        *share = worth(name).map_or(*share, |worth| (worth * 1_000 / usual).clamp(LEAST, 1_000));
+    }
+    shares
+}
+
+/// Each of these scenarios, or of all where none is named, and how many of a thousand seeds it takes where no history has a say.
+///
+/// # Errors
+/// When no scenario is called so.
+pub fn shares(names: &[String]) -> Result<Vec<(String, u64)>, String> {
+    let mut all = target::find("all", &[])?;
+    let known = || CATALOGUE.iter().map(|entry| entry.name);
+    if let Some(name) = names.iter().find(|name| plans().iter().any(|plan| plan.name == **name)) {
+        let run = command(["run", name]);
+        return Err(format!("{name} is one run, and has no new seeds for a night: `{run}`"));
+    }
+    if let Some(name) = names.iter().find(|name| known().all(|known| known != *name)) {
+        return Err(unknown("scenario", name, known()));
+    }
+    all.retain(|target| names.is_empty() || names.contains(&target.spelled));
+    Ok(all.iter().map(|target| (target.spelled.clone(), target.seeds_per_thousand())).collect())
+}
+
+impl Night {
+    /// Its scenarios.
+    ///
+    /// # Errors
+    /// When this command does not have them.
+    pub fn targets(&self) -> Result<Vec<Target>, String> {
+        let found = self.shares.iter().map(|(name, _)| target::find(name, &[]));
+        target::swarmed(found.collect::<Result<Vec<_>, _>>()?.concat(), true)
+    }
+
+    /// The runs of one shard, each a seed and a scenario's place.
+    pub fn runs(&self, shard: Shard) -> impl Iterator<Item = (u64, usize)> + Send + use<> {
+        let shares: Vec<u64> = self.shares.iter().map(|(_, share)| *share).collect();
+        let first = self.first_seed;
+        let last = self.seeds.map_or(u64::MAX, |seeds| first.saturating_add(seeds.saturating_sub(1)));
+        let every = (0..shares.len()).map(move |scenario| (first, scenario));
+        let rest = (first..=last).skip(1).flat_map(move |seed| series::takers(&shares, seed));
+        every.chain(rest).enumerate().filter(move |(place, _)| shard.has(*place)).map(|(_, run)| run)
+    }
+}
+
+/// Whoever does every N-th of everything that a night has to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shard {
+    /// Which it is, from 1 on.
+    pub number: u32,
+    /// How many there are.
+    pub of: u32,
+}
+
+impl Shard {
+    /// Whether what stands at this place of a list is its business.
+    pub const fn has(self, place: usize) -> bool {
+        place % self.of as usize == self.number as usize - 1
+    }
+
+    /// Its part of a list.
+    pub fn part<T: Clone>(self, all: &[T]) -> Vec<T> {
+        all.iter().enumerate().filter(|(place, _)| self.has(*place)).map(|(_, one)| one.clone()).collect()
+    }
+}
+
+/// Reads `K/N`, or `auto` or `auto/N`, where `environment` says which this is.
+pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
+    let (number, of) = text.split_once('/').map_or((text, None), |(number, of)| (number, Some(of)));
+    let said = |name: &str| environment(name)?.parse::<u32>().ok();
+    let (number, of) = if number == "auto" {
+        // An Indexed Job of Kubernetes does not say how many there are.
+        let kubernetes = || Some((said("JOB_COMPLETION_INDEX")? + 1, None));
+        let slurm = || {
+            let number = said("SLURM_ARRAY_TASK_ID")?.checked_sub(said("SLURM_ARRAY_TASK_MIN")?)? + 1;
+            Some((number, said("SLURM_ARRAY_TASK_COUNT")))
+        };
+        if kubernetes().is_none() && is_partial_array(said, of.and_then(|of| of.parse().ok())) {
+            let cause = "this Slurm array holds only some of the shards, so `auto` cannot number them";
+            return Err(format!("{cause}: pass K/N, such as $SLURM_ARRAY_TASK_ID/4"));
+        }
+        let gitlab = || Some((said("CI_NODE_INDEX").filter(|number| *number > 0)?, said("CI_NODE_TOTAL")));
+        let names = "JOB_COMPLETION_INDEX, SLURM_ARRAY_TASK_ID, CI_NODE_INDEX";
+        let none = || format!("none of {names} is set: name the shard, such as 2/4");
+        let (number, count) = kubernetes().or_else(slurm).or_else(gitlab).ok_or_else(none)?;
+        (Some(number), of.map_or(count, |of| of.parse().ok()))
+    } else {
+        (number.parse().ok(), of.and_then(|of| of.parse().ok()))
+    };
+    match (number, of) {
+        (Some(number), Some(of)) if (1..=of).contains(&number) => Ok(Shard { number, of }),
+        (Some(number), None) if text == "auto" => {
+            Err(format!("this is shard {number}, of how many? auto/4 says of 4"))
+        }
+        _ => Err("expected K/N with K from 1 to N, such as 2/4".to_owned()),
+    }
+}
+
+/// Whether Slurm reruns selected tasks, as with `sbatch --array=3`. Its variables then describe the selection, not the original array.
+fn is_partial_array(variable: impl Fn(&str) -> Option<u32>, shards: Option<u32>) -> bool {
+    let Some(min) = variable("SLURM_ARRAY_TASK_MIN") else { return false };
+    let Some(count) = variable("SLURM_ARRAY_TASK_COUNT") else { return false };
+    let has_gaps = variable("SLURM_ARRAY_TASK_MAX").is_some_and(|max| max.saturating_sub(min) >= count);
+    let has_too_few = shards.map_or(count == 1, |shards| count < shards);
+    has_gaps || (has_too_few && min > 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WHOLE: Shard = Shard { number: 1, of: 1 };
+
+    fn night(seeds: Option<u64>) -> Night {
+        let shares = [("a", 1_000), ("b", 100), ("c", 999)];
+        let shares = shares.map(|(name, share)| (name.to_owned(), share)).into();
+        Night { first_seed: 5, seeds, shares, bugs: Vec::new(), commit: None }
+    }
+
+    #[test]
+    fn what_found_something_takes_more_seeds_and_what_costs_much_takes_fewer() {
+        let of = |seeds, events, failed| history::OfScenario { seeds, events, failed, ..Default::default() };
+        let scenarios = [
+            ("cheap", of(10, 100, 0)),
+            ("usual", of(10, 1_000, 0)),
+            ("also", of(5, 500, 0)),
+            ("dear", of(1, 1_000, 0)),
+            ("found", of(1, 1_000, 1)),
+            ("endless", of(1, 1_000_000, 0)),
+        ];
+        let scenarios = scenarios.map(|(name, one)| (name.to_owned(), one)).into();
+        let nights = [history::Night { scenarios, ..Default::default() }];
+        let names = ["cheap", "usual", "also", "dear", "found", "endless", "new"];
+        let shares = |nights| weighed(names.map(|name| (name.to_owned(), 70)).into(), nights);
+        let weighed: Vec<u64> = shares(&nights).into_iter().map(|(_, share)| share).collect();
+        assert_eq!(weighed, [1_000, 1_000, 1_000, 100, 400, LEAST, 70]);
+        assert!(shares(&[]).iter().all(|(_, share)| *share == 70));
+    }
+
+    #[test]
+    fn a_night_begins_with_every_scenario_and_shards_have_all_of_it_between_them() {
+        let whole: Vec<_> = night(Some(40)).runs(WHOLE).collect();
+        assert_eq!(whole[..6], [(5, 0), (5, 1), (5, 2), (6, 0), (6, 2), (7, 0)]);
+        assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 0).count(), 40);
+        assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 1).count(), 5);
+        for of in 1..=5 {
+            let shards = (1..=of).flat_map(|number| night(Some(40)).runs(Shard { number, of }));
+            let mut shards: Vec<_> = shards.collect();
+            shards.sort_unstable();
+            let mut sorted = whole.clone();
+            sorted.sort_unstable();
+            assert_eq!(shards, sorted, "{of} shards");
+        }
+        let endless: Vec<_> = night(None).runs(WHOLE).take(whole.len()).collect();
+        assert_eq!(endless, whole, "a night for a time is the same as far as it goes");
+    }
+
+    #[test]
+    fn a_shard_is_named_or_said_by_whoever_started_several_jobs() {
+        let slurm =
+            [("SLURM_ARRAY_TASK_ID", "7"), ("SLURM_ARRAY_TASK_MIN", "5"), ("SLURM_ARRAY_TASK_COUNT", "4")];
+        let (kubernetes, gitlab) =
+            ([("JOB_COMPLETION_INDEX", "0")], [("CI_NODE_INDEX", "4"), ("CI_NODE_TOTAL", "4")]);
+        let rerun =
+            [("SLURM_ARRAY_TASK_ID", "3"), ("SLURM_ARRAY_TASK_MIN", "3"), ("SLURM_ARRAY_TASK_COUNT", "1")];
+        for (text, environment, expected) in [
+            ("2/4", &[][..], Some((2, 4))),
+            ("auto", &slurm, Some((3, 4))),
+            ("auto/3", &kubernetes, Some((1, 3))),
+            ("auto", &gitlab, Some((4, 4))),
+            ("auto", &kubernetes, None),
+            ("auto", &[], None),
+            ("auto", &rerun, None),
+            ("auto/4", &rerun, None),
+            ("3/4", &rerun, Some((3, 4))),
+            ("0/4", &[], None),
+            ("5/4", &[], None),
+            ("2", &[], None),
+            ("1/x", &[], None),
+        ] {
+            let said = |name: &str| {
+                environment.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
+            };
+            let expected = expected.map(|(number, of)| Shard { number, of });
+            assert_eq!(shard(text, said).ok(), expected, "{text} {environment:?}");
+        }
+    }
+}

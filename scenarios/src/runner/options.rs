@@ -1,0 +1,163 @@
+//! Options that several commands take.
+
+use crate::runner::shrinking::{self, Budget};
+use crate::support::Result;
+use crate::support::catalogue::scenario_of;
+use crate::support::durations::time;
+use crate::support::scenario_file::{Setting, profile};
+use crate::support::target::{self, Target};
+use clap::Args;
+use groundhog_engine::bugs::Bug;
+use groundhog_sim::run::POLL_BUDGET;
+
+/// Threads.
+#[derive(Args, Clone, Copy)]
+pub struct Jobs {
+    /// Runs at the same time; all cores where it is left out.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
+    jobs: Option<u16>,
+}
+
+impl Jobs {
+    /// How many.
+    pub fn threads(self) -> usize {
+        self.jobs.map_or_else(crate::runner::campaign::cores, usize::from)
+    }
+
+    /// What shrinking one failure may use.
+    pub fn budget(self) -> Budget {
+        Budget { time: shrinking::time_limit(), jobs: self.threads(), max_polls: POLL_BUDGET, shown: true }
+    }
+}
+
+/// Applies the settings that come from environment variables.
+pub fn apply_environment() -> Result<()> {
+    const SHRINK_TIME: &str = "GROUNDHOG_SHRINK_TIME";
+    if let Some(value) = std::env::var_os(SHRINK_TIME) {
+        let limit = time(&value.to_string_lossy()).map_err(|error| format!("{SHRINK_TIME}: {error}"))?;
+        shrinking::set_time_limit(limit);
+    }
+    Ok(())
+}
+
+/// Polls.
+#[derive(Args, Clone, Copy)]
+pub struct Polls {
+    /// Polls that one run may use.
+    #[arg(long, value_name = "N", default_value_t = POLL_BUDGET, value_parser = clap::value_parser!(u64).range(1..))]
+    pub max_polls: u64,
+}
+
+/// How plans are drawn from a scenario.
+#[derive(Args, Clone)]
+pub struct Drawing {
+    /// Change one key of the scenario, such as nodes=1000 or links.channels=2.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = target::setting)]
+    pub set: Vec<Setting>,
+    /// Simulate this machine: nfs, laptop-ssd, or a file written by `groundhog calibrate`. --set overrides its keys.
+    #[arg(long, value_name = "NAME|FILE")]
+    pub profile: Option<String>,
+    /// Switch on an injected bug, a known bug of the engine; `groundhog list bugs` names them.
+    #[arg(long, value_name = "ID", value_parser = target::bug)]
+    pub bug: Vec<Bug>,
+    /// Have each kind of fault off, light or heavy in each seed; `groundhog list faults` names them.
+    #[arg(long)]
+    swarm: bool,
+}
+
+impl Drawing {
+    /// `--profile` and every `--set`, as settings.
+    pub fn settings(&self) -> Vec<Setting> {
+        self.profile.as_deref().map(profile::setting).into_iter().chain(self.set.iter().cloned()).collect()
+    }
+
+    /// What `name` stands for, with the settings on top. Of several scenarios only those are run whose protection has the injected
+    /// bugs that are asked for.
+    pub fn targets(&self, name: &str) -> Result<Vec<Target>> {
+        let mut targets = target::swarmed(target::find(name, &self.settings())?, self.swarm)?;
+        let strange = |target: &Target| {
+            self.bug.iter().find(|bug| !target.protection().vocabulary().bugs.contains(bug)).copied()
+        };
+        let first = targets.first().and_then(strange);
+        targets.retain(|target| strange(target).is_none());
+        let Some(bug) = first.filter(|_| targets.is_empty()) else { return Ok(targets) };
+        let (id, scenario) = (bug.id(), scenario_of(bug)?);
+        Err(format!("--bug {id}: {name} runs a protection that does not have it; {scenario} shows it").into())
+    }
+
+    /// The one target that `name` stands for, whose plan of this seed can be run.
+    pub fn target(&self, name: &str, seed: u64) -> Result<Target> {
+        let mut targets = self.targets(name)?;
+        let several = || format!("one plan is wanted, and `{name}` is several scenarios");
+        let target = targets.pop().filter(|_| targets.is_empty()).ok_or_else(several)?;
+        self.check(&target, seed).map(|()| target)
+    }
+
+    /// Refuses a target whose plan of this seed cannot be run, with the one setting without which it can, or everything that was
+    /// asked for. Only a scenario of the catalogue as it stands that gives such a plan is a defect, and not the user's.
+    pub fn check(&self, target: &Target, seed: u64) -> Result<()> {
+        let Err(why) = target.plan(seed, &self.bug).check() else { return Ok(()) };
+        if target.pristine && !target.swarm {
+            return Ok(());
+        }
+        let settings = self.settings();
+        let is_guilty = |place: &usize| {
+            let fewer = [&settings[..*place], &settings[place + 1..]].concat();
+            let found = target::find(&target.spelled, &fewer).ok().and_then(|mut found| found.pop());
+            let found = found.map(|found| Target { swarm: target.swarm, ..found });
+            found.is_some_and(|found| found.plan(seed, &self.bug).check().is_ok())
+        };
+        // Blame a --set before the profile that it conflicts with.
+        let first_set = settings.len() - self.set.len();
+        let guilty = (first_set..settings.len())
+            .chain(0..first_set)
+            .find(is_guilty)
+            .map(|place| &settings[place..=place]);
+        let spelled = |setting: &Setting| match setting.key.as_str() {
+            profile::KEY => format!("--profile {}", setting.value),
+            key => format!("--set {key}={}", setting.value),
+        };
+        let culprit = match guilty.unwrap_or(&settings) {
+            [] => target.spelled.clone(),
+            settings => settings.iter().map(spelled).collect::<Vec<_>>().join(" "),
+        };
+        Err(format!("{culprit} gives a plan that cannot be run: {why}; set another value").into())
+    }
+}
+
+/// Refuses a series that goes on beyond the last seed that there is.
+pub fn enough_seeds(from: u64, count: u64) -> Result<()> {
+    let (left, last) = (u64::MAX - from, u64::MAX);
+    if count.saturating_sub(1) <= left {
+        return Ok(());
+    }
+    let what = format!("{count} seeds are asked for, and from there on there are {}, to {last}", left + 1);
+    Err(format!("--from {from}: {what}").into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refused(scenario: &str, settings: &[&str]) -> Option<String> {
+        let set = settings.iter().map(|setting| target::setting(setting).expect("it is a setting")).collect();
+        let drawing = Drawing { set, profile: None, bug: Vec::new(), swarm: false };
+        drawing.target(scenario, 0).err().map(|error| error.to_string())
+    }
+
+    #[test]
+    fn the_setting_that_makes_a_plan_impossible_is_named() {
+        for (scenario, settings, culprit) in [
+            ("crash-mid-batch", &["links.channels=2", "crashes.at_time=1000000"][..], "crashes.at_time"),
+            ("reference-misses", &["peers.chunk_bytes=1000"], "peers.chunk_bytes"),
+            ("skewed-clocks", &["config.slots=1"], "config.slots"),
+            ("retirement", &["peers.long_bursts=1"], "peers.long_bursts"),
+        ] {
+            let error =
+                refused(scenario, settings).unwrap_or_else(|| panic!("{scenario} {settings:?} can be run"));
+            assert!(error.starts_with(&format!("--set {culprit}=")), "{error}");
+        }
+        assert_eq!(refused("crash-mid-batch", &["nodes=8"]), None);
+        assert_eq!(refused("ring-churn", &["scenes.floods=1"]), None);
+    }
+}

@@ -1,0 +1,145 @@
+//! Runs scenarios with random legal settings, to check that verdicts are correct outside the shipped configurations.
+//!
+//! A seed determines the scenario, the settings and the plan.
+
+mod sample;
+mod tally;
+
+pub use tally::{RandomTally, Verdict};
+
+use crate::runner::campaign::monitor::{GiveUp, Monitor};
+use crate::runner::campaign::pool;
+use crate::runner::results::failures;
+use crate::support::scenario_file::Setting;
+use crate::support::simulate::{Manner, simulate};
+use crate::support::target::{self, Source, Target};
+use groundhog_engine::bugs::Bug;
+use groundhog_reports::{Exit, Failure, Totals};
+use groundhog_sim::outcome::Cut;
+use groundhog_sim::plan::{Dice, Plan};
+use groundhog_sim::run::RunError;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::{Duration, Instant};
+
+/// The name of the phase in reports.
+pub const PHASE: &str = "random settings";
+
+/// The work limit of one run.
+const MAX_POLLS: u64 = 300_000;
+
+/// Stops the rare run whose work is not in polls, such as days of millisecond timers outside any node.
+const MAX_REAL_TIME: Duration = Duration::from_secs(10);
+
+/// Runs with random settings.
+pub struct RandomRuns<'a> {
+    /// The scenarios that settings are applied to.
+    pub targets: &'a [Target],
+    /// Injected bugs to enable.
+    pub bugs: &'a [Bug],
+    /// Number of parallel runs.
+    pub jobs: usize,
+    /// When to stop.
+    pub deadline: Instant,
+    /// Watches memory and signals.
+    pub monitor: &'a Monitor,
+    /// Ends the command if a run does not stop.
+    pub give_up: GiveUp<'a>,
+    /// Formats arguments as a command to paste.
+    pub command: fn(Vec<String>) -> String,
+}
+
+impl RandomRuns<'_> {
+    /// Runs `seeds` until the deadline. `report` receives each seed in order, with its repeat command and verdict.
+    pub fn run(
+        &self,
+        seeds: impl Iterator<Item = u64> + Send,
+        mut report: impl FnMut(u64, &str, Verdict) + Send,
+    ) {
+        let seeds = seeds.take_while(|_| !self.is_stopped());
+        // Nothing is reported after an interrupted run, so that a resumed phase can continue from a count.
+        let mut is_interrupted = false;
+        let work = |_, seed: &u64| (self.run_seed(*seed), self.is_stopped());
+        pool::run(self.jobs, seeds, work, |seed, ((repeat, verdict), was_stopped)| {
+            is_interrupted |= was_stopped && matches!(verdict, Verdict::TooLong);
+            if !is_interrupted {
+                report(seed, &repeat, verdict);
+            }
+        });
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.monitor.is_stopped() || Instant::now() >= self.deadline
+    }
+
+    fn run_seed(&self, seed: u64) -> (String, Verdict) {
+        let shares = self.targets.iter().map(|target| (target, target.seeds_per_thousand() as u32));
+        let base = Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>());
+        let mut settings = Vec::new();
+        let plan = catch_unwind(AssertUnwindSafe(|| {
+            if let Source::Scenario(scenario) = &base.source {
+                sample::sample(scenario, seed, &mut settings);
+            }
+            // Read the settings as `run --set` does, so that the repeat command gives the same plan.
+            target::find(&base.spelled, &settings).map(|targets| targets[0].plan(seed, self.bugs))
+        }));
+        let mut verdict = match plan {
+            Ok(Ok(plan)) => self.judge(plan),
+            Ok(Err(error)) => Verdict::Contradictory(error),
+            Err(_) => incomplete("groundhog itself", "generating the plan panicked"),
+        };
+        let repeat = self.repeat(base, seed, &settings);
+        if let Verdict::Failed(failure) = &mut verdict {
+            failure.repeat = Some(repeat.clone());
+        }
+        (repeat, verdict)
+    }
+
+    fn judge(&self, mut plan: Plan) -> Verdict {
+        // Ceilings change no event. Without them, every violation is one that no tolerated deviation explains.
+        let ceilings = std::mem::take(&mut plan.deviations);
+        let manner = Manner { max_polls: MAX_POLLS, ..Manner::default() };
+        let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
+        let outcome =
+            match self.monitor.until(deadline, &manner.stop, self.give_up, || simulate(&plan, &manner)) {
+                Ok(outcome) => outcome,
+                Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
+                Err(error) => return incomplete("groundhog itself", &error.to_string()),
+            };
+        if let Some(first) = outcome.violations.first() {
+            return Verdict::Failed(Box::new(Failure::new(
+                Exit::Broken,
+                first.invariant,
+                failures::saw(first),
+            )));
+        }
+        match outcome.cut {
+            Some(Cut::Livelock { .. }) => return incomplete("livelock", "tasks ran while time stood still"),
+            Some(_) => return Verdict::TooLong,
+            None => {}
+        }
+        for (deviation, count) in &outcome.deviations {
+            if ceilings.get(*deviation).is_some_and(|ceiling| count > ceiling) {
+                return Verdict::ExceedsGuarantee(deviation);
+            }
+        }
+        match Totals::of_run(&plan, &outcome, false).exit() {
+            Exit::Passed => Verdict::Passed,
+            _ => Verdict::NothingChecked,
+        }
+    }
+
+    fn repeat(&self, base: &Target, seed: u64, settings: &[Setting]) -> String {
+        let mut words = vec!["run".to_owned(), base.spelled.clone(), "--seed".to_owned(), seed.to_string()];
+        for Setting { key, value } in settings {
+            words.extend(["--set".to_owned(), format!("{key}={value}")]);
+        }
+        for bug in self.bugs.iter().filter(|bug| base.protection().vocabulary().bugs.contains(bug)) {
+            words.extend(["--bug".to_owned(), bug.id().to_owned()]);
+        }
+        (self.command)(words)
+    }
+}
+
+fn incomplete(what: &str, saw: &str) -> Verdict {
+    Verdict::Failed(Box::new(Failure::new(Exit::Incomplete, what, saw)))
+}

@@ -1,0 +1,161 @@
+//! Samples random legal settings for a scenario from its protection's vocabulary.
+//!
+//! Every key is sampled over its whole range. A value is only moved back towards the scenario's own if the resulting plan
+//! would be too much work.
+
+use crate::support::scenario_file::{Setting, conflict};
+use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
+
+/// The most sections that one run changes, and the most keys in each.
+const MAX_SECTIONS: u64 = 4;
+const MAX_KEYS_PER_SECTION: u64 = 4;
+
+/// Counts in a scenario scale with its nodes, so a small network keeps a run short.
+const MAX_NODES: u64 = 10;
+
+/// The estimated work that settings may add to a plan, in small messages.
+const MAX_ADDED_WORK: u64 = 1_500;
+
+/// Generating a fault takes time even if the plan has no room for it, so the plan does not show that work.
+const MAX_REQUESTED_FAULTS: i64 = 400;
+
+/// Payload bytes that cost about as much as one more message.
+const BYTES_PER_MESSAGE: u64 = 8_192;
+
+/// A value approaches its target by this factor at a time, so that no huge plan is ever generated.
+const STEP_FACTOR: i64 = 16;
+
+/// Appends the settings for `seed`. They are appended before they are tried, so that the caller can report the ones that made
+/// a plan generator panic.
+pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
+    let mut dice = Dice::new(seed, "random settings", 0);
+    let mut scenario = base.clone();
+    scenario.nodes = dice.between(2, MAX_NODES.min(u64::from(base.nodes) + 2)) as u32;
+    settings.push(setting("nodes", scenario.nodes));
+    settings.push(setting("crypto", "keyed-hash"));
+    let budget = work(&generate(&scenario, seed)).saturating_add(MAX_ADDED_WORK);
+    for key in keys(base, &mut dice) {
+        let original: i64 = scenario.roll(key, &mut dice);
+        let target = value(key, original, &mut dice);
+        let mut accepted = None;
+        for step in steps(key, original, target) {
+            if counts_faults(key) && step > MAX_REQUESTED_FAULTS {
+                break;
+            }
+            let mut changed = scenario.clone();
+            changed.draws.insert(key.path, Draw::Fixed(step));
+            settings.push(setting(key.path, key.format(step)));
+            let fits = conflict(&changed).is_none() && work(&generate(&changed, seed)) <= budget;
+            settings.pop();
+            if !fits {
+                break;
+            }
+            scenario = changed;
+            accepted = Some(setting(key.path, key.format(step)));
+        }
+        settings.extend(accepted);
+    }
+}
+
+fn counts_faults(key: &Key) -> bool {
+    key.kind.is_some() && key.range == (0..=1_000_000)
+}
+
+fn setting(key: &str, value: impl ToString) -> Setting {
+    Setting { key: key.to_owned(), value: value.to_string() }
+}
+
+/// A few keys from each of a few sections. Keys of one section tend to interact, such as a fault and its duration.
+fn keys(scenario: &Scenario, dice: &mut Dice) -> Vec<&'static Key> {
+    let vocabulary = scenario.protection.vocabulary();
+    let mut chosen: Vec<&'static Key> = Vec::new();
+    for _ in 0..dice.between(1, MAX_SECTIONS) {
+        let Some(section) = dice.pick(&vocabulary.sections) else { break };
+        for _ in 0..dice.between(1, MAX_KEYS_PER_SECTION) {
+            let Some(&key) = dice.pick(section.keys) else { break };
+            let enabling = key.kind.as_ref().and_then(|kind| dice.pick(kind.with));
+            let enabling = vocabulary.keys().find(|other| Some(&other.path) == enabling);
+            for key in enabling.into_iter().chain([key]) {
+                if chosen.iter().all(|other| other.path != key.path) {
+                    chosen.push(key);
+                }
+            }
+        }
+    }
+    chosen
+}
+
+/// An end of the key's range, a value near the original, or a value of any magnitude.
+fn value(key: &Key, original: i64, dice: &mut Dice) -> i64 {
+    let (&min, &max) = (key.range.start(), key.range.end());
+    let magnitude = match dice.below(10) {
+        0 => return min,
+        1 => return max,
+        2..=4 => dice.between(original.unsigned_abs() / 4, original.unsigned_abs().max(1).saturating_mul(4)),
+        _ => {
+            let largest = min.unsigned_abs().max(max.unsigned_abs()).max(1);
+            let power = 1 << dice.between(min.max(1).ilog2().into(), largest.ilog2().into());
+            power + dice.below(power)
+        }
+    };
+    let magnitude = i64::try_from(magnitude).unwrap_or(i64::MAX);
+    let is_negative = min < -1 && dice.per_mille(500);
+    if is_negative { -magnitude } else { magnitude }.clamp(min, max)
+}
+
+/// The values to try on the way from `original` to `target`, which is the last.
+fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
+    // A period of 0 often means "never", which is nearest to the longest period.
+    let is_never = original == 0 && key.path.contains("every");
+    let mut current = if is_never { *key.range.end() } else { original }.max(1);
+    let mut steps = Vec::new();
+    while target > 0 && current < target / STEP_FACTOR {
+        current *= STEP_FACTOR;
+        steps.push(current);
+    }
+    while target > 0 && current / STEP_FACTOR > target {
+        current /= STEP_FACTOR;
+        steps.push(current);
+    }
+    steps.push(target);
+    steps
+}
+
+/// The conventional fields by which an action multiplies its work.
+#[derive(Default, serde::Deserialize)]
+#[serde(default)]
+struct ActionSize {
+    count: u64,
+    copies: u64,
+    keys: u64,
+    bytes: u64,
+}
+
+/// Estimates the work of a plan, in small messages.
+fn work(plan: &Plan) -> u64 {
+    let actions = plan.actions.iter().map(|action| {
+        let ActionSize { count, copies, keys, bytes } = action.act.read().unwrap_or_default();
+        let factors = [count, copies, keys, bytes / BYTES_PER_MESSAGE];
+        factors.into_iter().fold(1_u64, |work, factor| work.saturating_mul(factor.max(1)))
+    });
+    // A boot, or a fault that causes one, costs several messages.
+    let machines = 4 * (plan.nodes.len() + plan.faults.len()) + plan.links.len();
+    actions.fold(machines as u64, u64::saturating_add)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use groundhog_sim::protection;
+
+    #[test]
+    fn every_key_reaches_both_ends_of_its_range_and_never_leaves_it() {
+        let mut dice = Dice::new(0, "test", 0);
+        for key in protection::all().iter().flat_map(|protection| protection.vocabulary().keys()) {
+            let targets = (0..200).map(|_| value(key, key.default, &mut dice));
+            let tried: Vec<i64> = targets.flat_map(|target| steps(key, key.default, target)).collect();
+            assert_eq!(tried.iter().min(), Some(key.range.start()), "{}", key.path);
+            assert_eq!(tried.iter().max(), Some(key.range.end()), "{}", key.path);
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! What of many runs kept a command from passing, in the words of the block.
+
+use crate::runner::campaign::tally::Lane;
+use crate::runner::corpus::folder_here;
+use crate::runner::shrinking::{self, Small};
+use crate::support::invocation::command;
+use crate::support::print::text;
+use groundhog_reports::{CutTotal, Exit, Failure, ScenarioFacts, Story, Totals, count, counted};
+use groundhog_sim::explore::shrink::ShrinkError;
+use groundhog_sim::outcome::{Cut, LastPoll, Violation};
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+
+/// What an invariant saw, where and when, each said once.
+pub fn saw(violation: &Violation) -> String {
+    let saw = &violation.saw;
+    let node =
+        violation.node.map(|node| node.to_string()).filter(|node| !saw.starts_with(&format!("{node} ")));
+    let time = Some(format!("t={}", violation.at)).filter(|time| !saw.contains(time));
+    let more: Vec<String> = node.into_iter().chain(time).collect();
+    if more.is_empty() { saw.clone() } else { format!("{saw} ({})", more.join(", ")) }
+}
+
+/// An invariant that was broken.
+pub fn of_violation(violation: &Violation, repeat: impl Into<String>) -> Failure {
+    Failure::new(Exit::Broken, violation.invariant, saw(violation)).repeat(repeat)
+}
+
+/// The same, with what else broke.
+pub fn also_broke(failure: Failure, also: &[&str]) -> Failure {
+    if also.is_empty() { failure } else { failure.detail("also broke", text::first_of(also, 2)) }
+}
+
+/// What else failed in the runs of one target: plans that cannot be run, runs that differ, runs that were cut short.
+/// `stopped` says that the monitor stopped everything, which is told once.
+pub fn of_lane(lane: &Lane, stopped: bool, repeat: &dyn Fn(u64) -> String) -> Vec<Failure> {
+    let first = lane.failed.iter().chain(&lane.differs);
+    let first = first.map(|(seed, failure)| failure.clone().repeat(repeat(*seed)));
+    let is_told = |cut: &&CutTotal| !stopped || matches!(cut.first, Cut::Polls { .. } | Cut::Livelock { .. });
+    let cuts = lane.totals.cuts.values().filter(is_told);
+    first.chain(cuts.map(|cut| of_cut(&cut.first, &lane.totals).repeat(repeat(cut.first_seed)))).collect()
+}
+
+fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
+    let (what, saw, last) = match cut {
+        Cut::Polls { limit, last } => ("polls", format!("more than {} polls", count(*limit)), last),
+        Cut::Livelock { limit, last } => {
+            ("livelock", format!("{} polls while time stood still", count(*limit)), last)
+        }
+        // Why it was stopped is told once for all runs.
+        _ => ("interrupted", "a run was stopped".to_owned(), &None),
+    };
+    let failure = Failure::new(Exit::Incomplete, what, format!("{scenario}: {saw}"));
+    let Some(LastPoll { node, life, task }) = last else { return failure };
+    failure.detail("node", format!("{}, life {}", node.0, life.0)).detail("task", task)
+}
+
+/// The failure for runs that violated no invariant but delivered no message.
+pub fn unchecked(totals: &Totals) -> Option<Failure> {
+    let saw = if totals.arrived == 0 {
+        "no message arrived at any node"
+    } else {
+        "messages arrived, but none was delivered; -v shows why"
+    };
+    let failure = || Failure::new(Exit::NothingChecked, &totals.scenario, saw);
+    (totals.seeds > 0 && totals.exit() == Exit::NothingChecked).then(failure)
+}
+
+/// Coverage points that the seeds of a scenario did not reach often enough.
+pub fn uncovered(scenario: &ScenarioFacts, whole: &str) -> Vec<Failure> {
+    let failure = |point: &groundhog_reports::PointRate<'_>| {
+        let (reached, seeds, due) = (count(point.reached), counted(point.seeds, "seed"), count(point.due));
+        let saw = format!("reached {reached} times in {seeds} of {}, due {due}", scenario.totals.scenario);
+        Failure::new(Exit::Uncovered, format!("coverage point {}", point.id), saw).repeat(whole)
+    };
+    scenario.missed().iter().map(failure).collect()
+}
+
+/// What became of a failing run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
+pub enum Smallest {
+    /// It was cut down.
+    Case {
+        /// To what, in words.
+        words: String,
+        /// How the invariant breaks in it.
+        violation: Violation,
+        /// Its file; none where it could not be written, which `words` then say.
+        path: Option<PathBuf>,
+        /// What happens in it.
+        #[serde(skip)]
+        story: Option<Story>,
+    },
+    /// It did not give the same run again.
+    Flaky(Failure),
+    /// It was not cut down.
+    No(String),
+}
+
+impl Smallest {
+    /// What came of cutting a plan down, written into `folder`.
+    pub fn of(shrunk: Result<Small, ShrinkError>, folder: &Path) -> Self {
+        match shrunk {
+            Ok(small) if small.shrunk.from == small.shrunk.to && !small.shrunk.one_minimal => {
+                Self::No("the time was over before anything could be left out".to_owned())
+            }
+            Ok(small) => {
+                let name = small.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();
+                let file = folder.join(name).with_extension("json");
+                let (path, story, unwritten) = match small.write(&file) {
+                    Ok(story) => (Some(file), story, String::new()),
+                    Err(error) => (None, None, format!(", not written: {error}")),
+                };
+                let words = format!("{}{unwritten}", small.line());
+                Self::Case { words, violation: small.shrunk.violation, path, story }
+            }
+            Err(error @ ShrinkError::Flaky(_)) => Self::Flaky(shrinking::flaky(&error)),
+            Err(error) => Self::No(error.to_string()),
+        }
+    }
+
+    /// The failure that it is the smallest case of, told by it. What `is_new` may go to the corpus.
+    pub fn told(&self, failure: Failure, is_new: bool) -> Failure {
+        match self {
+            Self::Case { words, violation, path, story } => {
+                let (saw, story) = (saw(violation), story.clone());
+                let mut failure = Failure { saw, story, ..failure }.detail("smallest case", words);
+                if let Some(path) = path {
+                    let path = path.display().to_string();
+                    if is_new {
+                        let add = command(["corpus", "add", &path, "--reason", "WHAT IT SHOWS"]);
+                        let corpus = if folder_here().is_none() { " --corpus corpus" } else { "" };
+                        failure.keep = Some(add + corpus);
+                    }
+                    failure.repeat = Some(command(["replay", &path]));
+                }
+                failure
+            }
+            Self::No(why) => failure.detail("smallest case", format!("none: {why}")),
+            Self::Flaky(_) => failure,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn runs_in_which_no_message_was_delivered_checked_nothing() {
+        let sent = Totals { seeds: 1, intended: 3, ..Totals::new("x") };
+        assert_eq!(unchecked(&sent).map(|failure| failure.exit), Some(Exit::NothingChecked));
+        let refused = Totals { arrived: 1, ..sent.clone() };
+        let delivered = Totals { dispatched: 1, ..sent };
+        assert_eq!(unchecked(&refused).map(|failure| failure.exit), Some(Exit::NothingChecked));
+        assert_eq!(unchecked(&delivered), None);
+    }
+}

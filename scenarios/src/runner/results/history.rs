@@ -1,0 +1,86 @@
+//! The history of nights: a file that each night adds a line to, and the page that is made of it.
+
+use super::history_file::{Entry, HistoryWriter};
+use super::{Results, State, Told};
+use crate::runner::exit::{Unwritten, is_within};
+use crate::runner::shrinking::folder_of;
+use crate::support::Result;
+use groundhog_reports::history::Night;
+use groundhog_reports::{exit, write_nights};
+use std::path::{Path, PathBuf};
+
+/// The page, in the folder of the night that wrote it.
+const PAGE: &str = "nightly.html";
+
+/// The history to which a command adds its results.
+pub struct HistoryTarget {
+    /// The history file.
+    pub file: PathBuf,
+    /// Whether results that are already recorded are skipped, as when the same shards are merged twice.
+    pub skips_duplicate: bool,
+}
+
+/// Rejects a history inside `out`, whose files are archived when the next run starts.
+pub fn check_location(file: Option<&Path>, out: &Path) -> Result<()> {
+    let Some(file) = file.filter(|file| is_within(folder_of(file), out)) else { return Ok(()) };
+    let what =
+        format!("--history {} would be moved away with what lies in {}", file.display(), out.display());
+    Err(format!("{what}: name another place").into())
+}
+
+/// Checks at the start of a run that its entry can be added at the end. `out` must exist.
+pub fn check(file: Option<&Path>, out: &Path) -> Result<()> {
+    check_location(file, out)?;
+    file.map(HistoryWriter::open).transpose()?;
+    Ok(())
+}
+
+impl Results<'_> {
+    /// Writes the HTML report of all nightly runs, then appends this run to the history. The entry comes last because it cannot be
+    /// corrected afterwards, and any other failed write changes its verdict.
+    pub(super) fn remember(&self, target: &HistoryTarget, state: State<'_>, unwritten: &mut Unwritten) {
+        let Some(writer) = unwritten.take(HistoryWriter::open(&target.file)) else { return };
+        let new_entry = |unwritten: &Unwritten| {
+            let mut told = self.told(state);
+            unwritten.amend(&mut told.2);
+            let entry = self.history_entry(&told);
+            let is_skipped = target.skips_duplicate && writer.history.contains(&entry.night);
+            (!is_skipped).then_some(entry)
+        };
+        if let Some(folder) = &self.out {
+            let mut history = writer.history.clone();
+            if let Some(entry) = new_entry(unwritten) {
+                history.push(entry);
+            }
+            unwritten.take(write_nights(folder.path(), &history.into_nights()));
+        }
+        let Some(entry) = new_entry(unwritten) else { return };
+        if unwritten.take(writer.append(&entry)).is_none()
+            && let Some(folder) = &self.out
+        {
+            // It shows an entry that the history does not have.
+            let _ = std::fs::remove_file(folder.path().join(PAGE));
+        }
+    }
+
+    fn history_entry(&self, (scenarios, _, failures): &Told) -> Entry {
+        let next_seed = self.tally().lanes.iter().map(|lane| lane.next_seed).max().unwrap_or(0);
+        let more = self.more();
+        let real = self.ran(&more);
+        let night = Night {
+            at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
+            commit: self.share.as_ref().and_then(|share| share.night.commit.clone()),
+            next_seed,
+            real_ms: u64::try_from(real.as_millis()).unwrap_or(u64::MAX),
+            detected_after: more.detected_after.clone(),
+            ..Night::default()
+        };
+        drop(more);
+        let mut night = night.of(scenarios, failures, exit(failures));
+        // What a drill found is nobody's mistake, and has a name of its own.
+        for bug in self.bugs {
+            night.failures.iter_mut().for_each(|seen| seen.what += &format!(" with {}", bug.id()));
+        }
+        Entry { night, run_id: self.share.as_ref().map(|share| share.run_id()) }
+    }
+}

@@ -1,0 +1,220 @@
+//! The history file: one line of JSON per nightly run.
+//!
+//! Writers hold a lock and only append. An entry that a crash truncated stays in the file, and readers skip it.
+
+use crate::support::print::text;
+use crate::support::target::unusable;
+use groundhog_reports::Exit;
+use groundhog_reports::history::Night;
+use serde::{Deserialize, Serialize};
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind, Read, Write};
+use std::path::{Path, PathBuf};
+
+/// How every entry starts. This distinguishes a truncated entry from the content of some other file.
+const ENTRY_START: &str = r#"{"at":""#;
+
+/// One line of the file.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Entry {
+    /// The results.
+    #[serde(flatten)]
+    pub night: Night,
+    /// Shared by all attempts at the same nightly run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run_id: Option<String>,
+}
+
+impl Entry {
+    /// Whether this entry continues an incomplete attempt, whose seeds would otherwise be counted twice.
+    fn supersedes(&self, earlier: &Self) -> bool {
+        self.run_id.is_some()
+            && self.run_id == earlier.run_id
+            && earlier.night.verdict == Exit::Incomplete.verdict()
+            && self.night.next_seed >= earlier.night.next_seed
+    }
+}
+
+/// The content of a history file.
+#[derive(Clone, Default)]
+pub struct History {
+    entries: Vec<Entry>,
+    /// Line numbers of truncated entries, from 1.
+    pub truncated_lines: Vec<usize>,
+    /// Whether the last entry is truncated.
+    pub ends_truncated: bool,
+}
+
+impl History {
+    /// Reads a history. A missing file is an empty history.
+    ///
+    /// # Errors
+    /// Fails if the file is unreadable or is not a history.
+    pub fn read(path: &Path) -> Result<Self, String> {
+        match reject_special_file(path).and_then(|()| fs::read(path)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
+            bytes => Self::parse(path, &bytes.map_err(unusable(path))?),
+        }
+    }
+
+    fn parse(path: &Path, bytes: &[u8]) -> Result<Self, String> {
+        // Truncation can split a character.
+        let text = String::from_utf8_lossy(bytes);
+        let mut history = Self::default();
+        for (number, line) in (1..).zip(text.lines()) {
+            let line = line.trim_start_matches('\u{feff}').trim();
+            if line.is_empty() {
+                continue;
+            }
+            // After a power failure, the unwritten end of a file can read as zeros.
+            let line = line.trim_end_matches('\0');
+            let starts_like_entry = line.starts_with(ENTRY_START)
+                || (!history.entries.is_empty() && ENTRY_START.starts_with(line));
+            match serde_json::from_str(line) {
+                Ok(entry) => history.push(entry),
+                Err(error) if error.is_eof() && starts_like_entry => {
+                    history.truncated_lines.push(number);
+                    history.ends_truncated = true;
+                }
+                Err(error) => {
+                    let message = error.to_string();
+                    let cause = message.split(" at line ").next().unwrap_or_default();
+                    let position = format!("{}, line {number}, column {}", path.display(), error.column());
+                    return Err(format!(
+                        "{position}: not a history entry (one line of JSON in UTF-8): {cause}"
+                    ));
+                }
+            }
+        }
+        Ok(history)
+    }
+
+    /// Adds an entry in memory.
+    pub fn push(&mut self, entry: Entry) {
+        self.entries.retain(|earlier| !entry.supersedes(earlier));
+        self.entries.push(entry);
+        self.ends_truncated = false;
+    }
+
+    /// Whether the same results are already recorded, apart from their times.
+    pub fn contains(&self, night: &Night) -> bool {
+        let with_same_times =
+            |entry: &Entry| Night { at: night.at.clone(), real_ms: night.real_ms, ..entry.night.clone() };
+        self.entries.iter().any(|entry| with_same_times(entry) == *night)
+    }
+
+    /// The nightly runs, oldest first.
+    pub fn into_nights(self) -> Vec<Night> {
+        self.entries.into_iter().map(|entry| entry.night).collect()
+    }
+}
+
+/// A pipe or a device could block forever, and would not keep the entries.
+fn reject_special_file(path: &Path) -> io::Result<()> {
+    if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
+        return Err(io::Error::other("a history must be a regular file"));
+    }
+    Ok(())
+}
+
+/// A validated history file, locked against other writers until this value is dropped.
+pub struct HistoryWriter {
+    path: PathBuf,
+    file: File,
+    is_locked: bool,
+    needs_newline: bool,
+    /// The content at the time of locking.
+    pub history: History,
+}
+
+impl HistoryWriter {
+    /// Opens or creates the file, waiting for other writers.
+    ///
+    /// # Errors
+    /// Fails if the file is not writable or is not a history.
+    pub fn open(path: &Path) -> Result<Self, String> {
+        reject_special_file(path).map_err(unusable(path))?;
+        let mut file =
+            OpenOptions::new().read(true).append(true).create(true).open(path).map_err(unusable(path))?;
+        let lock = file.lock();
+        // Some cluster file systems have no locks. Refusing to write would lose the entry for certain.
+        if let Err(error) = &lock {
+            text::err(format_args!(
+                "warning: cannot lock {}, so concurrent runs must not share it: {error}\n",
+                path.display()
+            ));
+        }
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes).map_err(unusable(path))?;
+        let history = History::parse(path, &bytes)?;
+        let needs_newline = bytes.last().is_some_and(|byte| *byte != b'\n');
+        Ok(Self { path: path.to_owned(), file, is_locked: lock.is_ok(), needs_newline, history })
+    }
+
+    /// Appends an entry and flushes it to disk.
+    ///
+    /// # Errors
+    /// Fails if the write or the flush fails. The entry is then removed, because its verdict no longer matches the exit code.
+    pub fn append(mut self, entry: &Entry) -> Result<(), String> {
+        let separator = if self.needs_newline { "\n" } else { "" };
+        let line = format!("{separator}{}\n", serde_json::to_string(entry).expect("all keys are strings"));
+        let length = self.file.metadata().map_err(unusable(&self.path))?.len();
+        let written = self.file.write_all(line.as_bytes()).and_then(|()| self.file.sync_all());
+        if written.is_err() && self.is_locked {
+            let _ = self.file.set_len(length);
+        }
+        written.map_err(unusable(&self.path))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(verdict: &str, next_seed: u64) -> Entry {
+        let night =
+            Night {
+                commit: Some("é\"\u{1}".into()), verdict: verdict.into(), next_seed, ..Night::default()
+            };
+        Entry { night, run_id: Some("run".into()) }
+    }
+
+    fn next_seeds(history: History) -> Vec<u64> {
+        history.into_nights().iter().map(|night| night.next_seed).collect()
+    }
+
+    #[test]
+    fn appending_keeps_every_byte_wherever_the_last_entry_was_truncated() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let line = serde_json::to_vec(&entry("FAILED", 10)).unwrap();
+        for length in 0..=line.len() {
+            let before = [&line[..], b"\n", &line[..length]].concat();
+            fs::write(&file, &before).unwrap();
+            HistoryWriter::open(file.path()).unwrap().append(&entry("PASSED", 20)).unwrap();
+            assert!(fs::read(&file).unwrap().starts_with(&before));
+            let expected: &[u64] = if length == line.len() { &[10, 10, 20] } else { &[10, 20] };
+            assert_eq!(next_seeds(History::read(file.path()).unwrap()), expected, "{length} bytes");
+        }
+    }
+
+    #[test]
+    fn concurrent_writers_each_see_all_earlier_entries() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let append = |_, _: &u64| {
+            let writer = HistoryWriter::open(file.path()).unwrap();
+            let seen = writer.history.entries.len() as u64;
+            writer.append(&entry("PASSED", seen)).unwrap();
+        };
+        crate::runner::campaign::pool::run(8, 0..64, append, |_, ()| ());
+        assert_eq!(next_seeds(History::read(file.path()).unwrap()), Vec::from_iter(0..64));
+    }
+
+    #[test]
+    fn a_later_attempt_supersedes_an_incomplete_one_but_never_a_failure() {
+        let mut history = History::default();
+        for (verdict, next_seed) in [("INCOMPLETE", 1), ("FAILED", 2), ("INCOMPLETE", 9), ("PASSED", 3)] {
+            history.push(entry(verdict, next_seed));
+        }
+        assert_eq!(next_seeds(history), [2, 9, 3]);
+    }
+}

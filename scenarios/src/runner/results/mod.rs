@@ -1,0 +1,474 @@
+//! What came of a command that runs many plans: told on the terminal, to machines, and in files.
+//!
+//! Promise: all of them say the verdict of the exit code. What is found is on the disk when it is found: a command that is killed
+//! leaves its failures, the smallest cases so far, and a summary that says INCOMPLETE.
+
+pub mod causes;
+pub mod failures;
+pub mod history;
+pub mod history_file;
+mod random;
+mod report;
+mod requirements;
+pub mod run_identity;
+pub mod saved;
+
+use crate::runner::campaign::monitor::{GiveUp, Monitor, Reason};
+use crate::runner::campaign::signals;
+use crate::runner::campaign::tally::Tally;
+use crate::runner::columns::{Columns, Until};
+use crate::runner::corpus::{self, Account};
+use crate::runner::exit::{Unwritten, now, print_failures};
+use crate::runner::random_settings::RandomTally;
+use crate::runner::shrinking::{Budget, TEXT_COLUMNS, shrink};
+use crate::support::Result;
+use crate::support::file_names::stem_among;
+use crate::support::invocation::this_call;
+use crate::support::print::{github, text};
+use crate::support::simulate::{Invariants, Manner, gather};
+use crate::support::target::{Source, Target};
+use causes::Cause;
+use failures::Smallest;
+use groundhog_engine::bugs::Bug;
+use groundhog_reports::{
+    Exit, Failure, Look, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Story, Totals, Trace, exit, hex,
+    summary, terminal_about, write, write_files,
+};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::RunError;
+use history::HistoryTarget;
+use report::Told;
+use run_identity::Share;
+use saved::SmallestCases;
+use sha2::{Digest, Sha256};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use std::sync::{Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+
+/// Failing seeds that have a page of their own, and causes that are cut down where no time is set for that, at most.
+const MOST_PAGES: usize = 20;
+const MOST_CUT_DOWN: usize = 5;
+
+/// How often a summary is written anew while only the number of failing seeds grows.
+const WRITE_EVERY: Duration = Duration::from_secs(5);
+
+/// How much of a night is lost, at most, that is killed.
+const SAVE_EVERY: Duration = Duration::from_secs(10);
+
+/// What is printed of it.
+#[derive(clap::Args, Clone, Copy, Default)]
+pub struct Shown {
+    /// Print every figure.
+    #[arg(long, short)]
+    pub verbose: bool,
+    /// Print the summary as JSON.
+    #[arg(long)]
+    pub json: bool,
+    /// Which invariants are checked.
+    #[arg(skip)]
+    pub invariants: Invariants,
+    /// Whether each run is made again in another process.
+    #[arg(skip)]
+    pub is_checked: bool,
+}
+
+/// Gives the command that runs one seed of one target again.
+type Repeat<'a> = &'a (dyn Fn(usize, u64) -> String + Sync);
+
+/// Everything that is known, while it grows.
+pub struct Results<'a> {
+    /// What plans come from.
+    pub targets: &'a [Target],
+    /// Injected bugs that are on.
+    pub bugs: &'a [Bug],
+    /// The command that runs everything again.
+    pub whole: String,
+    /// The command that runs one seed of one target again.
+    pub repeat: Repeat<'a>,
+    /// The folder that was asked for.
+    pub out: Option<RunFolder>,
+    /// Whether the one run that was asked for stands in that folder itself, and not below it.
+    pub is_one: bool,
+    /// What is printed.
+    pub shown: Shown,
+    /// Which shards of which night these are, where they are any.
+    pub share: Option<Share>,
+    /// The file that a night is added to when it is over.
+    pub history: Option<HistoryTarget>,
+    /// When it began.
+    pub began: Instant,
+    /// What came of the seeds.
+    pub tally: Mutex<Tally>,
+    /// What came of the rest.
+    pub more: Mutex<More>,
+    /// Held while files are written. Holds whether those that stand there are the last.
+    pub writing: Mutex<bool>,
+}
+
+/// What came of the parts beside the seeds, and of what failed.
+#[derive(Default)]
+pub struct More {
+    parts: Vec<Part>,
+    /// What kept those parts from passing.
+    failures: Vec<Failure>,
+    smallest: SmallestCases,
+    random: RandomTally,
+    /// After how many seeds each injected bug was detected.
+    detected_after: BTreeMap<String, u64>,
+    /// How long all runs took, once they are done: cutting down what failed is no part of it.
+    ran: Option<Duration>,
+    /// How long they had taken when the night was killed that goes on here.
+    ran_before: Duration,
+    /// Folders that were taken for failing seeds.
+    taken: BTreeMap<PathBuf, RunFolder>,
+    /// What its page tells of the one run that was asked for.
+    only: Option<Retold>,
+    pages: BTreeMap<(usize, u64), PathBuf>,
+    /// Causes and failing seeds at the last time that something was written, and when that was.
+    written: (usize, u64, Option<Instant>),
+    unwritten: Unwritten,
+}
+
+/// What is told of a run event by event.
+#[derive(Default)]
+struct Retold {
+    /// For a trace viewer; none of a run with too many events.
+    trace: Option<String>,
+    /// How an invariant came to be broken.
+    story: Option<Story>,
+}
+
+/// Why a summary is not the last word.
+#[derive(Clone, Copy)]
+enum State<'r> {
+    /// Runs go on.
+    Running,
+    /// Everything was stopped for this reason.
+    Stopped(&'r Reason),
+    /// All runs are done.
+    Done,
+}
+
+impl More {
+    /// Equal ones are one; in an order that does not depend on who found them.
+    fn add_failures(&mut self, failures: Vec<Failure>) {
+        self.failures.extend(failures);
+        self.failures.sort_by(|one, other| (&one.what, &one.saw).cmp(&(&other.what, &other.saw)));
+        self.failures.dedup();
+    }
+
+    fn smallest(&self, cause: &Cause) -> Option<&Smallest> {
+        self.smallest.get(&cause.key()).map(|(.., smallest)| smallest)
+    }
+}
+
+impl<'a> Results<'a> {
+    /// Nothing yet, of a command that writes and prints as little as it can; the one run of a command that makes only one `is_one`.
+    pub fn new(targets: &'a [Target], bugs: &'a [Bug], repeat: Repeat<'a>, is_one: bool) -> Self {
+        let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario), is_one));
+        let (whole, began, shown) = (this_call(), Instant::now(), Shown::default());
+        let (out, share, history) = (None, None, None);
+        let (more, writing) = (Mutex::default(), Mutex::new(false));
+        Self { targets, bugs, whole, repeat, out, is_one, shown, share, history, began, tally, more, writing }
+    }
+
+    /// What came of the seeds so far.
+    pub fn tally(&self) -> MutexGuard<'_, Tally> {
+        self.tally.lock().expect("the tally's holders do not panic")
+    }
+
+    fn more(&self) -> MutexGuard<'_, More> {
+        self.more.lock().expect("nobody panics with it")
+    }
+
+    /// The invariant that the only plan was cut down for.
+    fn shows(&self) -> Option<&str> {
+        let [Target { source: Source::Plan(plan), .. }] = self.targets else { return None };
+        plan.shows.as_deref()
+    }
+
+    fn causes(&self) -> Vec<Cause> {
+        causes::of(&self.tally().lanes, self.shows())
+    }
+
+    /// The plan that shows a cause.
+    fn plan(&self, cause: &Cause) -> Plan {
+        self.targets[cause.target].plan(cause.seed, self.bugs)
+    }
+
+    /// Whether what fails is written: not of a small case that is only run again.
+    fn writes(&self) -> bool {
+        self.out.is_some() || self.shows().is_none()
+    }
+
+    /// Where the files of one run belong, taken for it.
+    fn folder(&self, plan: &Plan) -> Result<PathBuf> {
+        let below = match &self.out {
+            Some(folder) if self.is_one => return Ok(folder.path().to_owned()),
+            Some(folder) => folder.path(),
+            None => Path::new("out"),
+        };
+        let stem = stem_among(&plan.scenario, self.targets.iter().map(Target::scenario));
+        let path = below.join(format!("{stem}-{}", plan.seed));
+        let taken = &mut self.more().taken;
+        if !taken.contains_key(&path) {
+            taken.insert(path.clone(), RunFolder::begin(&path, &now(), None)?);
+        }
+        Ok(path)
+    }
+
+    /// Whether a part beside the seeds is over.
+    pub fn has_part(&self, what: &str) -> bool {
+        self.more().parts.iter().any(|part| part.what == what)
+    }
+
+    /// A part beside the seeds is over, with what kept it from passing.
+    pub fn add_part(&self, part: Part, failures: Vec<Failure>) {
+        let mut more = self.more();
+        more.parts.push(part);
+        more.add_failures(failures);
+        more.written.2 = None;
+        drop(more);
+        self.write_so_far();
+    }
+
+    /// An injected bug was detected after so many seeds.
+    pub fn add_detection(&self, bug: &str, seeds: u64) {
+        self.more().detected_after.insert(bug.to_owned(), seeds);
+    }
+
+    /// The regression cases are over.
+    pub fn add_corpus(&self, account: Account) {
+        let why = if signals::is_interrupted() { "interrupted before" } else { "there was no time for" };
+        let left = (account.left > 0).then(|| corpus::left(account.left, why));
+        self.add_part(account.part(), account.failures.into_iter().chain(left).collect());
+    }
+
+    /// Writes what is new since the last time: the plans of new causes, and where a folder was asked for a summary that says
+    /// INCOMPLETE. What cannot be written now is told when it cannot be written at the end.
+    pub fn write_so_far(&self) {
+        if !self.writes() {
+            return;
+        }
+        let (causes, failed) = (self.causes(), self.tally().failed());
+        let mut more = self.more();
+        let (known, failed_then, at) = more.written;
+        let is_time = at.is_none_or(|at| {
+            (failed > failed_then && at.elapsed() >= WRITE_EVERY)
+                || (self.share.is_some() && at.elapsed() >= SAVE_EVERY)
+        });
+        if causes.len() == known && !is_time {
+            return;
+        }
+        more.written = (causes.len(), failed, Some(Instant::now()));
+        drop(more);
+        for plan in causes.iter().map(|cause| self.plan(cause)) {
+            if let Some(folder) = self.folder(&plan).ok().filter(|folder| !folder.join(PLAN).exists()) {
+                let _ = write_files(&folder, &[(PLAN.to_owned(), plan.to_json())]);
+            }
+        }
+        let _ = self.write(State::Running);
+    }
+
+    /// All runs are done.
+    pub fn runs_are_done(&self) {
+        self.more().ran = Some(self.began.elapsed());
+    }
+
+    /// How long the runs took so far.
+    fn ran(&self, more: &More) -> Duration {
+        more.ran.unwrap_or_else(|| more.ran_before + self.began.elapsed())
+    }
+
+    /// Cuts down the run of each cause that is new, and writes it at once. `end` is when there is no more time for it.
+    pub fn cut_down(&self, end: Option<Instant>, budget: &Budget, give_up: GiveUp<'_>) {
+        // The worst first: there may be no time for all.
+        for cause in self.causes().iter().rev() {
+            let left = end.map_or(budget.time, |end| end.saturating_duration_since(Instant::now()) / 2);
+            let done = self.more().smallest.len();
+            let is_known = self.more().smallest.contains_key(&cause.key());
+            if is_known || left.is_zero() || signals::is_interrupted() {
+                continue;
+            }
+            let plan = self.plan(cause);
+            let fingerprint = self.tally().only.as_ref().map(|(_, outcome)| outcome.fingerprint);
+            let smallest = match self.folder(&plan) {
+                _ if end.is_none() && done >= MOST_CUT_DOWN => {
+                    Smallest::No(format!("no more than {MOST_CUT_DOWN} causes are cut down in one go"))
+                }
+                Err(error) => Smallest::No(error.to_string()),
+                Ok(folder) => {
+                    let budget = Budget { time: budget.time.min(left), ..*budget };
+                    let shrunk = shrink(&plan, cause.invariant, fingerprint, &budget, give_up);
+                    Smallest::of(shrunk, &folder)
+                }
+            };
+            self.more().smallest.insert(cause.key(), (cause.target, cause.seed, smallest));
+            let _ = self.write(State::Running);
+        }
+    }
+
+    /// Writes the files of the folder that was asked for.
+    fn write(&self, state: State<'_>) -> Result<()> {
+        let Some(folder) = &self.out else { return Ok(()) };
+        let is_running = matches!(state, State::Running);
+        // The monitor gives up while workers write, and has the last word.
+        let mut is_last = self.writing.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        if is_running && *is_last {
+            return Ok(());
+        }
+        *is_last = !is_running;
+        let told = self.told(state);
+        let report = self.report(&told);
+        let exit = if is_running { Exit::Incomplete } else { report.exit };
+        self.write_random(folder.path())?;
+        write(folder.path(), &Report { exit, ..report }, is_running)?;
+        self.save(folder.path(), state)
+    }
+
+    /// Writes and prints everything, and why it was stopped, if it was; gives how the command ends.
+    pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
+        let state = stopped.map_or(State::Done, State::Stopped);
+        let mut unwritten = std::mem::take(&mut self.more().unwritten);
+        let only = self.tally().only.take();
+        if let Some((plan, outcome)) = &only {
+            let failures = self.told(state).2;
+            if self.out.is_some() || self.writes() && exit(&failures).verdict() == "FAILED" {
+                let retold = self.more().only.take().unwrap_or_default();
+                unwritten.take(self.page((plan, outcome), 0, failures, retold));
+            }
+        } else {
+            unwritten.take(self.write(state));
+        }
+        if let Some(history) = &self.history {
+            self.remember(history, state, &mut unwritten);
+        }
+        let mut told = self.told(state);
+        let written_exit = exit(&told.2);
+        unwritten.tell(&mut told.2);
+        if exit(&told.2) != written_exit {
+            self.correct_verdict(&told);
+        }
+        let mut report = self.report(&told);
+        let repeat = only.as_ref().map(|(plan, _)| (self.repeat)(0, plan.seed));
+        report.run = only.as_ref().map(|(plan, outcome)| (plan, outcome));
+        report.command = repeat.as_deref().unwrap_or(report.command);
+        if self.share.is_some() {
+            github::tell(&report);
+        }
+        if self.shown.json {
+            text::out(&summary(&report));
+        } else {
+            let (width, colour) = (text::width() as u16, text::colour());
+            text::out(&self.more().random.table(text::width()));
+            let scenarios = self.targets.iter().filter_map(Target::drawn);
+            let about = scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
+            text::out(&terminal_about(&report, Look { width, colour, verbose: self.shown.verbose }, &about));
+            // How far a night gets is a matter of time.
+            if only.is_none() && self.share.is_none() {
+                text::out(&self.fingerprints());
+            }
+            if self.shown.invariants != Invariants::All {
+                text::out(&format!("checked only {} invariants\n", text::id(&self.shown.invariants)));
+            }
+            if self.shown.is_checked && exit(&told.2) == Exit::Passed {
+                text::out("run again in another process, and the same\n");
+            }
+        }
+        print_failures(&told.2, self.shown.json)
+    }
+
+    /// Rewrites reports that may say PASSED although a later write failed.
+    fn correct_verdict(&self, told: &Told) {
+        let Some(folder) = &self.out else { return };
+        // Written like an interim report, without histograms: they hold no verdict, and the disk may be full.
+        if write(folder.path(), &self.report(told), true).is_err() {
+            folder.mark_stale();
+        }
+    }
+
+    /// Ends a command in which a run does not stop: writes and prints what is known.
+    pub fn give_up(&self, monitor: &Monitor) -> Exit {
+        self.finish(Some(&monitor.reason().unwrap_or(Reason::Stuck)))
+    }
+
+    /// Writes the report of the first failing seed of each cause, into its folder. Its run is made again, as is the one that was asked for:
+    /// it is the same, and told this time.
+    pub fn write_failing(&self, manner: &Manner, monitor: &Monitor) {
+        let only = self.tally().only.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
+        if let Some((plan, events)) = only {
+            let is_written = self.out.is_some() || self.writes() && self.tally().failed() > 0;
+            if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
+                let until = self.causes().first().map_or(Until::Broken, Cause::until);
+                let again = monitor.run(0, 0, plan.seed, || retold(&plan, manner, until));
+                self.more().only = again.ok().filter(|_| !monitor.is_stopped()).map(|(_, retold)| retold);
+            }
+            return;
+        }
+        let causes = causes::of(&self.tally().lanes, None);
+        let runs = self.tally().runs();
+        for cause in causes.iter().rev().take(MOST_PAGES) {
+            let plan = self.plan(cause);
+            let outcome = monitor.run(0, cause.target, cause.seed, || retold(&plan, manner, cause.until()));
+            // What was told to stop is not the same run.
+            if monitor.is_stopped() || manner.stop.load(Ordering::Relaxed) {
+                break;
+            }
+            let written = outcome.map_err(Into::into).and_then(|(outcome, retold)| {
+                let failures = vec![self.failure(cause, &self.more(), runs)];
+                self.page((&plan, &outcome), cause.target, failures, retold)
+            });
+            self.more().unwritten.take(written);
+        }
+    }
+
+    /// Writes the report of one run.
+    fn page(&self, run: Run<'_>, target: usize, mut failures: Vec<Failure>, told: Retold) -> Result<()> {
+        let (plan, outcome) = run;
+        // What was not cut down is told as it ran.
+        if let Some(failure) = failures.iter_mut().find(|failure| failure.exit == Exit::Broken) {
+            failure.story = failure.story.take().or(told.story);
+        }
+        let differs = self.tally().lanes[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
+        let may_rise_percent = self.targets[target].may_rise_percent();
+        let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, differs) };
+        let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
+        let (all, repeat) = ((vec![scenario], Vec::new(), failures), (self.repeat)(target, plan.seed));
+        let trace = told.trace.as_deref();
+        let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&all) };
+        let page = write(&self.folder(plan)?, &report, false)?;
+        self.more().pages.insert((target, plan.seed), page);
+        Ok(())
+    }
+
+    /// One fingerprint over all runs, and where every figure is wanted one for each scenario.
+    fn fingerprints(&self) -> String {
+        let tally = self.tally();
+        if let [lane] = &tally.lanes[..] {
+            return format!("fingerprint {}\n", hex(&lane.fingerprint()));
+        }
+        let (mut text, mut all) = (String::new(), Sha256::new_with_prefix(b"groundhog campaigns\0"));
+        for lane in &tally.lanes {
+            all.update(lane.fingerprint());
+            if self.shown.verbose {
+                text += &format!("  {:<24}{}\n", lane.totals.scenario, hex(&lane.fingerprint()));
+            }
+        }
+        text + &format!("fingerprint {}\n", hex(&all.finalize()))
+    }
+}
+
+/// Runs a plan and tells it: every event for the trace, and where an invariant was broken the way to `until`.
+fn retold(plan: &Plan, manner: &Manner, until: Until) -> Result<(Outcome, Retold), RunError> {
+    let both = (Trace::default(), Columns::new(plan, until, BTreeSet::new()));
+    let (outcome, (trace, columns)) = gather(plan, manner, both, |(trace, columns), line| {
+        trace.take(line);
+        columns.take(line, true);
+    })?;
+    let trace = trace.finish(plan, &outcome);
+    let story = (!outcome.violations.is_empty()).then(|| columns.story(&outcome, TEXT_COLUMNS));
+    Ok((outcome, Retold { trace, story }))
+}

@@ -1,0 +1,25 @@
+//! The tally of the random-settings phase within the results of a nightly run.
+
+use super::Results;
+use crate::runner::random_settings::RandomTally;
+use crate::support::print::text;
+use groundhog_reports::{ReportError, write_files};
+use std::path::Path;
+
+/// The file that holds the tally and every failure.
+const FILE: &str = "random-settings.json";
+
+impl Results<'_> {
+    /// Reads or updates the tally.
+    pub fn with_random<T>(&self, access: impl FnOnce(&mut RandomTally) -> T) -> T {
+        access(&mut self.more().random)
+    }
+
+    /// Writes the tally, if the phase ran.
+    pub(super) fn write_random(&self, folder: &Path) -> Result<(), ReportError> {
+        if let Some(json) = self.with_random(|tally| (tally.runs > 0).then(|| text::as_json(tally))) {
+            write_files(folder, &[(FILE.to_owned(), json)])?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,130 @@
+//! What a report tells of runs, as things stand: each scenario, each other part, and everything that kept them from passing.
+//!
+//! Promise: whoever reads the terminal, the page or the summary reads the same.
+
+use super::causes::Cause;
+use super::failures::{self, Smallest};
+use super::run_identity::Share;
+use super::{More, Results, State};
+use crate::runner::campaign::monitor::Reason;
+use crate::runner::campaign::tally::{Lane, Tally};
+use crate::runner::night::Shard;
+use crate::support::names;
+use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit};
+
+/// From so many seeds on an unreached coverage point is a finding and not chance.
+const SEEDS_FOR_COVERAGE: u64 = 200;
+
+/// Scenarios, what was checked beside them, and what kept it all from passing.
+pub(super) type Told = (Vec<ScenarioFacts>, Vec<Part>, Vec<Failure>);
+
+impl Results<'_> {
+    /// What is told of the seeds of each scenario. Shares of coverage points are stated for scenarios as they stand.
+    fn scenarios(&self, state: State<'_>) -> Vec<ScenarioFacts> {
+        let scenario = |(place, lane): (usize, &Lane)| {
+            let target = &self.targets[place];
+            let not_judged = [
+                (!target.pristine, "not judged, for the scenario is not as it stands in the catalogue"),
+                (!self.bugs.is_empty(), "not judged, for an injected bug is on"),
+                (!matches!(state, State::Done), "not judged, for the runs were stopped"),
+                (lane.totals.seeds < SEEDS_FOR_COVERAGE, "not judged yet, that takes 200 seeds"),
+            ];
+            let not_judged = not_judged.into_iter().find(|(is_so, _)| *is_so).map(|(_, why)| why.to_owned());
+            let coverage = names::coverage_due(&lane.totals.scenario);
+            let totals = Totals { may_rise_percent: target.may_rise_percent(), ..lane.totals.clone() };
+            ScenarioFacts { totals, coverage, not_judged }
+        };
+        let is_told = |(place, lane): &(usize, &Lane)| lane.totals.seeds > 0 || self.begins(*place);
+        self.tally().lanes.iter().enumerate().filter(is_told).map(scenario).collect()
+    }
+
+    /// Whether these runs have the first seed of a target, and not another shard.
+    fn begins(&self, target: usize) -> bool {
+        let Some(Share { shards, of, .. }) = &self.share else { return true };
+        shards.iter().any(|number| Shard { number: *number, of: *of }.has(target))
+    }
+
+    /// One cause, with its smallest case and its page. `runs` is how many there were.
+    pub(super) fn failure(&self, cause: &Cause, more: &More, runs: u64) -> Failure {
+        let repeat = (self.repeat)(cause.target, cause.seed);
+        // With an injected bug on nothing new was found.
+        let is_new = self.bugs.is_empty() && self.shows().is_none();
+        let mut failure = failures::of_violation(&cause.violation, repeat);
+        if let Some(smallest) = more.smallest(cause) {
+            failure = smallest.told(failure, is_new);
+        }
+        if runs > 1 {
+            let seeds = format!("{} of {}, here {}", count(cause.seeds), count(runs), cause.seed);
+            failure = failure.detail("in seeds", seeds);
+        }
+        let page = more.pages.get(&(cause.target, cause.seed));
+        let see = page.map(|page| page.display().to_string());
+        Failure { see, ..failures::also_broke(failure, &cause.also) }
+    }
+
+    /// Everything that kept it from passing.
+    fn failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
+        let (causes, tally, more) = (self.causes(), self.tally(), self.more());
+        let (runs, lanes) = (tally.runs(), &tally.lanes);
+        let mut failures = Vec::new();
+        for cause in causes {
+            if let Some(Smallest::Flaky(flaky)) = more.smallest(&cause) {
+                failures.push(flaky.clone().repeat((self.repeat)(cause.target, cause.seed)));
+            }
+            failures.push(self.failure(&cause, &more, runs));
+        }
+        let is_stopped = matches!(state, State::Stopped(_));
+        for (target, lane) in lanes.iter().enumerate() {
+            failures.extend(failures::of_lane(lane, is_stopped, &|seed| (self.repeat)(target, seed)));
+        }
+        failures.extend(scenarios.iter().flat_map(|scenario| failures::uncovered(scenario, &self.whole)));
+        failures.extend(more.failures.iter().cloned());
+        failures.extend(more.random.failures());
+        let is_left = |(target, lane): &(usize, &Lane)| {
+            self.begins(*target) && lane.totals.seeds == 0 && lane.failed.is_none()
+        };
+        let without = lanes.iter().enumerate().filter(is_left);
+        let without: Vec<&str> = without.map(|(_, lane)| lane.totals.scenario.as_str()).collect();
+        if runs > 0 && !without.is_empty() && matches!(state, State::Done) {
+            let saw = format!("there was no time for any of {}; --for gives more", without.join(", "));
+            failures.push(Failure::new(Exit::Incomplete, "seeds", saw).repeat(&self.whole));
+        }
+        // Last of those that are equally bad: it is why there are others.
+        if let State::Stopped(reason) = state {
+            failures.push(self.stopped(reason, &tally));
+        }
+        if failures.is_empty() && !matches!(state, State::Running) {
+            if runs == 0 {
+                let saw = "no seed was run in the time that there was";
+                failures.push(Failure::new(Exit::NothingChecked, "seeds", saw).repeat(&self.whole));
+            }
+            failures.extend(lanes.iter().filter_map(|lane| failures::unchecked(&lane.totals)));
+        }
+        failures
+    }
+
+    /// Why everything was stopped, after these runs.
+    pub(super) fn stopped(&self, reason: &Reason, tally: &Tally) -> Failure {
+        let (what, saw) =
+            reason.words(&counted(tally.runs(), "run"), |target| self.targets[target].scenario());
+        let repeat = match reason {
+            Reason::RunTime { target, seed, .. } => (self.repeat)(*target, *seed),
+            _ => self.whole.clone(),
+        };
+        Failure::new(Exit::Incomplete, what, saw).repeat(repeat)
+    }
+
+    /// What a report of all runs tells, as things stand.
+    pub(super) fn told(&self, state: State<'_>) -> Told {
+        let scenarios = self.scenarios(state);
+        let failures = self.failures(&scenarios, state);
+        let more = self.more();
+        (scenarios, more.parts.iter().cloned().chain(more.random.part()).collect(), failures)
+    }
+
+    pub(super) fn report<'r>(&'r self, (scenarios, parts, failures): &'r Told) -> Report<'r> {
+        let real = self.ran(&self.more());
+        let (exit, run, trace) = (exit(failures), None, None);
+        Report { command: &self.whole, real, scenarios, parts, failures, exit, run, trace }
+    }
+}

@@ -1,0 +1,54 @@
+//! Checks the requirements of `run --require` against the seeds of each scenario.
+
+use super::Results;
+use crate::support::sizing::metrics::Metrics;
+use crate::support::sizing::requirement::Requirement;
+use groundhog_reports::{Exit, Failure, Part, exit};
+
+impl Results<'_> {
+    /// Adds a failure for each requirement that a scenario misses, and returns a description of each one that is met.
+    pub fn check_requirements(&self, requirements: &[Requirement]) -> Vec<String> {
+        if requirements.is_empty() {
+            return Vec::new();
+        }
+        // A scenario whose runs did not finish has its own failure, and no metrics to judge.
+        let measured: Vec<(String, Metrics)> = (self.tally().lanes.iter())
+            .filter(|lane| lane.totals.seeds > 0 && lane.totals.cuts.is_empty())
+            .map(|lane| (lane.totals.scenario.clone(), Metrics::of(&lane.totals)))
+            .collect();
+        if measured.is_empty() {
+            return Vec::new();
+        }
+        let samples: Vec<&Metrics> = measured.iter().map(|(_, metrics)| metrics).collect();
+        let mut met = Vec::new();
+        let mut failures = Vec::new();
+        for requirement in requirements {
+            let check = match requirement.resolve(&samples) {
+                Ok(check) => check,
+                Err(why) => {
+                    failures.push(Failure::new(Exit::Wrong, "--require", why));
+                    continue;
+                }
+            };
+            for (scenario, metrics) in &measured {
+                let mut observed = format!("{} in {scenario}", check.observed(metrics));
+                if check.column.is_sparse(metrics) {
+                    observed += " (fewer than ten samples are above it)";
+                } else if metrics.get(&check.column.name).is_none() {
+                    observed += " (never counted)";
+                }
+                if check.holds(metrics) {
+                    met.push(format!("{}: {observed}", requirement.text));
+                } else {
+                    failures.push(Failure::new(Exit::Slow, &requirement.text, observed).repeat(&self.whole));
+                }
+            }
+        }
+        let of = (requirements.len() * measured.len()) as u64;
+        self.add_part(
+            Part { what: "requirements", passed: met.len() as u64, of, verdict: exit(&failures) },
+            failures,
+        );
+        met
+    }
+}

@@ -1,0 +1,186 @@
+//! What a night, or a shard of it, found: as a file from which `groundhog merge` makes the results of the whole night.
+//!
+//! Promise: everything that a report tells follows from what is saved, so that several shards and one whole night are told alike.
+
+use super::failures::Smallest;
+use super::run_identity::{SAME_RUN_WINDOW, Share};
+use super::{Results, State};
+use crate::runner::campaign::monitor::Reason;
+use crate::runner::campaign::tally::Lane;
+use crate::runner::columns::{self, Until};
+use crate::runner::random_settings::RandomTally;
+use crate::runner::shrinking::TEXT_COLUMNS;
+use crate::support::Result;
+use crate::support::target::{read_text, unusable};
+use groundhog_reports::{Exit, Failure, Part, Story, write_files};
+use groundhog_sim::plan::Plan;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// The file, beside the summary of a night.
+pub const FILE: &str = "night.msgpack";
+
+/// The smallest cases, by what a cause is known by, each with the target and the seed that it was cut down from.
+pub type SmallestCases = BTreeMap<(&'static str, &'static str), (usize, u64, Smallest)>;
+
+/// What is in the file.
+#[derive(Serialize, Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
+pub struct Saved {
+    /// What it is about.
+    pub share: Share,
+    /// Real time that all runs took.
+    ran: Duration,
+    lanes: Vec<Lane>,
+    parts: Vec<Part>,
+    /// What kept the parts from passing, and why it was stopped.
+    failures: Vec<Failure>,
+    /// Whether that is the last word: not of one that was killed.
+    is_over: bool,
+    smallest: SmallestCases,
+    detected_after: BTreeMap<String, u64>,
+    #[serde(default)]
+    random: RandomTally,
+}
+
+impl Saved {
+    /// Reads the state in `folder` if its run was killed or interrupted.
+    pub fn unfinished(folder: &Path) -> Option<Self> {
+        Self::read(folder).ok().filter(|saved| !saved.is_over)
+    }
+
+    /// Whether the state in `folder` was saved too recently to be that of the previous day's run.
+    pub fn is_recent(folder: &Path) -> bool {
+        let modified = std::fs::metadata(folder.join(FILE)).and_then(|metadata| metadata.modified());
+        modified.is_ok_and(|time| time.elapsed().unwrap_or_default() < SAME_RUN_WINDOW)
+    }
+
+    /// Reads what lies in the folder of a night.
+    ///
+    /// # Errors
+    /// When there is nothing, or it cannot be read.
+    pub fn read(folder: &Path) -> Result<Self> {
+        let path = folder.join(FILE);
+        let bytes = std::fs::read(&path).map_err(unusable(&path))?;
+        // Names of what is counted are as long there as the command itself.
+        rmp_serde::from_slice(bytes.leak()).map_err(|error| {
+            let what = "nights are merged by the version of groundhog that made them";
+            format!("{}: {error}; {what}", path.display()).into()
+        })
+    }
+}
+
+impl Results<'_> {
+    /// Writes what is known of a night into its folder.
+    pub(super) fn save(&self, folder: &Path, state: State<'_>) -> Result<()> {
+        let Some(share) = self.share.clone() else { return Ok(()) };
+        let (tally, more) = (self.tally(), self.more());
+        // A signal says nothing about the code under test, so the run can resume. An exceeded limit is a finding.
+        let is_over = !matches!(state, State::Running | State::Stopped(Reason::Interrupted));
+        let stopped = match state {
+            State::Stopped(reason) if is_over => Some(self.stopped(reason, &tally)),
+            _ => None,
+        };
+        let saved = Saved {
+            share,
+            ran: self.ran(&more),
+            lanes: tally.lanes.clone(),
+            parts: more.parts.clone(),
+            failures: more.failures.iter().cloned().chain(stopped).collect(),
+            is_over,
+            smallest: more.smallest.clone(),
+            detected_after: more.detected_after.clone(),
+            random: more.random.clone(),
+        };
+        drop((tally, more));
+        let bytes = rmp_serde::to_vec_named(&saved).expect("all of it has a form");
+        write_files(folder, &[(FILE.to_owned(), bytes)])?;
+        Ok(())
+    }
+
+    /// Goes on where an earlier process was killed in `folder`, whose files it left there. Unless its parts all passed they are done
+    /// again: there may have been too little time.
+    pub fn resume(&self, mut saved: Saved, folder: &Path) {
+        if saved.parts.iter().any(|part| part.passed < part.of || part.verdict != Exit::Passed) {
+            saved.parts.clear();
+            saved.failures.clear();
+        }
+        let ran_before = saved.ran;
+        self.add_saved(Saved { is_over: true, ..saved }, folder);
+        let mut more = self.more();
+        (more.ran, more.ran_before) = (None, ran_before);
+    }
+
+    /// Adds what another process saved in `folder`.
+    pub fn add_saved(&self, saved: Saved, folder: &Path) {
+        self.tally().lanes.iter_mut().zip(saved.lanes).for_each(|(lane, more)| lane.add(more));
+        let mut more = self.more();
+        more.ran = more.ran.max(Some(saved.ran));
+        for part in saved.parts {
+            match more.parts.iter_mut().find(|known| known.what == part.what) {
+                None => more.parts.push(part),
+                Some(known) => {
+                    known.passed += part.passed;
+                    known.of += part.of;
+                    known.verdict = known.verdict.max(part.verdict);
+                }
+            }
+        }
+        more.add_failures(saved.failures);
+        more.detected_after.extend(saved.detected_after);
+        more.random.merge(saved.random);
+        drop(more);
+        if !saved.is_over {
+            self.add_unfinished(saved.share.shards.iter().copied(), saved.share.of, "was killed");
+        }
+        for (key, (target, seed, smallest)) in saved.smallest {
+            // Of several it is the one that a whole night would have cut down.
+            let known = self.more().smallest.get(&key).map(|(target, seed, _)| (*target, *seed));
+            if known.is_none_or(|known| (target, seed) < known) {
+                let plan = self.targets[target].plan(seed, self.bugs);
+                let smallest = self.brought(smallest, &plan, key.1, folder);
+                self.more().smallest.insert(key, (target, seed, smallest));
+            }
+        }
+    }
+
+    /// Reports a shard folder that cannot be read.
+    pub fn add_unreadable(&self, error: String) {
+        self.more().add_failures(vec![Failure::new(Exit::Wrong, "files", error)]);
+    }
+
+    /// Shards of which not everything is here, and why. Each is repeated alone.
+    pub fn add_unfinished(&self, shards: impl Iterator<Item = u32>, of: u32, why: &str) {
+        let failure = |number| {
+            let saw = format!("shard {number} of {of} {why}");
+            let repeat = format!("{} --shard {number}/{of}", self.whole);
+            Failure::new(Exit::Incomplete, "night", saw).repeat(repeat)
+        };
+        self.more().add_failures(shards.map(failure).collect());
+    }
+
+    /// The same smallest case with its files in the folder of these results, and with its story.
+    fn brought(&self, smallest: Smallest, plan: &Plan, invariant: &str, from: &Path) -> Smallest {
+        let Smallest::Case { words, violation, path: Some(path), .. } = smallest else { return smallest };
+        let bring = || -> Result<(PathBuf, Option<Story>)> {
+            let from = from.join(path.parent().and_then(Path::file_name).unwrap_or_default());
+            let name = path.file_name().unwrap_or_default();
+            let mut files = Vec::new();
+            for name in [Path::new(name).to_owned(), Path::new(name).with_extension("txt")] {
+                let file = from.join(&name);
+                files.push((name.display().to_string(), read_text(&file).map_err(unusable(&file))?));
+            }
+            let small = Plan::from_json(&files[0].1)?;
+            // Only now: what lies there is moved when the folder is taken.
+            let path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
+            Ok((path, columns::story(&small, Until::Invariant(invariant.to_owned()), TEXT_COLUMNS).ok()))
+        };
+        let (path, story, why) = match bring() {
+            Ok((path, story)) => (Some(path), story, String::new()),
+            Err(error) => (None, None, format!(", not brought here: {error}")),
+        };
+        Smallest::Case { words: words + &why, violation, path, story }
+    }
+}

@@ -1,0 +1,81 @@
+//! Where the bench writes: a fresh directory inside the one that was given, gone afterwards.
+
+use crate::runner::campaign::pool;
+use crate::support::print::text;
+use std::path::{Path, PathBuf};
+use tempfile::TempDir;
+
+/// Threads that remove files: a file system may let each removal of a flushed file wait.
+const REMOVERS: usize = 16;
+
+/// A fresh directory inside `given`, or inside the system's for temporary files.
+pub fn fresh(given: Option<&Path>) -> std::io::Result<TempDir> {
+    let path = given.map_or_else(std::env::temp_dir, Path::to_path_buf);
+    let fresh = tempfile::Builder::new().prefix("groundhog-bench-").tempdir_in(&path);
+    fresh.map_err(|why| std::io::Error::other(format!("--dir: {} cannot be written: {why}", path.display())))
+}
+
+/// Removes it, and says so where it cannot.
+pub fn remove(directory: TempDir) {
+    let path = directory.path().to_owned();
+    // What stays is removed, or told, with the directory.
+    pool::run(REMOVERS, files_below(&path).into_iter(), |_, file| std::fs::remove_file(file), |_, _| ());
+    if let Err(error) = directory.close() {
+        text::err(format_args!("warning: {} is left behind: {error}\n", path.display()));
+    }
+}
+
+fn files_below(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    entries.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
+}
+
+/// The directory that it is in, and its kind of file system where the system says it: `/tmp (ext4)`.
+pub fn described(directory: &TempDir) -> String {
+    let inside = directory.path().parent().unwrap_or(directory.path());
+    let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
+    let kind = inside.canonicalize().ok().and_then(|path| kind_at(&mounts, &path));
+    let kind = kind.map(|kind| match kind.as_str() {
+        "tmpfs" | "ramfs" => format!(" ({kind}, which never reaches a disk: give one that does with --dir)"),
+        _ => format!(" ({kind})"),
+    });
+    format!("{}{}", inside.display(), kind.as_deref().unwrap_or(" (file system unknown)"))
+}
+
+/// Among lines of `device mount-point kind ...`, the kind of the deepest mount above `path`; of two at one point the later.
+fn kind_at(mounts: &str, path: &Path) -> Option<String> {
+    let mounts = mounts.lines().filter_map(|line| {
+        let mut words = line.split(' ').skip(1);
+        Some((Path::new(words.next()?), words.next()?))
+    });
+    let above = mounts.filter(|(point, _)| path.starts_with(point));
+    above.max_by_key(|(point, _)| point.components().count()).map(|(_, kind)| kind.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_deepest_and_latest_mount_above_a_path_holds_it() {
+        let mounts = "a / ext4 rw 0 0\nb /tmp tmpfs rw 0 0\nc /tmp/disk xfs rw 0 0\nd /tmp btrfs rw 0 0\n";
+        for (path, kind) in
+            [("/home/x", "ext4"), ("/tmp/y", "btrfs"), ("/tmp/disk/z", "xfs"), ("/tmpfile", "ext4")]
+        {
+            assert_eq!(kind_at(mounts, Path::new(path)).as_deref(), Some(kind), "{path}");
+        }
+        assert_eq!(kind_at("", Path::new("/")), None);
+    }
+
+    #[test]
+    fn a_fresh_directory_goes_and_one_that_cannot_be_is_named() {
+        let outer = tempfile::tempdir().expect("a directory");
+        let directory = fresh(Some(outer.path())).expect("it can be written");
+        std::fs::create_dir(directory.path().join("store")).expect("it can be written");
+        std::fs::write(directory.path().join("store/record"), "x").expect("it can be written");
+        remove(directory);
+        assert_eq!(std::fs::read_dir(outer.path()).expect("it is there").count(), 0);
+        let refused = fresh(Some(&outer.path().join("nowhere"))).expect_err("it is not there").to_string();
+        assert!(refused.contains("nowhere"), "{refused}");
+    }
+}

@@ -1,0 +1,237 @@
+//! The testbed examines itself: is an injected bug detected, how soon, by the invariant that is named for it, and in
+//! how small a case?
+//!
+//! Promise: an injected bug counts as detected only by the outcome invariant named for it, and by the mechanism
+//! invariant where one is named, from every start; and only if the same seeds hold without the injected bug. Signatures
+//! are replaced by a keyed hash, which changes no verdict.
+
+use crate::runner::campaign::monitor::GiveUp;
+use crate::runner::shrinking::{self, Budget};
+use crate::support::catalogue::scenario_of;
+use crate::support::{Result, target};
+use groundhog_engine::bugs::Bug;
+use groundhog_sim::explore::shrink::{ShrinkError, Size};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::{Crypto, Plan};
+use groundhog_sim::protection::detected_by;
+use groundhog_sim::run::{POLL_BUDGET, RunError, RunOptions, run};
+use serde::Serialize;
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+/// How one injected bug fared before one invariant that is named for it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Trial {
+    /// The invariant.
+    pub invariant: &'static str,
+    /// For each start: seeds until the invariant broke, the breaking one included; `null` when it never did.
+    pub seeds: Vec<Option<u64>>,
+}
+
+impl Trial {
+    /// Whether the invariant broke from every start.
+    pub fn detects(&self) -> bool {
+        !self.seeds.is_empty() && self.seeds.iter().all(Option::is_some)
+    }
+}
+
+/// The smallest case of one injected bug.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Shrunk {
+    /// The seed that was shrunk.
+    pub seed: u64,
+    /// What is left.
+    #[serde(flatten)]
+    pub size: Size,
+    /// Whether nothing more can be left out.
+    pub one_minimal: bool,
+    /// All of that in words, and how long it took.
+    pub words: String,
+}
+
+/// How one injected bug fared.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Case {
+    /// The injected bug's id.
+    pub bug: &'static str,
+    /// The scenario that was chosen for it.
+    pub scenario: &'static str,
+    /// Before the outcome invariant named for it.
+    pub outcome: Trial,
+    /// Before the mechanism invariant, where one is named.
+    pub mechanism: Option<Trial>,
+    /// Every invariant that its first failing seeds break, the named ones included.
+    pub broken: BTreeSet<&'static str>,
+    /// The first of the same seeds that does not hold without the injected bug.
+    pub broken_without: Option<u64>,
+    /// The smallest case, where one was asked for.
+    pub shrunk: Option<Shrunk>,
+    /// Why there is none although one was asked for.
+    pub not_shrunk: Option<String>,
+    /// Real time of all of it, in milliseconds of the machine that ran it.
+    pub real_time_ms: u64,
+}
+
+impl Case {
+    /// Before the invariants named for it.
+    pub fn trials(&self) -> impl Iterator<Item = &Trial> {
+        std::iter::once(&self.outcome).chain(&self.mechanism)
+    }
+
+    /// The same, to be written to.
+    pub fn trials_mut(&mut self) -> impl Iterator<Item = &mut Trial> {
+        std::iter::once(&mut self.outcome).chain(&mut self.mechanism)
+    }
+
+    /// Whether it is detected by every invariant named for it, its seeds left out of account that do not hold without it.
+    pub fn is_detected(&self) -> bool {
+        self.trials().all(Trial::detects)
+    }
+
+    /// Whether all is as it must be.
+    pub fn is_well(&self) -> bool {
+        self.is_detected() && self.broken_without.is_none() && self.not_shrunk.is_none()
+    }
+
+    /// Invariants that break and are not named for it.
+    pub fn also(&self) -> Vec<&'static str> {
+        let is_other = |invariant: &&str| self.trials().all(|trial| trial.invariant != *invariant);
+        self.broken.iter().copied().filter(is_other).collect()
+    }
+}
+
+/// Seeds between two starts: none is tried from two of them.
+pub const APART: u64 = 1_000_000;
+
+/// How injected bugs are examined.
+pub struct Terms<'a> {
+    /// Seeds that an injected bug may survive from each start.
+    pub seeds: u64,
+    /// The first seed of the first start; the others begin [`APART`] further on each.
+    pub from: u64,
+    /// Starts.
+    pub starts: u64,
+    /// Whether the first failing plan of each is cut down.
+    pub shrinks: bool,
+    /// The folder to write minimal cases to, if any.
+    pub out: Option<&'a Path>,
+    /// Whether seeds are generated with swarm testing.
+    pub swarm: bool,
+    /// Injected bugs that are examined at the same time.
+    pub jobs: usize,
+    /// Set to stop.
+    pub stop: Arc<AtomicBool>,
+    /// What is done when a run does not stop.
+    pub give_up: GiveUp<'a>,
+}
+
+impl Terms<'_> {
+    /// Whether it was told to stop.
+    pub fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+}
+
+/// Examines one injected bug; `None` when it was told to stop before it was done.
+///
+/// # Errors
+/// When a run cannot be made.
+pub fn examine(bug: Bug, terms: &Terms<'_>) -> Result<Option<Case>> {
+    let (begun, scenario) = (Instant::now(), scenario_of(bug)?);
+    let target = target::swarmed(target::find(scenario, &[])?, terms.swarm)?.remove(0);
+    let run = |seed, bugs: &[Bug]| -> Result<(Plan, Outcome), RunError> {
+        let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, bugs) };
+        let outcome = run(&plan, RunOptions { stop: Arc::clone(&terms.stop), ..RunOptions::default() })?;
+        Ok((plan, outcome))
+    };
+    let trial = |invariant| Trial { invariant, seeds: Vec::new() };
+    let (outcome, mechanism) = detected_by(bug);
+    let (outcome, mechanism) = (trial(outcome), mechanism.map(trial));
+    let mut case = Case { bug: bug.id(), scenario, outcome, mechanism, ..Case::default() };
+    // The first plan that broke the outcome invariant, and its fingerprint.
+    let mut failing = None;
+    for first in (0..terms.starts).map(|start| terms.from.saturating_add(start * APART)) {
+        case.trials_mut().for_each(|trial| trial.seeds.push(None));
+        let mut last = first;
+        // Seed after seed until every invariant named for the injected bug broke; then the same seeds without it.
+        for seed in first..first.saturating_add(terms.seeds) {
+            if terms.is_stopped() {
+                return Ok(None);
+            }
+            last = seed;
+            let (plan, outcome) = run(seed, &[bug])?;
+            let broken: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
+            case.broken.extend(&broken);
+            if broken.contains(&case.outcome.invariant) {
+                failing.get_or_insert((plan, outcome.fingerprint));
+            }
+            for trial in case.trials_mut() {
+                let seeds = trial.seeds.last_mut().expect("this start has a place");
+                *seeds = seeds.or(broken.contains(&trial.invariant).then_some(seed - first + 1));
+            }
+            if case.trials().all(|trial| trial.seeds.last().is_some_and(Option::is_some)) {
+                break;
+            }
+        }
+        for seed in first..=last {
+            if case.broken_without.is_none() && !run(seed, &[])?.1.held() {
+                case.broken_without = Some(seed);
+            }
+        }
+    }
+    if let Some((plan, fingerprint)) = failing.as_ref().filter(|_| terms.shrinks) {
+        let budget = Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shown: false };
+        match shrinking::shrink(plan, case.outcome.invariant, Some(*fingerprint), &budget, terms.give_up) {
+            Ok(small) => {
+                if let Some(folder) = terms.out {
+                    small.write(&folder.join(format!("{}.json", groundhog_reports::file_stem(bug.id()))))?;
+                }
+                let (size, one_minimal, words) = (small.shrunk.to, small.shrunk.one_minimal, small.line());
+                case.shrunk = Some(Shrunk { seed: plan.seed, size, one_minimal, words });
+            }
+            Err(ShrinkError::Run(error)) => return Err(error.into()),
+            Err(error) => case.not_shrunk = Some(error.to_string()),
+        }
+    }
+    case.real_time_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+    Ok((!terms.is_stopped()).then_some(case))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn trial(invariant: &'static str, seeds: &[Option<u64>]) -> Trial {
+        Trial { invariant, seeds: seeds.to_vec() }
+    }
+
+    fn case(outcome: Trial, mechanism: Option<Trial>, broken: &[&'static str]) -> Case {
+        Case { outcome, mechanism, broken: broken.iter().copied().collect(), ..Case::default() }
+    }
+
+    #[test]
+    fn a_bug_is_detected_by_the_invariants_named_for_it_alone() {
+        let broke = || trial("outcome", &[Some(1), Some(2)]);
+        let partly = || trial("outcome", &[Some(1), None]);
+        let never = || trial("mechanism", &[None, None]);
+        for (case, is_detected, is_alone) in [
+            (case(broke(), None, &["outcome"]), true, true),
+            (case(broke(), None, &["outcome", "other"]), true, false),
+            (case(partly(), None, &["outcome"]), false, true),
+            (case(broke(), Some(never()), &["outcome"]), false, true),
+            (case(broke(), Some(never()), &["outcome", "other"]), false, false),
+            (case(never(), None, &[]), false, true),
+            (case(trial("outcome", &[]), None, &[]), false, true),
+        ] {
+            assert_eq!((case.is_detected(), case.is_well()), (is_detected, is_detected), "{case:?}");
+            assert_eq!(case.also().is_empty(), is_alone, "{case:?}");
+        }
+        let mut unsound = case(broke(), None, &["outcome"]);
+        unsound.broken_without = Some(3);
+        assert!(!unsound.is_well(), "an invariant that breaks without the injected bug proves nothing");
+        assert_eq!(case(broke(), None, &["other", "outcome"]).also(), ["other"]);
+    }
+}

@@ -1,0 +1,330 @@
+//! Shrinking on this machine: its cores, its clock, its interrupts, and the files that come of it.
+//!
+//! Promise: the shrinker stops at its deadline and at Ctrl-C with the smallest plan that it has; a candidate that cannot be
+//! stopped ends the command, after whoever waits has said what is known. Which candidate wins does not
+//! depend on the number of cores.
+
+use crate::runner::campaign::monitor::{GiveUp, watched};
+use crate::runner::campaign::{check, pool, signals};
+use crate::runner::columns::{self, Until};
+use crate::runner::results::failures::saw;
+use crate::support::print::progress::Progress;
+use crate::support::print::text;
+use groundhog_reports::{Failure, ReportError, Story, counted, write_files};
+use groundhog_sim::explore::shrink::{self, Over, Plans, Runner, Seen, ShrinkError, Shrunk, Size};
+use groundhog_sim::invariants::InvariantSelection;
+use groundhog_sim::ledger::LedgerOptions;
+use groundhog_sim::outcome::Cut;
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::{RunError, RunOptions, run};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+/// How long one failure is shrunk unless something else is asked for.
+const DEFAULT_TIME: Duration = Duration::from_secs(60);
+
+static TIME_OVERRIDE: OnceLock<Duration> = OnceLock::new();
+
+/// Replaces the default time limit for this process. Only the first call has an effect.
+pub fn set_time_limit(limit: Duration) {
+    TIME_OVERRIDE.get_or_init(|| limit);
+}
+
+/// The time limit for shrinking one failure.
+pub fn time_limit() -> Duration {
+    TIME_OVERRIDE.get().copied().unwrap_or(DEFAULT_TIME)
+}
+
+/// How long a candidate that was told to stop, and the runs that a shrinker ends with, may take.
+const GRACE: Duration = Duration::from_secs(300);
+
+/// How wide a text file is.
+pub const TEXT_COLUMNS: usize = 80;
+
+/// What shrinking may use.
+#[derive(Clone, Copy, Debug)]
+pub struct Budget {
+    /// Real time for one failure.
+    pub time: Duration,
+    /// Runs at the same time.
+    pub jobs: usize,
+    /// Polls that one run may use.
+    pub max_polls: u64,
+    /// Whether a terminal is shown where the shrinker stands; not where several shrink at the same time.
+    pub shown: bool,
+}
+
+/// A plan that was cut down here.
+#[derive(Clone, Debug)]
+pub struct Small {
+    /// What came out.
+    pub shrunk: Shrunk,
+    /// The seed that the original was drawn with.
+    seed: u64,
+    /// Real time that it took.
+    pub took: Duration,
+    /// What the simulator said when it failed at a candidate, which it should not.
+    defect: Option<String>,
+}
+
+/// Cuts `plan` down for as long as `invariant` is broken. `fingerprint` is that of the run that was seen to break it, if any.
+///
+/// # Errors
+/// [`ShrinkError`].
+pub fn shrink(
+    plan: &Plan,
+    invariant: &str,
+    fingerprint: Option<[u8; 32]>,
+    budget: &Budget,
+    give_up: GiveUp<'_>,
+) -> Result<Small, ShrinkError> {
+    let (begun, from) = (Instant::now(), Size::of(plan));
+    let bar = budget.shown.then(|| Progress::new(None, "runs"));
+    let progress = |now: Size, runs: u64| {
+        if let Some(bar) = &bar {
+            bar.at(runs, &format!("shrinking {invariant}: {}", sizes(from, now)));
+        }
+    };
+    let (deadline, stop) = (begun + budget.time, Arc::new(AtomicBool::new(false)));
+    let tells = || {
+        if signals::is_interrupted() {
+            text::err("stopping after the runs under way; interrupt again to end at once\n");
+        }
+        let is_over = signals::is_interrupted() || Instant::now() >= deadline;
+        stop.store(is_over, Ordering::Relaxed);
+        is_over
+    };
+    let mut cores = Cores {
+        jobs: budget.jobs,
+        deadline,
+        stop: Arc::clone(&stop),
+        max_polls: budget.max_polls,
+        candidate_polls: budget.max_polls,
+        progress: &progress,
+        defect: None,
+    };
+    let shrunk = watched(GRACE, tells, give_up, || shrink::shrink(plan, invariant, &mut cores, fingerprint))?;
+    Ok(Small { shrunk, seed: plan.seed, took: begun.elapsed(), defect: cores.defect })
+}
+
+/// That two runs of a plan that was to be cut down are not the same.
+pub fn flaky(error: &ShrinkError) -> Failure {
+    let error = error.to_string();
+    let saw = error.strip_prefix("not deterministic: ").unwrap_or(&error);
+    check::not_the_same(saw.to_owned())
+}
+
+/// `1 action, 2 faults, 2 nodes (from 214 actions)`.
+fn sizes(from: Size, to: Size) -> String {
+    let parts = [(to.actions, "action"), (to.faults, "fault"), (to.nodes, "node")];
+    let to_words = parts.map(|(number, one)| counted(number as u64, one)).join(", ");
+    let from_words = format!(" (from {})", counted(from.actions as u64, "action"));
+    if from.actions == to.actions { to_words } else { to_words + &from_words }
+}
+
+impl Small {
+    /// How small it is, in a line.
+    pub fn line(&self) -> String {
+        let stopped = if self.shrunk.one_minimal { "" } else { ", stopped before its end" };
+        let sizes = sizes(self.shrunk.from, self.shrunk.to);
+        format!("{sizes}, cut down in {:.1} s{stopped}", self.took.as_secs_f64())
+    }
+
+    /// The plan in words, a sentence a line, at most so many of them.
+    pub fn words(&self, width: usize, most: usize) -> String {
+        let sentences = self.shrunk.plan.sentences();
+        let line = |sentence: &String| format!("  {}\n", text::wrapped(sentence, width, 4));
+        let words: String = sentences.iter().take(most).map(line).collect();
+        match sentences.len().saturating_sub(most) {
+            0 => words,
+            more => format!("{words}  and {more} sentences more, which the text beside the plan has\n"),
+        }
+    }
+
+    /// The text that lies beside the plan: the invariant, the plan in words, and a picture of its run.
+    fn text(&self, picture: &str) -> String {
+        let Shrunk { plan, violation, .. } = &self.shrunk;
+        let bugs = match &plan.bugs[..] {
+            [] => String::new(),
+            bugs => format!(", injected bug {}", bugs.join(", ")),
+        };
+        format!(
+            "{}\n  {}\n\nWhat is left of {} seed {}{bugs}:\n\n{}\n{picture}",
+            violation.invariant,
+            text::wrapped(&saw(violation), TEXT_COLUMNS, 2),
+            plan.scenario,
+            self.seed,
+            self.words(TEXT_COLUMNS, usize::MAX),
+        )
+    }
+
+    /// Writes the plan into a file, and beside it, as .txt, the plan in words and a picture of its run. Gives what the picture tells.
+    ///
+    /// # Errors
+    /// [`ReportError`] when the folder cannot be written; nothing is half-written.
+    pub fn write(&self, file: &Path) -> Result<Option<Story>, ReportError> {
+        if let Some(why) = &self.defect {
+            text::err(format_args!("note: the simulator failed at a candidate, please report it: {why}\n"));
+        }
+        let Shrunk { plan, violation, .. } = &self.shrunk;
+        let story = columns::story(plan, Until::Invariant(violation.invariant.to_owned()), TEXT_COLUMNS);
+        let picture = match &story {
+            Ok(story) => columns::picture(story, TEXT_COLUMNS),
+            Err(error) => format!("{error}\n"),
+        };
+        let name = file.file_stem().unwrap_or_default().to_string_lossy();
+        let files = [(format!("{name}.json"), plan.to_json()), (format!("{name}.txt"), self.text(&picture))];
+        write_files(folder_of(file), &files).map(|_| story.ok())
+    }
+}
+
+/// The folder that a file is in.
+pub fn folder_of(file: &Path) -> &Path {
+    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Polls that a candidate may use for each event of the original's run; some orders beyond what any run needs.
+const POLLS_AN_EVENT: u64 = 100;
+
+/// Polls that any candidate may use.
+const LEAST_POLLS: u64 = 1_000_000;
+
+/// Runs candidates.
+pub struct Cores<'a> {
+    /// Workers.
+    pub jobs: usize,
+    /// No candidate is run after this.
+    pub deadline: Instant,
+    /// Set to stop those that run.
+    pub stop: Arc<AtomicBool>,
+    /// Polls that a whole run may use.
+    pub max_polls: u64,
+    /// Polls that a candidate may use; known once the original has run.
+    pub candidate_polls: u64,
+    /// Told where the shrinker stands.
+    pub progress: &'a (dyn Fn(Size, u64) + Sync),
+    /// What the simulator said when it failed at a candidate: a defect of Groundhog, which ends no search.
+    pub defect: Option<String>,
+}
+
+impl Cores<'_> {
+    /// One candidate, of which only the invariant's verdict counts; `None` when there was no time for it.
+    fn candidate(&self, invariant: &str, plan: &Plan) -> Option<Result<Seen, RunError>> {
+        if self.stop.load(Ordering::Relaxed) || Instant::now() >= self.deadline {
+            return None;
+        }
+        let ledger = LedgerOptions { invariants: only(invariant), unhashed: true, ..Default::default() };
+        let (stop, poll_budget) = (Arc::clone(&self.stop), self.candidate_polls);
+        let outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
+        let seen = outcome.map(|outcome| Seen::of(&outcome, invariant));
+        Some(seen).filter(|seen| !matches!(seen, Ok(Seen { cut: Some(Cut::Interrupted), .. })))
+    }
+}
+
+fn only(invariant: &str) -> InvariantSelection {
+    InvariantSelection::Ids([invariant.to_owned()].into())
+}
+
+impl Runner for Cores<'_> {
+    fn first_broken(&mut self, invariant: &str, runs: &mut Plans<'_>) -> Result<Option<(usize, Seen)>, Over> {
+        // The first candidate in their order that breaks the invariant, or that there was no time for, decides.
+        let (mut decision, decided, mut number) = (Ok(None), AtomicBool::new(false), 0);
+        let mut defect = None;
+        pool::run(
+            self.jobs,
+            runs.take_while(|_| !decided.load(Ordering::Relaxed)),
+            |_, plan| self.candidate(invariant, plan),
+            |_, seen| {
+                match seen {
+                    _ if decided.load(Ordering::Relaxed) => {}
+                    None => decision = Err(Over),
+                    Some(Ok(seen)) if seen.breaks() => decision = Ok(Some((number, seen))),
+                    Some(Ok(_) | Err(RunError::Plan(_))) => {}
+                    Some(Err(error)) => defect = Some(error.to_string()),
+                }
+                decided.store(!matches!(decision, Ok(None)), Ordering::Relaxed);
+                number += 1;
+            },
+        );
+        self.defect = self.defect.take().or(defect);
+        decision
+    }
+
+    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError> {
+        let ledger = LedgerOptions { invariants: only(invariant), ..LedgerOptions::default() };
+        let outcome = run(plan, RunOptions { ledger, poll_budget: self.max_polls, ..RunOptions::default() })?;
+        let polls = outcome.events.saturating_mul(POLLS_AN_EVENT).saturating_add(LEAST_POLLS);
+        self.candidate_polls = polls.min(self.max_polls);
+        Ok(Seen::of(&outcome, invariant))
+    }
+
+    fn at(&mut self, now: Size, runs: u64) {
+        (self.progress)(now, runs);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use groundhog_sim::plan::Crypto;
+    use groundhog_sim::streams::yardstick;
+    use std::time::Duration;
+
+    const INVARIANT: &str = "commit/release";
+
+    fn shrunk(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<Small, ShrinkError> {
+        let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        plan.actions.truncate(6);
+        plan.bugs.push("early-release".to_owned());
+        let budget = Budget { time, jobs: 2, max_polls: 10_000_000, shown: false };
+        shrink(&plan, INVARIANT, fingerprint, &budget, &|| unreachable!("every run ends"))
+    }
+
+    #[test]
+    fn a_plan_is_cut_down_to_what_the_invariant_needs_and_a_deadline_leaves_it_whole() {
+        let small = shrunk(None, Duration::from_secs(600)).expect("it shrinks");
+        assert!(small.shrunk.one_minimal && small.defect.is_none());
+        assert_eq!((small.shrunk.to.actions, small.shrunk.to.nodes), (1, 2), "{:?}", small.shrunk.plan);
+        let whole = shrunk(None, Duration::ZERO).expect("it breaks the invariant");
+        assert_eq!((whole.shrunk.to, whole.shrunk.one_minimal), (whole.shrunk.from, false));
+    }
+
+    #[test]
+    fn another_fingerprint_than_before_is_a_defect_of_determinism() {
+        let error = shrunk(Some([9; 32]), Duration::from_secs(600)).expect_err("no run has it");
+        let ShrinkError::Flaky(flaky) = &error else { panic!("{error}") };
+        assert!(flaky.broke_again && flaky.first == [9; 32], "{error}");
+        assert!(error.to_string().starts_with("not deterministic"), "{error}");
+    }
+
+    #[test]
+    fn the_first_candidate_in_order_wins_on_any_number_of_cores_and_none_after_the_deadline() {
+        let mut sound = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        sound.actions.truncate(2);
+        let mut buggy = sound.clone();
+        buggy.bugs.push("early-release".to_owned());
+        let plans = [sound, buggy];
+        let runs = [(0, 1), (0, 2), (1, 3), (0, 4), (1, 5), (1, 6)];
+        let plan = |(place, schedule_seed): (usize, u64)| Plan { schedule_seed, ..plans[place].clone() };
+        let batch = || runs.into_iter().map(plan);
+        for jobs in [1, 2, 5] {
+            let runner = |time| Cores {
+                jobs,
+                deadline: Instant::now() + time,
+                stop: Arc::default(),
+                max_polls: 1_000_000,
+                candidate_polls: 1_000_000,
+                progress: &|_, _| (),
+                defect: None,
+            };
+            let mut in_time = runner(Duration::from_secs(600));
+            let found = in_time.first_broken("commit/release", &mut batch()).expect("there is time");
+            let (number, seen) = found.expect("the injected bug shows");
+            assert_eq!((number, seen.broken.map(|broken| broken.invariant)), (2, Some("commit/release")));
+            assert_eq!(in_time.first_broken("streams/one-digest", &mut batch()), Ok(None));
+            assert_eq!(runner(Duration::ZERO).first_broken("commit/release", &mut batch()), Err(Over));
+        }
+    }
+}

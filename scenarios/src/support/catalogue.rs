@@ -1,0 +1,116 @@
+//! The scenarios and plans that come with the command.
+
+use crate::support::registration::BROUGHT;
+use groundhog_engine::bugs::Bug;
+use std::sync::LazyLock;
+
+/// Default number of seeds within which a scenario must detect its injected bugs.
+pub const SEEDS: u64 = 200;
+
+/// A scenario or a plan.
+#[derive(Clone, Copy, Debug)]
+pub struct Entry {
+    /// Its name.
+    pub name: &'static str,
+    /// Its file's text.
+    pub text: &'static str,
+    /// What it is for, where its file does not say so.
+    about: &'static str,
+}
+
+impl Entry {
+    /// What it is for.
+    pub fn about(&self) -> &'static str {
+        let line = self.text.lines().find_map(|line| line.strip_prefix("about = \""));
+        line.map_or(self.about, |about| about.trim_end_matches('"'))
+    }
+
+    /// Whether it is the scenario whose seeds show this injected bug.
+    fn detects(&self, bug: Bug) -> bool {
+        let listed = self.text.split_once("\ndetects = [").and_then(|(_, list)| list.split_once(']'));
+        listed.is_some_and(|(listed, _)| listed.contains(&format!("\"{}\"", bug.id())))
+    }
+}
+
+macro_rules! catalogue {
+    ($folder:literal $extension:literal $($name:literal $($about:literal)?,)*) => {
+        &[$(Entry {
+            name: $name,
+            text: include_str!(concat!("../../", $folder, "/", $name, $extension)),
+            about: concat!($($about)?),
+        },)*]
+    };
+}
+
+/// Every scenario, in the order in which `all` runs them.
+pub static CATALOGUE: LazyLock<Vec<Entry>> = LazyLock::new(|| match BROUGHT.get() {
+    Some(own) => own.scenarios.iter().map(|(name, text)| Entry { name, text, about: "" }).collect(),
+    None => BUILT_IN.to_vec(),
+});
+
+const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
+    "crash-mid-batch", "lane-interleaving", "skewed-clocks",
+    "origin-flood", "connection-rotation", "newcomer-after-rotation", "quota-burst", "replay-storm", "two-allocators",
+    "sender-table-full",
+    "retirement", "bad-records", "operator-clear", "hard-cutover",
+    "link-generations", "reference-misses", "chunked-transfers",
+    "custody-stall", "custody-churn", "mail-flood",
+    "ring-churn", "week-of-churn",
+    "custody-stall-reset",
+    "restart-rejoin", "lossy-flush", "corrupt-row", "skew-at-the-edge", "frozen-snapshot",
+    "upgrade-order", "filter-rotation", "slow-shared-flush",
+    "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects",
+    "slow-handler", "retry-storm", "lost-receipts", "wait-table-full",
+    "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",
+};
+
+/// The scenario whose schedules contain what the injected bug needs to show.
+///
+/// # Errors
+/// When no scenario says that it detects it. Of Groundhog's own one does for each.
+pub fn scenario_of(bug: Bug) -> Result<&'static str, String> {
+    let scenario = CATALOGUE.iter().find(|entry| entry.detects(bug)).map(|entry| entry.name);
+    let id = bug.id();
+    scenario.ok_or_else(|| format!("no scenario detects {id}: add `detects = [\"{id}\"]` to one"))
+}
+
+/// Every plan that has a name: none where somebody brought a protection. None of them is among `all`.
+pub fn plans() -> &'static [Entry] {
+    BROUGHT.get().map_or(PLANS, |_| &[])
+}
+
+const PLANS: &[Entry] = catalogue! { "plans" ".json"
+    "group-commit"
+    "A small plan for `groundhog sweep`: one batch of 8 admissions, from opening the store to returning the results.",
+    "retirement-batch"
+    "A small plan for `groundhog sweep`: three expired streams are removed in the batch of a new one, and start again.",
+    "custody-take"
+    "A small plan for `groundhog sweep`: mail is fetched and admitted; the application takes one and leaves two.",
+    "slow-introduction"
+    "A published incident: a device introduces itself, and the handler of the other one takes 20 s.",
+    "restart-outage"
+    "A published incident: a node restarts, and refuses its neighbour's new messages for an hour.",
+};
+
+/// The shipped sizing questions: scenarios with a `[question]` section, which `run all` and nightly runs leave out.
+pub fn questions() -> &'static [Entry] {
+    BROUGHT.get().map_or(QUESTIONS, |_| &[])
+}
+
+const QUESTIONS: &[Entry] = catalogue! { "questions" ".toml"
+    "registry-entries", "registry-rate", "lane-rate", "admission-rate", "guard-peers", "receipts-rate", "handler-time",
+    "honest-floor", "honest-pool", "newcomer-floor", "custody-entries", "custody-loss-rate", "lease-length", "sender-quota",
+    "stream-footprint",
+};
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_scenario_shows_each_injected_bug() {
+        for bug in groundhog_sim::protection::bugs() {
+            assert_eq!(CATALOGUE.iter().filter(|entry| entry.detects(bug)).count(), 1, "{}", bug.id());
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Commands that are printed to be pasted into a shell.
+
+use crate::support::print::escape::starts_command;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Command};
+use std::sync::OnceLock;
+
+/// How cargo runs the command in the repository: the alias in .cargo/config.toml.
+const ALIAS: &str = "cargo groundhog";
+
+/// How cargo runs somebody's own command, in its folder.
+const OWN: &str = "cargo run --";
+
+static INVOCATION: OnceLock<(Command, ArgMatches)> = OnceLock::new();
+
+/// Stores the command-line definition and the parsed arguments of this process.
+pub fn record(definition: Command, arguments: ArgMatches) {
+    INVOCATION.get_or_init(|| (definition, arguments));
+}
+
+/// The subcommands that `--help` lists.
+pub fn subcommands() -> impl Iterator<Item = &'static Command> {
+    let all = INVOCATION.get().into_iter().flat_map(|(definition, _)| definition.get_subcommands());
+    all.filter(|command| !command.is_hide_set())
+}
+
+/// The program as it was called: by cargo, by a path, or by its name, so that a command works when pasted.
+pub fn program() -> String {
+    // Cargo says to what it runs which package it is.
+    if let Some(package) = std::env::var_os("CARGO_PKG_NAME") {
+        return if package == env!("CARGO_PKG_NAME") { ALIAS } else { OWN }.to_owned();
+    }
+    let called = std::env::args().next().filter(|called| called.contains('/'));
+    let Some(called) = called else { return "groundhog".to_owned() };
+    let folder = std::env::current_dir().ok().map(|folder| format!("{}/", folder.display()));
+    let below = folder.and_then(|folder| called.strip_prefix(&folder).map(str::to_owned));
+    quote(&below.filter(|below| below.contains('/')).unwrap_or(called))
+}
+
+/// The command with these words.
+pub fn command<W: AsRef<str>>(words: impl IntoIterator<Item = W>) -> String {
+    words.into_iter().fold(program(), |command, word| command + " " + &quote(word.as_ref()))
+}
+
+/// The command that was called.
+pub fn this_call() -> String {
+    command(std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()))
+}
+
+/// Those of these options that this call was given, each after a blank.
+pub fn given(options: &[&str]) -> String {
+    let Some((mut command, mut called)) = INVOCATION.get().cloned() else { return String::new() };
+    while let Some((name, inner)) = called.remove_subcommand() {
+        command = command.find_subcommand(&name).expect("it was called").clone();
+        called = inner;
+    }
+    let mut words = String::new();
+    for argument in command.get_arguments() {
+        let (id, name) = (argument.get_id().as_str(), argument.get_long().unwrap_or_default());
+        // --profile is short for a --set.
+        let is_wanted = options.contains(&name) || (name == "profile" && options.contains(&"set"));
+        if !is_wanted || called.value_source(id) != Some(ValueSource::CommandLine) {
+            continue;
+        }
+        for value in called.get_raw(id).into_iter().flatten() {
+            words += &format!(" --{name}");
+            if argument.get_action().takes_values() {
+                words += &format!(" {}", quote(&value.to_string_lossy()));
+            }
+        }
+    }
+    words
+}
+
+/// `word`, quoted where a shell would not read it back as it is.
+pub fn quote(word: &str) -> String {
+    let plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./=:,+@%".contains(letter);
+    if !word.is_empty() && word.chars().all(plain) {
+        return word.to_owned();
+    }
+    let mut quoted = String::new();
+    for (index, character) in word.char_indices() {
+        if character == '\'' {
+            quoted += r"'\''";
+        } else if starts_command(&word[index..]) {
+            // The character itself would be escaped when printed, so the shell has to produce it.
+            let octal: String = character.to_string().bytes().map(|byte| format!("\\{byte:03o}")).collect();
+            quoted += &format!(r#"'"$(printf '{octal}')"'"#);
+        } else {
+            quoted.push(character);
+        }
+    }
+    format!("'{quoted}'")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::support::print::escape::escape;
+
+    #[test]
+    fn a_shell_reads_every_word_back() {
+        for word in [
+            "",
+            "plain",
+            "links.channels=2",
+            "a b",
+            "it's",
+            "$(x)",
+            "{ min = 1, max = 2 }",
+            "a\nb",
+            "*",
+            "a\x1b[2J\u{9b}##[b]",
+            "\"",
+            "\\",
+        ] {
+            let output = std::process::Command::new("sh")
+                .args(["-c", &format!("printf %s {}", escape(&quote(word), false))])
+                .output()
+                .expect("there is a shell");
+            assert_eq!(String::from_utf8_lossy(&output.stdout), word);
+        }
+        assert_eq!(quote("links.channels=2"), "links.channels=2");
+    }
+}

@@ -1,0 +1,18 @@
+//! The lowest layer: input files, the catalogue, terminal output and single runs. It imports no other layer.
+
+pub mod catalogue;
+pub mod durations;
+pub mod file_names;
+pub mod invocation;
+pub mod names;
+pub mod print;
+pub mod registration;
+pub mod scenario_file;
+pub mod simulate;
+pub mod sizing;
+pub mod target;
+
+/// An invalid argument or input file. The command prints it and exits with code 2.
+pub type CallError = Box<dyn std::error::Error + Send + Sync>;
+
+pub type Result<T, E = CallError> = std::result::Result<T, E>;

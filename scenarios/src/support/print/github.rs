@@ -1,0 +1,96 @@
+//! What GitHub Actions shows of a command's own accord, where it is who runs it: annotations, which are lines of the output, and the
+//! summary of a step.
+//!
+//! Its documentation, "Workflow commands for GitHub Actions", says how both are written.
+
+use super::escape::escape;
+use super::text;
+use groundhog_reports::{Exit, Failure, Report, worst_first};
+use std::fs::OpenOptions;
+use std::io::Write;
+
+/// Annotates what failed, and adds it to the summary of the step. Does nothing anywhere else.
+pub fn tell(report: &Report<'_>) {
+    if std::env::var("GITHUB_ACTIONS").as_deref() != Ok("true") {
+        return;
+    }
+    // Standard output may be JSON. `text::err` is bypassed because it escapes workflow commands.
+    let _ = std::io::stderr().write_all(annotations(report.failures).as_bytes());
+    let Some(file) = std::env::var_os("GITHUB_STEP_SUMMARY") else { return };
+    let opened = OpenOptions::new().create(true).append(true).open(file);
+    if let Err(error) = opened.and_then(|mut file| file.write_all(step_summary(report).as_bytes())) {
+        text::err(format_args!("note: the summary of this step cannot be written: {error}\n"));
+    }
+}
+
+/// GitHub shows so many annotations of a step.
+const MOST: usize = 10;
+
+/// A line for each failure, the worst first.
+fn annotations(failures: &[Failure]) -> String {
+    let line = |failure: &&Failure| {
+        let level = if failure.exit.verdict() == "FAILED" { "error" } else { "warning" };
+        let repeat = failure.repeat.iter().map(|repeat| format!("\nrepeat: {repeat}")).collect::<String>();
+        let title = escaped(&failure.what).replace(':', "%3A").replace(',', "%2C");
+        format!("::{level} title={title}::{}\n", escaped(&format!("{}{repeat}", failure.saw)))
+    };
+    worst_first(failures).iter().take(MOST).map(line).collect()
+}
+
+fn escaped(text: &str) -> String {
+    escape(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+}
+
+/// The verdict and what kept it from passing, as Markdown.
+fn step_summary(report: &Report<'_>) -> String {
+    let (seeds, passed) = report.seeds_and_passed();
+    let mut text = format!("## Groundhog: {}\n\n{passed} of {seeds} seeds passed.\n", report.exit.verdict());
+    for failure in worst_first(report.failures) {
+        let Failure { what, saw, repeat, .. } = failure;
+        text += &format!("\n- **{}** {}: {}\n", failure.exit.verdict(), code_span(what), code_span(saw));
+        if let Some(repeat) = repeat {
+            let fence = delimiter(repeat, "```");
+            let command = escape(repeat, false).replace('\n', "\n  ");
+            text += &format!("\n  {fence}sh\n  {command}\n  {fence}\n");
+        }
+    }
+    if report.exit != Exit::Passed {
+        text += "\nThe page `report.html` shows how it came to it.\n";
+    }
+    text
+}
+
+/// Markdown that shows the text literally, without links, images or HTML.
+fn code_span(text: &str) -> String {
+    let ticks = delimiter(text, "`");
+    let padding = if text.contains('`') { " " } else { "" };
+    format!("{ticks}{padding}{}{padding}{ticks}", text.replace(char::is_control, " "))
+}
+
+/// A run of backticks, no shorter than `shortest`, that does not occur in the text.
+fn delimiter(text: &str, shortest: &str) -> String {
+    let mut ticks = shortest.to_owned();
+    while text.contains(&ticks) {
+        ticks.push('`');
+    }
+    ticks
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_cannot_leave_its_code_span() {
+        assert_eq!(code_span("flush_us"), "`flush_us`");
+        assert_eq!(code_span("`\n# [a](b)"), "`` ` # [a](b) ``");
+    }
+
+    #[test]
+    fn the_worst_is_annotated_first_and_nothing_ends_a_line_early() {
+        let late = Failure::new(Exit::Incomplete, "seeds", "no time");
+        let broken = Failure::new(Exit::Broken, "a:b,c", "100 %\nsure").repeat("groundhog run x");
+        let expected = "::error title=a%3Ab%2Cc::100 %25%0Asure%0Arepeat: groundhog run x\n::warning title=seeds::no time\n";
+        assert_eq!(annotations(&[late, broken]), expected);
+    }
+}

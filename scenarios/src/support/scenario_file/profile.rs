@@ -1,0 +1,91 @@
+//! Machine profiles: a reusable `[machines]` table, shipped by name or stored in a file.
+
+use super::reader::{Reader, distribution, string, whole};
+use super::{FORMAT, ScenarioError, Setting, nearest};
+use groundhog_sim::plan::draw::machines::Machines;
+use groundhog_sim::plan::{Draw, Key, Scenario};
+use std::path::Path;
+
+/// The top-level scenario key that selects a profile.
+pub const KEY: &str = "profile";
+
+const SHIPPED: [(&str, &str); 2] = [
+    ("nfs", include_str!("../../../profiles/nfs.toml")),
+    ("laptop-ssd", include_str!("../../../profiles/laptop-ssd.toml")),
+];
+
+/// The setting that `--profile NAME` is short for.
+pub fn setting(name: &str) -> Setting {
+    Setting { key: KEY.to_owned(), value: serde_json::Value::from(name).to_string() }
+}
+
+/// The names of the shipped profiles, for messages.
+pub fn shipped_names() -> String {
+    SHIPPED.map(|(name, _)| name).join(", ")
+}
+
+/// Applies the selected profile, if any, to the scenario that was read from `file`.
+///
+/// In increasing precedence: the file's profile, the file's keys, a profile in `settings`, the keys in `settings`.
+pub(super) fn apply(
+    reader: &Reader<'_>,
+    file: &str,
+    settings: &[Setting],
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    let Some(name) = reader.read(KEY, string)? else { return Ok(()) };
+    let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
+    let from_command_line = is_set(KEY);
+    let text = if from_command_line {
+        load(&name, Path::new(&name)).map_err(|what| ScenarioError { place: "--profile".to_owned(), what })?
+    } else {
+        let path = Path::new(file).with_file_name(&name);
+        load(&name, &path).map_err(|what| reader.error_at(KEY, what).expect("the key was read"))?
+    };
+    let in_machines = |key: &&Key| key.path.split('.').next() == Some(Machines::SECTION.name);
+    let keys: Vec<&Key> = scenario.protection.vocabulary().keys().filter(in_machines).collect();
+    for (key, draw) in parse(&name, &text, &keys)? {
+        let is_overridden = if from_command_line { is_set(key) } else { scenario.draws.contains_key(key) };
+        if !is_overridden {
+            scenario.draws.insert(key, draw);
+        }
+    }
+    Ok(())
+}
+
+/// The text of the shipped profile `name`, or else of the file at `path`.
+fn load(name: &str, path: &Path) -> Result<String, String> {
+    if let Some((_, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
+        return Ok((*text).to_owned());
+    }
+    // Reading a pipe or a device might never end.
+    if path.is_file() {
+        return std::fs::read_to_string(path)
+            .map_err(|error| format!("cannot read {}: {error}", path.display()));
+    }
+    let hint = nearest(name, SHIPPED.iter().map(|(name, _)| *name));
+    let hint = hint.map(|name| format!("; the nearest is `{name}`")).unwrap_or_default();
+    Err(format!(
+        "`{}` is neither a regular file nor a shipped profile ({}){hint}",
+        path.display(),
+        shipped_names()
+    ))
+}
+
+fn parse(name: &str, text: &str, keys: &[&Key]) -> Result<Vec<(&'static str, Draw)>, ScenarioError> {
+    let known = keys.iter().map(|key| key.path).chain(["format"]);
+    let reader = Reader::new(name, text, known.collect())?;
+    reader.needed("format", whole(FORMAT..=FORMAT))?;
+    reader.only_known()?;
+    let mut draws = Vec::new();
+    for key in keys {
+        if let Some(draw) = reader.read(key.path, |value| distribution(value, key))? {
+            draws.push((key.path, draw));
+        }
+    }
+    if draws.is_empty() {
+        let what = "a profile must set at least one key in [machines]".to_owned();
+        return Err(ScenarioError { place: name.to_owned(), what });
+    }
+    Ok(draws)
+}

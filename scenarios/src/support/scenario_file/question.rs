@@ -1,0 +1,95 @@
+//! The `[question]` section: the options of `groundhog size` that a scenario file supplies. It changes no run.
+
+use super::reader::{Reader, ScenarioError, Setting, Value, string, whole};
+use crate::support::sizing::axis::Axis;
+use crate::support::sizing::requirement::Requirement;
+
+/// The most seeds per trial.
+pub const MAX_SEEDS: i64 = 100_000;
+
+/// The coarsest precision, in percent.
+pub const MAX_PRECISION: i64 = 100;
+
+pub(super) const KEYS: [&str; 7] = [
+    "question.vary",
+    "question.require",
+    "question.by",
+    "question.show",
+    "question.seeds",
+    "question.confirm_seeds",
+    "question.precision",
+];
+
+/// A sizing question, from a file or the command line. Every part is optional in either.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Question {
+    /// The load or limit to vary: search a range, or run every value of a list
+    #[arg(long, value_name = "KEY=LO..HI|KEY=a,b,c", value_parser = Axis::parse)]
+    pub vary: Option<Axis>,
+    /// A requirement that a trial must meet, such as 'p99<100ms' or 'undelivered<=0.1%'; repeatable
+    #[arg(long, value_name = "EXPR", value_parser = Requirement::parse)]
+    pub require: Vec<Requirement>,
+    /// Answer once for each value of a second key
+    #[arg(long, value_name = "KEY=a,b,c", value_parser = Axis::parse_list)]
+    pub by: Option<Axis>,
+    /// Metrics to report besides the required ones [default: goodput,p50,p99,refused%]
+    #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
+    pub show: Vec<String>,
+    /// Seeds per trial [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MAX_SEEDS))]
+    pub seeds: Option<u32>,
+    /// Seeds per confirmation trial; 0 skips the confirmation [default: twice --seeds]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=MAX_SEEDS))]
+    pub confirm_seeds: Option<u32>,
+    /// Bisect until the answer is known to this many percent; 0 for the exact value [default: 1]
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=MAX_PRECISION))]
+    pub precision: Option<u8>,
+}
+
+impl Question {
+    /// Reads the section from the text of a scenario. `file` names it in errors.
+    pub fn of_file(file: &str, text: &str, settings: &[Setting]) -> Result<Self, ScenarioError> {
+        let mut reader = Reader::new(file, text, KEYS.to_vec())?;
+        reader.set(settings);
+        Self::read(&reader)
+    }
+
+    pub(super) fn read(reader: &Reader<'_>) -> Result<Self, ScenarioError> {
+        let [vary, require, by, show, seeds, confirm_seeds, precision] = KEYS;
+        let requirement = |value: &Value<'_>| parsed(value, Requirement::parse);
+        Ok(Self {
+            vary: reader.read(vary, |value| parsed(value, Axis::parse))?,
+            require: reader.read(require, |value| list(value, requirement))?.unwrap_or_default(),
+            by: reader.read(by, |value| parsed(value, Axis::parse_list))?,
+            show: reader.read(show, |value| list(value, string))?.unwrap_or_default(),
+            seeds: reader.read(seeds, whole(1..=MAX_SEEDS))?.map(|seeds| seeds as u32),
+            confirm_seeds: reader.read(confirm_seeds, whole(0..=MAX_SEEDS))?.map(|seeds| seeds as u32),
+            precision: reader.read(precision, whole(0..=MAX_PRECISION))?.map(|percent| percent as u8),
+        })
+    }
+
+    /// Takes the parts that are missing here from `defaults`.
+    pub fn or(self, defaults: Self) -> Self {
+        Self {
+            vary: self.vary.or(defaults.vary),
+            require: if self.require.is_empty() { defaults.require } else { self.require },
+            by: self.by.or(defaults.by),
+            show: if self.show.is_empty() { defaults.show } else { self.show },
+            seeds: self.seeds.or(defaults.seeds),
+            confirm_seeds: self.confirm_seeds.or(defaults.confirm_seeds),
+            precision: self.precision.or(defaults.precision),
+        }
+    }
+}
+
+fn parsed<T>(value: &Value<'_>, parse: fn(&str) -> Result<T, String>) -> Result<T, (usize, String)> {
+    parse(&string(value)?).map_err(|why| (value.span().start, why))
+}
+
+/// Reads a list, or a single item as a list of one.
+fn list<T, E>(value: &Value<'_>, item: impl Fn(&Value<'_>) -> Result<T, E>) -> Result<Vec<T>, E> {
+    match value.get_ref().as_array() {
+        Some(items) => items.iter().map(item).collect(),
+        None => Ok(vec![item(value)?]),
+    }
+}

@@ -1,0 +1,187 @@
+//! A metric in a chosen unit: what a requirement compares and a table of trials shows.
+
+use super::metrics::{Metric, Metrics, metric_name};
+use crate::support::names;
+use crate::support::registration::BROUGHT;
+use crate::support::scenario_file::nearest;
+use groundhog_reports::{count, duration, simulated};
+use serde::Serialize;
+use std::collections::BTreeSet;
+
+/// Durations from an hour up are shown in hours or days.
+const HOUR_NS: f64 = 3.6e12;
+
+/// The unit of a measured value or a threshold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Unit {
+    Number,
+    Percent,
+    PerSecond,
+    Nanoseconds,
+}
+
+impl Unit {
+    /// Formats a value of this unit for people.
+    pub fn format(self, value: Option<f64>) -> String {
+        let Some(value) = value else { return "-".to_owned() };
+        match self {
+            _ if value.is_infinite() => "infinite".to_owned(),
+            Self::Number => number(value),
+            Self::Percent => format!("{}%", number(value)),
+            Self::PerSecond => format!("{}/s", number(value)),
+            Self::Nanoseconds if value >= HOUR_NS => simulated((value / 1e6) as u64),
+            Self::Nanoseconds => duration(value as u64),
+        }
+    }
+}
+
+/// Formats at least three significant digits, so that a small value never appears as 0.
+fn number(value: f64) -> String {
+    if value >= 100.0 || value <= 0.0 {
+        return count(value.round() as u64);
+    }
+    let decimals = (2.0 - value.log10().floor()) as usize;
+    format!("{value:.decimals$}").trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+/// A metric as the user names it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Selector {
+    pub name: String,
+    /// `None` selects the metric's own unit.
+    pub unit: Option<Unit>,
+}
+
+impl Selector {
+    /// Parses `NAME`, `NAME%` or `NAME/s`.
+    pub fn parse(text: &str) -> Self {
+        for (suffix, unit) in [("%", Unit::Percent), ("/s", Unit::PerSecond)] {
+            if let Some(name) = text.strip_suffix(suffix) {
+                return Self { name: name.to_owned(), unit: Some(unit) };
+            }
+        }
+        Self { name: text.to_owned(), unit: None }
+    }
+
+    /// Checks the name and the unit against what some runs measured.
+    pub fn resolve(&self, samples: &[&Metrics]) -> Result<Column, String> {
+        let name = &self.name;
+        let metric = match samples.iter().find_map(|metrics| metrics.get(name)) {
+            Some(metric) => metric,
+            None => uncounted(name, samples)?,
+        };
+        let (units, expected): (&[Unit], _) = match metric {
+            Metric::Count { .. } => (&[Unit::Number, Unit::Percent, Unit::PerSecond], "a number, % or /s"),
+            Metric::Gauge(_) => (&[Unit::Number, Unit::Percent], "a number or %"),
+            Metric::Level(_) => (&[Unit::Number], "a number"),
+            Metric::Rate(_) => (&[Unit::PerSecond], "a rate, such as 100/s"),
+            Metric::Time { .. } => (&[Unit::Nanoseconds], "a time, such as 100ms"),
+        };
+        let unit = self.unit.unwrap_or(units[0]);
+        if !units.contains(&unit) {
+            return Err(format!("wrong unit for `{name}`: expected {expected}"));
+        }
+        let suffix = match unit {
+            Unit::Percent => "%",
+            Unit::PerSecond if unit != units[0] => "/s",
+            _ => "",
+        };
+        let is_total = unit == Unit::Number && matches!(metric, Metric::Count { .. });
+        Ok(Column { label: format!("{name}{suffix}"), name: name.clone(), unit, is_total })
+    }
+}
+
+/// Tells a counter that stayed at zero from a misspelled name.
+fn uncounted(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
+    let counters: BTreeSet<&str> = samples.iter().flat_map(|metrics| metrics.counters()).collect();
+    let words = names::everything();
+    let mut countable = Vec::new();
+    for counter in &counters {
+        let words = words.iter().filter(|word| word_kinds(counter).contains(&word.sense));
+        countable.extend(words.map(|word| metric_name(&format!("{counter}.{}", word.name))));
+    }
+    // A third-party protection does not declare what it counts, so any name is possible.
+    let is_undeclared =
+        BROUGHT.get().is_some() && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
+    if is_undeclared || countable.iter().any(|known| known == name) {
+        return Ok(Metric::Count { count: 0.0, messages: 0.0, seconds: 0.0 });
+    }
+    let measured = samples.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
+    let mut known: Vec<&str> = measured.chain(countable.iter().map(String::as_str)).collect();
+    // The first of equally near names wins: prefer `p99` to `latency.control.p99`.
+    known.sort_by_key(|name| name.len());
+    let hint = nearest(name, known.into_iter()).map(|near| format!("the nearest is `{near}`; "));
+    let hint = hint.unwrap_or_default();
+    Err(format!("no metric is called `{name}`; {hint}`size SCENARIO --metrics` lists them"))
+}
+
+/// The kinds of glossary word that a built-in figure counts.
+fn word_kinds(counter: &str) -> &'static [&'static str] {
+    match counter {
+        "refusals" | "refused" | "refused-messages" => {
+            &["refusal", "reason of a guard", "answer of judge", "verdict", "cause of loss"]
+        }
+        "losses" => &["cause of loss"],
+        "verdicts" => &["verdict"],
+        "mail" => &["mail"],
+        "deaths" => &["death"],
+        "faults" => &["fault", "death"],
+        "deviations" => &["tolerated deviation"],
+        _ => &[],
+    }
+}
+
+/// A metric that exists, in a unit that it supports.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Column {
+    pub name: String,
+    /// The name, followed by `%` or `/s` if that is not the metric's own unit.
+    pub label: String,
+    pub unit: Unit,
+    /// Whether the value accumulates, and so depends on the length of the run.
+    pub is_total: bool,
+}
+
+impl Column {
+    /// The measured value, or `None` if there was nothing to measure.
+    pub fn value(&self, metrics: &Metrics) -> Option<f64> {
+        let Some(metric) = metrics.get(&self.name) else {
+            return (self.unit != Unit::Nanoseconds).then_some(0.0);
+        };
+        let ratio = |part: f64, whole: f64| (whole > 0.0).then(|| part / whole);
+        match (metric, self.unit) {
+            (Metric::Count { count, messages, .. }, Unit::Percent) => ratio(100.0 * count, messages),
+            (Metric::Count { count, seconds, .. }, Unit::PerSecond) => ratio(count, seconds),
+            (Metric::Gauge(used), Unit::Percent) => ratio(100.0 * used.most as f64, used.limit as f64),
+            (Metric::Gauge(used), _) => Some(used.most as f64),
+            (Metric::Count { count: value, .. } | Metric::Level(value) | Metric::Rate(value), _) => {
+                Some(value)
+            }
+            (Metric::Time { ns, .. }, _) => ns,
+        }
+    }
+
+    /// The measured value, formatted for people.
+    pub fn format(&self, metrics: &Metrics) -> String {
+        self.unit.format(self.value(metrics))
+    }
+
+    /// Whether this is a percentile with too few samples above it to be reliable.
+    pub fn is_sparse(&self, metrics: &Metrics) -> bool {
+        matches!(metrics.get(&self.name), Some(Metric::Time { ns: Some(_), is_sparse: true }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn small_values_are_not_rounded_to_zero() {
+        let cases = [(0.0, "0"), (0.001_234, "0.00123"), (10.0, "10"), (99.99, "100"), (90_050.0, "90,050")];
+        for (value, text) in cases {
+            assert_eq!(number(value), text);
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! What a person asks to run: a scenario of the catalogue, all of them, a scenario file, or a plan; and other names of the call.
+
+use crate::compat;
+use crate::support::catalogue::{CATALOGUE, plans, questions};
+use crate::support::print::text;
+use crate::support::scenario_file::{self, Setting, nearest};
+use groundhog_engine::bugs::Bug;
+use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
+use groundhog_sim::protection::{self, Protected};
+use groundhog_sim::run::Plant;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// Something that plans come from.
+#[derive(Clone, Debug)]
+pub struct Target {
+    /// As the command line names it.
+    pub spelled: String,
+    /// Where plans come from.
+    pub source: Source,
+    /// Whether it is a scenario of the catalogue as it stands, with no setting on top.
+    pub pristine: bool,
+    /// Whether each seed has kinds of fault off, light or heavy.
+    pub swarm: bool,
+}
+
+/// Where plans come from.
+#[derive(Clone, Debug)]
+pub enum Source {
+    /// Drawn from a scenario.
+    Scenario(Box<Scenario>),
+    /// Written down.
+    Plan(Box<Plan>),
+}
+
+impl Target {
+    /// The plan of one seed; a written plan has its own.
+    pub fn plan(&self, seed: u64, bugs: &[Bug]) -> Plan {
+        let mut plan = match &self.source {
+            Source::Scenario(scenario) if self.swarm => generate_swarm(scenario, seed),
+            Source::Scenario(scenario) => generate(scenario, seed),
+            Source::Plan(plan) => (**plan).clone(),
+        };
+        // Of several scenarios some may have another protection, which knows nothing of it.
+        let protection = self.protection();
+        let known = &protection.vocabulary().bugs;
+        for bug in bugs.iter().filter(|bug| known.contains(bug)) {
+            if !plan.bugs.iter().any(|id| id == bug.id()) {
+                plan.bugs.push(bug.id().to_owned());
+            }
+        }
+        plan
+    }
+
+    /// The scenario that its plans are drawn from; none where a plan is written down.
+    pub fn drawn(&self) -> Option<&Scenario> {
+        if let Source::Scenario(scenario) = &self.source { Some(scenario) } else { None }
+    }
+
+    /// Of a thousand seeds of a series over several targets, so many are run.
+    pub fn seeds_per_thousand(&self) -> u64 {
+        self.drawn().map_or(1_000, |scenario| scenario.seeds_per_thousand.into())
+    }
+
+    /// The scenario's name, as plans carry it.
+    pub fn scenario(&self) -> &str {
+        match &self.source {
+            Source::Scenario(scenario) => &scenario.name,
+            Source::Plan(plan) => &plan.scenario,
+        }
+    }
+
+    /// By how many per cent a latency may rise from one version to the next, by percentile.
+    pub fn may_rise_percent(&self) -> BTreeMap<String, u64> {
+        self.drawn().map(|scenario| scenario.may_rise_percent.clone()).unwrap_or_default()
+    }
+
+    /// The protection that its nodes run.
+    pub fn protection(&self) -> Protected {
+        match &self.source {
+            Source::Scenario(scenario) => scenario.protection,
+            Source::Plan(plan) => plan.protection,
+        }
+    }
+
+    /// The option that picks a seed, where there is one to pick.
+    pub fn seed_option(&self, seed: u64) -> String {
+        self.drawn().map_or_else(String::new, |_| format!(" --seed {seed}"))
+    }
+
+    /// Refuses an option, if it is given, that draws from a scenario where this is a plan.
+    pub fn draws(&self, option: &str, is_given: bool) -> Result<(), String> {
+        if !is_given || self.drawn().is_some() {
+            return Ok(());
+        }
+        let plan = &self.spelled;
+        Err(format!("{option} draws from a scenario, and {plan} is a plan, which is one run already"))
+    }
+}
+
+/// That nothing of a kind is called so, and what was probably meant.
+pub fn unknown<'n>(kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
+    let list = if kind == "regression case" { "corpus list" } else { "list" };
+    let near = nearest(name, names).map(|near| format!("the nearest is `{near}`"));
+    let near = near.unwrap_or_else(|| format!("`groundhog {list}` has them all"));
+    format!("no {kind} is called `{name}`; {near}")
+}
+
+/// That a file or folder cannot be used.
+pub fn unusable(path: &Path) -> impl Fn(std::io::Error) -> String {
+    move |error| format!("{}: {error}", path.display())
+}
+
+/// Reads the id of an invariant.
+pub fn invariant(id: &str) -> Result<String, String> {
+    let id = compat::invariant(id);
+    let ids = || protection::invariants().into_iter().map(|invariant| invariant.id);
+    ids().find(|known| *known == id).map(str::to_owned).ok_or_else(|| unknown("invariant", id, ids()))
+}
+
+/// Reads the id of an injected bug.
+pub fn bug(id: &str) -> Result<Bug, String> {
+    protection::bug(id).ok_or_else(|| unknown("bug", id, protection::bugs().iter().map(|bug| bug.id())))
+}
+
+/// Reads the id of a plant.
+pub fn plant(id: &str) -> Result<Plant, String> {
+    Plant::from_id(id).ok_or_else(|| unknown("plant", id, Plant::ALL.iter().map(|plant| plant.id())))
+}
+
+/// Reads `key=value`.
+pub fn setting(text: &str) -> Result<Setting, String> {
+    let setting = text.split_once('=').map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned()));
+    let setting = setting.filter(|(key, _)| !key.is_empty()).map(|(key, value)| Setting { key, value });
+    setting.ok_or_else(|| "expected key=value".to_owned())
+}
+
+/// The plan that a file holds, or that is in the catalogue.
+///
+/// # Errors
+/// When it is none.
+pub fn plan(name: &str) -> Result<Plan, String> {
+    match find(name, &[])?.pop().map(|target| target.source) {
+        Some(Source::Plan(plan)) => Ok(*plan),
+        _ => Err(format!("{name} is no plan: `groundhog plan` and `groundhog run --out` write them")),
+    }
+}
+
+/// What `name` stands for.
+///
+/// # Errors
+/// When there is no such thing, or it is wrong.
+pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
+    let target = |spelled, source, pristine| Target { spelled, source, pristine, swarm: false };
+    let scenario = |file: &str, text: &str| -> Result<Source, String> {
+        let scenario = scenario_file::read(file, text, settings).map_err(|error| error.to_string())?;
+        Ok(Source::Scenario(Box::new(scenario)))
+    };
+    let plan = |text: &str| -> Result<Target, String> {
+        let plan = compat::side_files::parse_plan(Path::new(name), text)?;
+        let plan = target(name.to_owned(), Source::Plan(Box::new(plan)), false);
+        plan.draws("--profile", settings.iter().any(|setting| setting.key == scenario_file::profile::KEY))?;
+        plan.draws("--set", !settings.is_empty()).map(|()| plan)
+    };
+    let known = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name);
+    let known = known.chain(questions().iter().filter(|entry| entry.name == name)).map(|entry| {
+        let source = scenario(&format!("scenario {}", entry.name), entry.text)?;
+        Ok(target(entry.name.to_owned(), source, settings.is_empty()))
+    });
+    let known = known.collect::<Result<Vec<_>, String>>()?;
+    if !known.is_empty() {
+        return Ok(known);
+    }
+    if let Some(known) = plans().iter().find(|plan| plan.name == name) {
+        return Ok(vec![plan(known.text)?]);
+    }
+    let path = Path::new(name);
+    let found = match path.extension().and_then(|extension| extension.to_str()) {
+        Some("toml") => target(name.to_owned(), scenario(name, &text_of(path)?)?, false),
+        Some("json") => plan(&text_of(path)?)?,
+        None if !path.exists() => {
+            let names =
+                CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| entry.name).chain(["all"]);
+            return Err(unknown("scenario or file", name, names));
+        }
+        _ => return Err(format!("{name} is neither a scenario (.toml) nor a plan (.json)")),
+    };
+    Ok(vec![found])
+}
+
+/// The same targets under swarm, if it is asked for.
+pub fn swarmed(mut targets: Vec<Target>, swarm: bool) -> Result<Vec<Target>, String> {
+    for target in &mut targets {
+        target.draws("--swarm", swarm)?;
+        target.swarm = swarm;
+    }
+    Ok(targets)
+}
+
+/// The text of a file, which must be a regular one: a pipe or a device would never end.
+///
+/// # Errors
+/// When it cannot be read or is no regular file.
+pub fn read_text(path: &Path) -> std::io::Result<String> {
+    let kind = std::fs::metadata(path)?.file_type();
+    if kind.is_file() || kind.is_dir() {
+        return std::fs::read_to_string(path);
+    }
+    Err(std::io::Error::other("it is no regular file; write what it says into one, and name that"))
+}
+
+/// The same, wherever a later run moved the file.
+pub fn text_of(path: &Path) -> Result<String, String> {
+    let text = read_text(path).or_else(|error| {
+        let moved = groundhog_reports::moved(path).ok_or(error)?;
+        let (was, is) = (path.display(), moved.display());
+        text::err(format_args!("note: {was} was moved by a later run: this is {is}\n"));
+        read_text(&moved)
+    });
+    text.map_err(|error| format!("{}: it cannot be read: {error}", path.display()))
+}
