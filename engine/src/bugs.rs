@@ -13,7 +13,7 @@ use std::ops::Range;
 pub struct Bug {
     bit: u8,
     id: &'static str,
-    /// Where the behaviour is recorded: an entry of the facts, or a decision of the design. Empty of a protection from outside.
+    /// The manual page that describes the correct behaviour. Empty for a third-party protection.
     pub entry: &'static str,
     /// What an engine with this bug does, in one sentence.
     pub summary: &'static str,
@@ -56,7 +56,7 @@ const OUTSIDE: Range<u8> = 96..128;
 
 /// A list of injected bugs: `ALL`, and each by its name as a constant of [`Bug`].
 macro_rules! list {
-    ($bits:ident; $($name:ident $id:literal $entry:literal $summary:literal;)*) => {
+    ($bits:ident $page:literal; $($name:ident $id:literal $summary:literal;)*) => {
         #[repr(u8)]
         enum Place { $($name,)* }
 
@@ -64,7 +64,7 @@ macro_rules! list {
         impl $crate::bugs::Bug {
             $(#[doc = $summary]
             pub const $name: Self =
-                Self::listed($crate::bugs::$bits, Place::$name as u8, [$id, $entry, $summary]);)*
+                Self::listed($crate::bugs::$bits, Place::$name as u8, [$id, $page, $summary]);)*
         }
 
         /// Every injected bug of this list, in its order.

@@ -1,5 +1,5 @@
 //! A durable counter with a reserved block: numbers are handed out from memory, and the disk knows an end that they never
-//! pass (decision 1; seed 000, Persistence and bounds).
+//! pass.
 //!
 //! Promise: no number is handed out twice, whatever is lost between two starts, as long as none is used before the lease
 //! that covers it is durable. A reservation that would pass the last number fails and changes nothing.

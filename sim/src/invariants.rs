@@ -204,7 +204,7 @@ impl NoPanic {
     pub const ABOUT: About = About {
         id: "engine/no-panic",
         kind: InvariantKind::Outcome,
-        states: "No task of a node panics: the engine returns errors instead. (design section 6, exit codes)",
+        states: "No task of a node panics: the engine returns errors instead.",
     };
 }
 
@@ -231,7 +231,7 @@ impl NoThread {
         id: "engine/no-thread",
         kind: InvariantKind::Outcome,
         states: "No task of a node starts an operating-system thread, because a run with threads cannot be repeated from its \
-                 seed. (design section 3)",
+                 seed.",
     };
 }
 

@@ -87,7 +87,7 @@ fn recorded<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Histogram<u64>
     Ok(histogram)
 }
 
-/// Samples that must lie above a percentile for it to be shown (design, section 7).
+/// Samples that must lie above a percentile for it to be shown.
 pub const SAMPLES_ABOVE: u64 = 10;
 
 /// A percentile in whole parts of 100,000, so that none is a rounded float.

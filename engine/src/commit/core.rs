@@ -95,7 +95,7 @@ pub(super) struct Core<S: State> {
     pub(super) settled: Arc<Batch>,
     /// The batch that wrote, or will write, each record's state as it is in memory.
     generations: FxHashMap<S::Key, BatchNumber>,
-    /// Records whose place on the disk a failed batch left unknown: the next batch writes them anew (decision 13).
+    /// Records whose place on the disk a failed batch left unknown: the next batch writes them anew.
     pub(super) suspects: Vec<S::Key>,
     pub(super) next_transition: TransitionNumber,
 }

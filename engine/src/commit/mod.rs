@@ -1,4 +1,4 @@
-//! Group commit: many transitions, one write (seed 000, Persistence and bounds).
+//! Group commit: many transitions, one write.
 //!
 //! Promise, as five invariants:
 //! - *Release.* No result is returned before its batch is durable, refusals and results that wrote nothing included.
@@ -40,7 +40,7 @@ use writer::Writer;
 /// transition. One that comes later is refused with [`CommitError::Overloaded`].
 pub const BATCH_LIMIT: usize = 65_536;
 
-/// How long a store that buffers keeps what it was given, as only an engine with an injected bug lets it (seed 001, section 6).
+/// How long a store that buffers keeps what it was given, as only an engine with an injected bug lets it.
 const WRITE_BEHIND: Duration = Duration::from_millis(500);
 
 /// An engine's tables in memory, as group commit needs them.

@@ -1,4 +1,4 @@
-//! The injected bug `cancelled-caller-breaks-order`: a write whose caller is gone is no longer waited for (B-R22).
+//! The injected bug `cancelled-caller-breaks-order`: a write whose caller is gone is no longer waited for.
 //!
 //! Promise: compiled only with the feature `bugs`, and reached only where that injected bug is on.
 

@@ -1,4 +1,4 @@
-//! How peers behave: a score that only their own faults lower (facts of the source system: misbehaviour scoring).
+//! How peers behave: a score that only their own faults lower.
 //!
 //! A score of 1.0 is kept here as what is missing from it, in time: one hundredth comes back in an hour, so the whole score is
 //! 100 hours. It is told to whoever manages connections. The guard itself refuses nobody for it.

@@ -1,7 +1,7 @@
 //! The guard of one node: open, receive, issue.
 //!
 //! Promise: a message is accepted once that is durable, and a sequence is issued once its lease is. Where either cannot be made
-//! durable nothing happened, and nobody else is blamed for it (seed 001, sections 3 and 6).
+//! durable nothing happened, and nobody else is blamed for it.
 
 use super::conduct::{Conduct, Standing};
 use super::envelope::Envelope;
@@ -44,7 +44,7 @@ pub struct GuardConfig {
 }
 
 impl GuardConfig {
-    /// A node as the seed describes it.
+    /// The production configuration.
     pub const fn new(network_id: NetworkId, account: Did) -> Self {
         Self {
             network_id,
@@ -63,7 +63,7 @@ pub struct Connection {
     /// Who is at its other end.
     pub peer: Did,
     /// What that peer shows of its counter; `None` where peers are not asked. A network asks only while its nodes move from
-    /// counters in memory to durable ones: each peer waits for ten minutes when it first shows a durable one (decision 18).
+    /// counters in memory to durable ones: each peer waits for ten minutes when it first shows a durable one.
     pub shown: Option<Shown>,
 }
 
@@ -105,7 +105,7 @@ pub struct Guard {
 
 impl Guard {
     /// Opens the store in `root` and restores every peer's floor from one scan. A peer whose record cannot be believed waits, and
-    /// the others do not (seed 001, section 8).
+    /// the others do not.
     ///
     /// # Errors
     /// [`OpenError`]; another open begins again.
@@ -151,8 +151,8 @@ impl Guard {
         Self { lease_length, ..self }
     }
 
-    /// Receives an envelope: its signature is checked, then its age, and only then its sender's window is asked (seed 001,
-    /// section 5). Whoever stops waiting for the answer loses the message: it may be accepted all the same.
+    /// Receives an envelope: its signature is checked, then its age, and only then its sender's window is asked.
+    /// Cancelling the call loses the message, which may still be recorded as accepted.
     ///
     /// # Errors
     /// [`Refused`]; the message must not be acted on.
@@ -203,7 +203,7 @@ impl Guard {
         }
     }
 
-    /// Issues the next `count` sequences of this node (seed 001, section 3).
+    /// Issues the next `count` sequences of this node.
     ///
     /// # Errors
     /// [`IssueError`]; nothing may be sent then.

@@ -1,4 +1,4 @@
-//! What a node signs and sends (seed 001, section 4).
+//! What a node signs and sends.
 //!
 //! Promise: whoever changes the sequence, the time or the content breaks the signature. The text of the sender's DID is not
 //! signed: a copy may spell it otherwise, and is still a copy.

@@ -1,4 +1,4 @@
-//! How long a message may be under way, and how long and how many peers are remembered (seed 001, sections 5 and 7).
+//! How long a message may be under way, and how long and how many peers are remembered.
 //!
 //! Promise: the three times are independent of each other. Their one relation, without which messages of a forgotten peer could be
 //! accepted again, is checked before a guard opens.
@@ -27,12 +27,12 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Five minutes both ways, and an hour (seed 001, sections 5 and 7.1).
+    /// Five minutes both ways, and an hour.
     pub const USUAL: Self =
         Self { max_age_ms: 300_000, max_skew_ms: 300_000, max_peer_age_ms: 3_600_000, max_peers: 4_096 };
 
     /// For how long a message that was accepted may still be fresh. It may have come `max_skew_ms` ahead of its time, and is then
-    /// fresh until it is `max_age_ms` old: one of both alone is not enough (seed 001, section 7.1).
+    /// fresh until it is `max_age_ms` old: one of both alone is not enough.
     pub const fn horizon_ms(&self) -> u64 {
         self.max_skew_ms.saturating_add(self.max_age_ms)
     }

@@ -1,4 +1,4 @@
-//! The guard: after a restart a peer's floor is the highest sequence that was accepted from it, exactly (seed 001).
+//! The guard: after a restart a peer's floor is the highest sequence that was accepted from it, exactly. See `docs/guard.md`.
 //!
 //! A node numbers what it signs, for all its peers together, and remembers for each peer the highest number that it accepted.
 //! That number is durable before the message is acted on, and so is the end of the block that own numbers are taken from. So a

@@ -24,7 +24,7 @@ use std::hash::{Hash as _, Hasher};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-/// Sequences that a written lease covers at least (seed 001, section 3).
+/// Sequences that a written lease covers at least.
 pub const SEQUENCE_LEASE: NonZeroU64 = NonZeroU64::new(1_000).unwrap();
 
 /// How often silent peers are looked for: once a minute, when a message arrives.

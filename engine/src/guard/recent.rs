@@ -1,4 +1,4 @@
-//! Which sequences were accepted lately: a Bloom filter that rotates (facts of the source system: 143,776 bits, ten hashes,
+//! Which sequences were accepted lately: a Bloom filter that rotates (143,776 bits, ten hashes,
 //! a new filter after 8,000 insertions).
 //!
 //! Promise: what was inserted is contained until it is given up, and what is given up is told by the highest sequence that it may

@@ -1,7 +1,7 @@
 //! Records: what the store holds of one peer and of this node's own sequences, and what it is filed under.
 //!
 //! Promise: a record says by which rules its number was made. A number made by other rules is never taken for one of these, and
-//! what is unknown or damaged is never read as absent (seed 001, section 9; decision 18).
+//! what is unknown or damaged is never read as absent.
 
 use super::regime::Regime;
 use crate::bugs::{Bug, Bugs};

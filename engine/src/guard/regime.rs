@@ -1,4 +1,4 @@
-//! Where a peer's sequences come from, and how it passes from one kind of counter to the other (seed 001, section 9; decision 18).
+//! Where a peer's sequences come from, and how it passes from one kind of counter to the other.
 //!
 //! A counter in memory begins anew at each start of its node, a durable one never does. A peer that moves to a durable counter
 //! begins anew once more, and would be refused by the numbers of the old one. So the old numbers are given up, but only after a

@@ -1,5 +1,4 @@
-//! What a peer's next message is judged by: the highest accepted sequence, the floor, and what was accepted lately (seed 001,
-//! sections 1 and 2).
+//! What a peer's next message is judged by: the highest accepted sequence, the floor, and what was accepted lately.
 //!
 //! Promise: no sequence is accepted twice. A refusal leaves the window as it was, and an acceptance can be taken back exactly.
 
@@ -49,8 +48,7 @@ pub struct WindowUndo {
 
 impl Window {
     /// The window after a restart: nothing up to the highest accepted sequence is told apart any more, and everything above it is
-    /// new. The floor is that sequence exactly: below it captured messages would be accepted again, above it honest ones refused
-    /// (seed 001, section 2).
+    /// new. The floor is that sequence exactly: below it captured messages would be accepted again, above it honest ones refused.
     pub fn restored(highest: Sequence) -> Self {
         Self { highest, floor: highest, recent: Recent::default() }
     }

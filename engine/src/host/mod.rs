@@ -18,7 +18,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The machine is going down: nothing was started (seed 000, error `TransactionReplayUnscheduled`).
+/// The machine is going down: nothing was started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the machine is going down: nothing was started")]
 pub struct Unscheduled;
@@ -129,7 +129,7 @@ impl Host {
     /// Makes the file's bytes and size durable; not its name.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation. After one, the same bytes must never be flushed again (decision 13).
+    /// [`DiskError`] of the operation. After one, the same bytes must never be flushed again.
     pub async fn flush(&self, file: FileHandle) -> Result<(), DiskError> {
         self.done(DiskRequest::Flush { file }).await
     }
@@ -203,7 +203,7 @@ impl Host {
     /// Makes the directory's name changes so far durable.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation. After one, every touched name is unknown (decision 13).
+    /// [`DiskError`] of the operation. After one, every touched name is unknown.
     pub async fn flush_directory(&self, path: &DiskPath) -> Result<(), DiskError> {
         self.done(DiskRequest::FlushDirectory { path: path.clone() }).await
     }

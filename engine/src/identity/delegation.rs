@@ -9,7 +9,7 @@ use crate::units::WallMs;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-/// How far apart two honest clocks may be, in milliseconds: the seed's sigma (decision 5).
+/// How far apart two honest clocks may be, in milliseconds.
 pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
 
 /// How many verified delegations a node remembers; the oldest is forgotten first and costs one verification more.

@@ -15,9 +15,9 @@ use std::fmt;
 #[serde(transparent)]
 pub struct NetworkId(pub u32);
 
-/// A decentralised identifier: the last 20 bytes of SHA-256 of the account's public key (decision 11).
+/// A decentralised identifier: the last 20 bytes of SHA-256 of the account's public key.
 ///
-/// Encoded as its 42-character hex string, which gives the seed's record sizes (decision 10).
+/// Encoded as its 42-character hex string, which the record size limits assume.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Did(pub [u8; 20]);
 

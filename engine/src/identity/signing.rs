@@ -12,7 +12,7 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Crypto {
-    /// Ed25519, as a real node runs it (decision 11).
+    /// Ed25519, as a real node runs it.
     #[default]
     Ed25519,
     /// SHA-256 over domain, public key and message stands in for the signature: nothing is secret, but whatever is not
@@ -82,7 +82,7 @@ impl Statement {
 pub struct PublicKey(pub [u8; 32]);
 
 impl PublicKey {
-    /// The DID: the last 20 bytes of SHA-256 of the key (decision 11). One hash; keep the result.
+    /// The DID: the last 20 bytes of SHA-256 of the key. One hash; keep the result.
     pub fn did(&self) -> Did {
         Did(*sha256(&[&self.0]).last_chunk().expect("a hash has 32 bytes"))
     }

@@ -39,8 +39,7 @@ pub struct ReceiptsConfig {
 }
 
 impl ReceiptsConfig {
-    /// A device as the seed describes it. Where it names no figure, this is one: 1,024 for its "thousand-odd" attempts, for
-    /// introductions the rate of the message quota of streams, a queue of 64 messages for 60 s, and no limit for handlers.
+    /// The production configuration; see `docs/receipts.md`.
     pub const SEED: ReceiptsConfig = ReceiptsConfig {
         seen_capacity: NonZeroUsize::new(1_024).unwrap(),
         waits: 256,

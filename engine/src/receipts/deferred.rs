@@ -1,7 +1,7 @@
 //! The messages whose sender's introduction is in flight: they are held, and their handler is tried again.
 //!
 //! Promise: a message that is held was answered when it arrived, so nothing is sent for it here, whatever becomes of it. The
-//! queue is bounded, and nothing stays in it longer than its ceiling (seed 004, What changed and What it costs).
+//! queue is bounded, and nothing stays in it longer than its ceiling.
 
 use super::config::ReceiptsConfig;
 use crate::units::MonotonicNs;

@@ -19,7 +19,7 @@ impl fmt::Display for MessageId {
     }
 }
 
-/// What a message is for, which decides how it is checked and answered (seed 004, What the receipt is for).
+/// What a message is for, which decides how it is checked and answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
     /// It opens an introduction. Nobody waits for a receipt: a signal of its own tells that it arrived.

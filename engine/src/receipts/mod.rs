@@ -1,5 +1,4 @@
-//! Receipts: a message is recorded, then answered, then handled, so that slow work never looks like a lost message (seed
-//! 004).
+//! Receipts: a message is recorded, then answered, then handled, so that slow work never looks like a lost message.
 
 pub mod bugs;
 mod config;

@@ -2,7 +2,7 @@
 //!
 //! Promise: in any span of time at most the burst passes and what the rate gains in that span. What is refused uses up
 //! nothing. A stranger can use all of it: the limit cannot ask who a message is from, since the message is there to
-//! establish that (seed 004, What question does the receipt answer).
+//! establish that.
 
 use crate::units::MonotonicNs;
 use std::num::NonZeroU32;

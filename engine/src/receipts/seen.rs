@@ -1,7 +1,7 @@
 //! The attempts that were recorded lately, so that a second copy of one is answered and not handled again.
 //!
 //! Promise: an attempt is new once for as long as it is remembered. It is remembered until as many others as the table holds
-//! were seen after it; what was forgotten is new again (seed 004, What the receipt is for).
+//! were seen after it; what was forgotten is new again.
 
 use super::frame::Attempt;
 use crate::bugs::{Bug, Bugs};

@@ -2,7 +2,7 @@
 //!
 //! Promise: a send has one place in the table from its first attempt until it ends, and ends exactly once: by the receipt of
 //! the attempt that is under way, by the end of its last window, or by its caller, who gives it up. A full table refuses
-//! who comes and touches nobody who is there (seed 004, What the receipt is for).
+//! who comes and touches nobody who is there.
 
 use super::frame::{Attempt, MessageId};
 use crate::bugs::{Bug, Bugs};

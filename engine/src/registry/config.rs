@@ -1,5 +1,4 @@
-//! The limits of a registry, and when a message is valid: by whole seconds of this node's wall clock, the last one included
-//! (facts of seed 002, 2.2).
+//! The limits of a registry, and when a message is valid: by whole seconds of this node's wall clock, the last one included.
 
 use super::{Message, NotReserved};
 use crate::bugs::{Bug, Bugs};
@@ -12,7 +11,7 @@ pub const USUAL_ENTRIES: usize = 10_000;
 /// How far ahead a message may expire where nothing else is said, in seconds.
 pub const USUAL_LIFETIME_S: u32 = 1_800;
 
-/// What becomes of an id whose handler rejects its message (decision 17).
+/// What becomes of an id whose handler rejects its message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WhenRejected {

@@ -1,4 +1,4 @@
-//! A registry of message ids: one delivery of a live id reaches the handler, over all connections of a server (seed 002).
+//! A registry of message ids: one delivery of a live id reaches the handler, over all connections of a server. See `docs/registry.md`.
 //!
 //! Promise: a message is checked in this order: lifetime, authentication, lifetime again, then, in one step, duplicate, limit,
 //! certificate and reservation; only then its handler runs. What is refused changes nothing. The registry is kept in

@@ -1,7 +1,7 @@
 //! Claiming a store's directory: taken for this process alone, under names that a flush can make durable.
 //!
 //! Promise: after a claim, flushes of the directory and of its ancestors that succeed mean what they say. A flush that
-//! failed in an earlier life leaves names that are seen and that no later flush writes (decision 13), so the names that
+//! failed in an earlier life leaves names that are seen and that no later flush writes, so the names that
 //! lead to a store are believed only where something of the store's lies below them: nothing ever does before an open
 //! has flushed them all. A directory without a record, a marker or a temporary is unborn. Nothing in it can be lost, so
 //! it is removed and created anew, and with it each ancestor below the host's root that is empty then.

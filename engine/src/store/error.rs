@@ -17,7 +17,7 @@ pub enum StoreError {
     /// The directory is gone. It is never created again: an empty one would forget every record.
     #[error("the store's directory {root} is gone")]
     StorageRootMissing { root: DiskPath },
-    /// The record is in the set U: it is kept as it is until an operator clears it. Nothing was changed.
+    /// The record is damaged or missing: it is kept as it is until an operator clears it. Nothing was changed.
     #[error("record {record} is bad and is kept as it is")]
     RecordUnavailable { record: RecordName },
     /// A disk operation failed.
@@ -32,7 +32,7 @@ pub struct BatchError {
     /// The batch.
     pub batch: BatchNumber,
     /// Whether a record of the batch may already stand in its place: its old and its new value are then both possible
-    /// after a power failure, until it is written again (decision 13).
+    /// after a power failure, until it is written again.
     pub landed: bool,
     /// What went wrong.
     pub source: StoreError,

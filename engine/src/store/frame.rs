@@ -17,7 +17,7 @@ const MAGIC: [u8; 4] = *b"ghR\x01";
 const VERSION: u16 = 1;
 const CHECKSUM_AT: usize = 28;
 
-/// Bytes of a record's file besides its storage key and its value. Decision 10 allows 404.
+/// Bytes of a record's file besides its storage key and its value. With more than 404, a full store would exceed its budget.
 pub const OVERHEAD_BYTES: usize = 32;
 
 /// The longest storage key, in bytes.

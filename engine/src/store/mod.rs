@@ -1,6 +1,6 @@
 //! Durable records: one file a record, in one directory that this store owns alone.
 //!
-//! Promise: after any crash every record is whole, at its previous or its new value (decisions 10, 12, 13). Nothing is
+//! Promise: after any crash every record is whole, at its previous or its new value. Nothing is
 //! ever evicted: a write beyond the budget fails and changes nothing. The directory is read once, at open. A record
 //! that cannot be believed is kept, named and never served.
 //!
@@ -31,7 +31,7 @@ use rustc_hash::FxBuildHasher;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The budget of a store: 40 MiB of record files (seed 000, Persistence and bounds).
+/// The budget of a store: 40 MiB of record files.
 pub const CAPACITY_BYTES: u64 = 40 * 1024 * 1024;
 
 /// How many files of one batch, or of the scan, are worked on at a time.
@@ -86,7 +86,7 @@ impl Default for StoreConfig {
 pub struct Scan {
     /// Whole records, each filed under its own name.
     pub records: Vec<StoredRecord>,
-    /// The store's part of the set U: names that must not be served (seed 000, Bad records).
+    /// Bad records found by the store: names that must not be served.
     pub bad: Vec<BadRecord>,
 }
 
@@ -143,7 +143,7 @@ pub struct FileStore {
     lock: FileHandle,
     /// Length of every record file that the owner knows of, as of the last durable batch.
     index: IndexMap<RecordName, u64, FxBuildHasher>,
-    /// Names of the set U: kept, never overwritten, never removed.
+    /// Names of bad records: kept, never overwritten, never removed.
     unavailable: BTreeSet<RecordName>,
     /// Sum of the lengths in `index` and of the bad records' files.
     used_bytes: u64,
@@ -173,7 +173,7 @@ impl FileStore {
         self.used_bytes
     }
 
-    /// Records in the store, as of the last durable batch; the set U is not among them.
+    /// Records in the store, as of the last durable batch; bad records are excluded.
     #[cfg(test)]
     pub(super) fn records(&self) -> usize {
         self.index.len()

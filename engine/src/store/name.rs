@@ -11,7 +11,7 @@ use crate::identity::{from_hex, to_hex};
 /// Hex digits of a record's name.
 const DIGITS: usize = 40;
 
-/// The name that a storage key is filed under: the first 20 bytes of its SHA-256 (decision 10).
+/// The name that a storage key is filed under: the first 20 bytes of its SHA-256.
 pub fn record_name(storage_key: &str) -> RecordName {
     RecordName(*sha256(&[storage_key.as_bytes()]).first_chunk().expect("a hash has 32 bytes"))
 }
@@ -30,7 +30,7 @@ pub enum FileName {
 }
 
 impl FileName {
-    /// Reads a name. Upper-case digits are never a record's name (seed 000, Bad records).
+    /// Reads a name. Upper-case digits are never a record's name.
     pub fn parse(text: &str) -> Self {
         let Some((digits, rest)) = text.split_at_checked(DIGITS) else {
             return FileName::Foreign;

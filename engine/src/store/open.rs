@@ -34,10 +34,10 @@ pub(super) struct Restored {
 impl FileStore {
     /// Opens the store in `root`, creating it where it is not, and scans it once: lock and list the directory, creating
     /// it and its ancestors anew where nothing of the store's is in it; flush the directory and every ancestor; remove
-    /// stale temporaries; scan; mark unmarked records; flush (decision 12).
+    /// stale temporaries; scan; mark unmarked records; flush.
     ///
     /// Records of the last batch are written anew, since a life that ended after a failed directory flush leaves names
-    /// that are seen and will never be flushed (decision 13). Each record carries the last batch that was durable when
+    /// that are seen and will never be flushed. Each record carries the last batch that was durable when
     /// it was written, so no more than that batch and failed ones after it are rewritten.
     ///
     /// # Errors

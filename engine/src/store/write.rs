@@ -1,4 +1,4 @@
-//! Writing one batch, in the order that keeps every crash point safe (decisions 12 and 13).
+//! Writing one batch, in the order that keeps every crash point safe.
 //!
 //! Promise: when [`FileStore::write_batch`] returns, every value of the batch survives any crash. When it fails, the
 //! owner goes back to the values before it, and every name of which the disk's truth is not known any more is written
@@ -126,7 +126,7 @@ impl FileStore {
         Ok(())
     }
 
-    /// Refuses what would pass the budget or overwrite a record of the set U, before anything is done. A removed
+    /// Refuses what would pass the budget or overwrite a bad record, before anything is done. A removed
     /// record still counts: its file leaves only after the batch.
     fn within_budget(&self, puts: &[Put]) -> Result<(), StoreError> {
         let capacity = self.capacity_bytes;
@@ -155,7 +155,7 @@ impl FileStore {
     }
 
     /// One temporary, whole and durable under a name that no record has. After a failed flush its bytes are never
-    /// flushed again: the next batch writes another file (decision 13).
+    /// flushed again: the next batch writes another file.
     pub(super) async fn write_temporary(&self, path: DiskPath, bytes: Bytes) -> Result<(), DiskError> {
         let file = self.host.create(&path).await?;
         let mut written = self.host.write(file, 0, bytes).await;

@@ -1,5 +1,4 @@
-//! Relay custody: deliveries out of the node's own relay inbox that are admitted and not taken (seed 000, Receiver streams by
-//! connection slot; decision 4).
+//! Relay custody: deliveries out of the node's own relay inbox that are admitted and not taken.
 //!
 //! Promise: a delivery leaves custody when the application takes its mail or when it is spent, and for nothing else. At most
 //! [`super::Tuning::custody_entries`] are in custody, of the whole store; then a new one is refused and nothing changes. Each entry stands

@@ -30,10 +30,10 @@ use crate::units::{MonotonicNs, Sequence, count};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-/// The most streams in each table (seed 000, Persistence and bounds).
+/// The most streams in each table.
 pub const STREAM_CAPACITY: usize = 16_384;
 
-/// Sequences that a written lease covers at least (seed 000, Persistence and bounds).
+/// Sequences that a written lease covers at least.
 pub const SEQUENCE_LEASE: NonZeroU64 = NonZeroU64::new(64).unwrap();
 
 /// Where the tables are kept.
@@ -59,7 +59,7 @@ pub struct StreamsConfig {
     pub crypto: Crypto,
     /// Where the tables are kept.
     pub storage: Storage,
-    /// The most streams in each table, the set U counted in both.
+    /// The most streams in each table, bad records counted in both.
     pub capacity: usize,
     /// How much each origin may send; `None` where nothing limits it.
     pub quota: Option<QuotaConfig>,
@@ -70,7 +70,7 @@ pub struct StreamsConfig {
 }
 
 impl StreamsConfig {
-    /// A node as the seed describes it.
+    /// The production configuration.
     pub const fn new(network_id: NetworkId, account: Did) -> Self {
         Self {
             network_id,
@@ -109,7 +109,7 @@ pub struct Streams {
 
 impl Streams {
     /// Opens the store in `root` and restores both tables from one scan. A record that does not restore is kept, and its
-    /// stream alone is refused (seed 000, Bad records).
+    /// stream alone is refused.
     ///
     /// # Errors
     /// [`OpenError`]; another open begins again.
@@ -182,7 +182,7 @@ impl Streams {
     }
 
     /// The same for what ends here whoever it was signed for: mail that this node is to hold for another, and requests that
-    /// look for their end on the way (decision 16). What this node only passes on is admitted by neither.
+    /// look for their end on the way. What this node only passes on is admitted by neither.
     pub fn admit_here(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
         let transaction = verified.transaction();
         let (stream, sequence) = (*verified.stream(), transaction.sequence);
@@ -246,8 +246,7 @@ impl Streams {
     }
 
     /// A drain pass of this node's relay inbox read this much of what was admitted before. Nothing leaves custody on its
-    /// word: the reading may come from a holder that a membership change has just named (seed 000, Receiver streams by
-    /// connection slot).
+    /// word: the reading may come from a holder that a membership change has just named.
     pub fn drained(&self, read: &[(StreamKey, Sequence, Digest)]) {
         if self.config.bugs.has(Bug::CustodyDroppedOnAbsentCarrier) && read.is_empty() {
             let dropped: Waiting<(), Refusal> = self.transact(|tables, staging| {

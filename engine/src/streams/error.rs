@@ -23,7 +23,7 @@ crate::named! {
         /// No authoritative store was supplied: what is kept in memory alone is lost at the next restart.
         #[error("this node has no durable store: every reservation and admission is refused")]
         StorageUnavailable = "storage-unavailable",
-        /// The stream's record is in the set U, until an operator clears it.
+        /// The stream's record is bad, until an operator clears it.
         #[error(
             "stream {stream} is refused until an operator clears it: its record {record} is damaged or missing"
         )]
@@ -141,7 +141,7 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    /// What an open that failed counted: a scan that fails as a whole is one persistence failure (seed 000, Bad records). The
+    /// What an open that failed counted: a scan that fails as a whole is one persistence failure. The
     /// next open begins at zero: who opens again in the same process adds this up.
     pub fn counters(&self) -> Counters {
         let persistence_failure = u64::from(matches!(self, OpenError::Store(_)));

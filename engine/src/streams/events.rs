@@ -45,7 +45,7 @@ crate::named! {
         Dropped = "dropped",
     }
 
-    /// How relay custody stands to its limit (seed 000, Receiver streams by connection slot).
+    /// How relay custody stands to its limit.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     pub enum CustodyStall {
@@ -125,7 +125,7 @@ crate::events! {
     };
     /// How custody stands to its limit, with so many deliveries `held` now. Reported before the transition itself.
     CustodyStall = 46 "custody-stall" { transition: TransitionNumber, stall: CustodyStall, held: u32, };
-    /// A record joins the set U: its stream alone fails closed until an operator clears it. Reported once a record at each
+    /// A record could not be restored: its stream alone fails closed until an operator clears it. Reported once a record at each
     /// open, before the store says that it is open.
     Unrestorable = 47 "bad-record" {
         /// Its name.
@@ -135,7 +135,7 @@ crate::events! {
         /// The table and the stream that its intact start spells; of another name, where it is misfiled.
         spells: Option<(Table, StreamKey)>,
     };
-    /// A call is refused because its stream's record is in the set U, as `refused` were since the open, this one included.
+    /// A call is refused because its stream's record is bad, as `refused` were since the open, this one included.
     /// Reported before its transition.
     UnavailableRefused = 49 "unavailable" { transition: TransitionNumber, record: RecordName, refused: u64, };
 }

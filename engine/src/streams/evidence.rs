@@ -4,7 +4,7 @@
 //! signature, says which digest it had accepted at that sequence. A window keeps digests only, so the accepted transaction
 //! is not part of it; whoever holds it completes the evidence, and then no word of the destination is needed.
 //!
-//! A digest covers the delegation. The same content under another valid delegation is a fork too (facts 1.2).
+//! A digest covers the delegation. The same content under another valid delegation is a fork too.
 
 use super::key::{NetworkId, StreamKey};
 use super::transaction::{DecodeError, Seal, Transaction};

@@ -1,7 +1,6 @@
 //! Which stream a transaction belongs to: network, origin, destination, class.
 //!
-//! Promise: the key is computed from signed data on both sides; no field of it travels as a claim (seed 000, Stream and
-//! transcript).
+//! Promise: the key is computed from signed data on both sides; no field of it travels as a claim.
 
 pub use crate::host::observe::Table;
 use crate::host::observe::Whose;

@@ -62,8 +62,7 @@ impl MessageKind {
         }
     }
 
-    /// Whether it looks for its end on the way: it is signed for its first hop, and ends at whoever its header names last
-    /// (decision 16).
+    /// Whether it looks for its end on the way: it is signed for its first hop, and ends at whoever its header names last.
     pub const fn finds_its_end(self) -> bool {
         matches!(self, MessageKind::FindSuccessorRequest | MessageKind::SearchEntry)
     }

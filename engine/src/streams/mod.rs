@@ -1,5 +1,5 @@
 //! Destination-scoped streams: a retained destination dispatches an exact signed transaction at most once, across
-//! crashes (seed 000).
+//! crashes. See `docs/streams.md`.
 
 pub mod bugs;
 pub mod chunks;

@@ -1,6 +1,6 @@
-//! Records: what the store holds of one stream, and what it is filed under (decision 10).
+//! Records: what the store holds of one stream, and what it is filed under.
 //!
-//! Promise: a record has the seed's size to the byte, and holds all its fields from the first day. What does not decode
+//! Promise: a record never exceeds the sizes declared below, and always holds all its fields. What does not decode
 //! whole, or holds no valid window, is an error that says why.
 
 use super::key::{StreamKey, Table};
@@ -14,13 +14,13 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// How every storage key begins. Of the seed's length, so that its sizes hold.
+/// The prefix of every storage key. The store's size limit depends on its length.
 pub const STORAGE_KEY_PREFIX: &str = "groundhog:transaction-replay:streams";
 
-/// What earlier builds filed one snapshot of all streams under. It is not converted (seed 000, Stream and transcript).
+/// What earlier builds filed one snapshot of all streams under. It is not converted.
 pub const SHARED_SNAPSHOT_KEY: &str = "groundhog:transaction-replay";
 
-/// Deliveries in relay custody, for the whole store (seed 000, Receiver streams by connection slot).
+/// Deliveries in relay custody, for the whole store.
 pub const CUSTODY_MAX_ENTRIES: usize = 64;
 
 /// An encoded stream key at its longest, in bytes.
@@ -38,8 +38,7 @@ pub const CHARGE_MAX_BYTES: usize = 23;
 /// A sender record at its longest, in bytes.
 pub const SENDER_RECORD_MAX_BYTES: usize = 1 + KEY_MAX_BYTES + 10;
 
-/// A receiver record at its longest, as a stored byte string: with the two bytes of its length (seed 000, Persistence and
-/// limits).
+/// A receiver record at its longest, as a stored byte string: with the two bytes of its length.
 pub const RECEIVER_RECORD_MAX_BYTES: usize = 2
     + 1
     + KEY_MAX_BYTES
@@ -48,7 +47,7 @@ pub const RECEIVER_RECORD_MAX_BYTES: usize = 2
     + CUSTODY_MAX_ENTRIES * CUSTODY_ENTRY_MAX_BYTES
     + CHARGE_MAX_BYTES;
 
-/// Through whom a stream came into the receiver's table (seed 000, Receiver streams by connection slot).
+/// Through whom a stream came into the receiver's table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Introducer {
     /// The slot of the authenticated connection that delivered its first transaction.
@@ -57,7 +56,7 @@ pub enum Introducer {
     Inbox,
     /// This node itself, for out-of-band connection signalling.
     Own,
-    /// Whoever hands over what ends here and has no slot: it has no floor, and draws on the pool alone (decision 16).
+    /// Whoever hands over what ends here and has no slot: it has no floor, and draws on the pool alone.
     Slotless,
 }
 
@@ -139,7 +138,7 @@ crate::named! {
         /// They do not decode, or not whole.
         #[error("the record cannot be decoded completely")]
         Undecodable = "undecodable",
-        /// They are the record of a build that did not charge streams to anybody (seed 000, Hard cutover).
+        /// They are the record of a build that did not charge streams to anybody.
         #[error("the record was written by an older build and does not say when its stream expires")]
         WithoutCharge = "without-charge",
         /// The window is not one.
@@ -154,7 +153,7 @@ crate::named! {
     }
 }
 
-/// The layout, as postcard sees it. Instants are 128 bits wide in the seed's records and 64 in memory, which reads the same; one
+/// The layout, as postcard sees it. Instants are 128 bits wide on disk and 64 in memory, which reads the same; one
 /// beyond 64 bits does not decode.
 #[derive(Serialize, Deserialize)]
 enum Layout {
@@ -250,7 +249,7 @@ fn put_key(out: &mut Vec<u8>, key: &StreamKey) {
     out.push(key.class as u8);
 }
 
-/// What a stream's record is filed under: prefix, table, and the encoded key in lower-case hex (facts 4.3).
+/// What a stream's record is filed under: prefix, table, and the encoded key in lower-case hex.
 pub fn storage_key(table: Table, key: &StreamKey) -> Arc<str> {
     const HEX: &[u8; 16] = b"0123456789abcdef";
     let table = match table {

@@ -1,4 +1,4 @@
-//! The seed's sizes, and the hand-written encoding against the layout.
+//! Checks record sizes, and the encoder against the declared layout.
 
 use super::*;
 use crate::identity::Did;

@@ -15,16 +15,16 @@ use crate::identity::signing::{Crypto, PublicKey, Purpose, Signature, Statement,
 use crate::units::{Sequence, WallMs, count};
 use bytes::Bytes;
 
-/// A transaction's lifetime where nothing else is asked for, in milliseconds (decision 5).
+/// A transaction's lifetime where nothing else is asked for, in milliseconds.
 pub const DEFAULT_LIFETIME_MS: u64 = 600_000;
 
-/// The longest lifetime of a transaction, in milliseconds (decision 5).
+/// The longest lifetime of a transaction, in milliseconds.
 pub const LIFETIME_MAX_MS: u64 = 6_000_000;
 
-/// The most data that a transaction carries, in bytes (facts 11.2: the longest message).
+/// The most data that a transaction carries, in bytes.
 pub const DATA_MAX_BYTES: usize = 60_000_000;
 
-/// The longest time that mail may wait in a relay inbox, in milliseconds: seven days (decision 5).
+/// The longest time that mail may wait in a relay inbox, in milliseconds: seven days.
 pub const RELAY_INBOX_MAX_MS: u64 = 604_800_000;
 
 /// What tells two transactions of equal content apart.
@@ -190,7 +190,7 @@ impl Transaction {
 }
 
 /// The last instant at which a transaction can be delivered, by a clock up to the tolerance behind: after its lifetime, and
-/// for application traffic after the time that mail may wait in a relay inbox (decision 5). It is spent after it.
+/// for application traffic after the time that mail may wait in a relay inbox. It is spent after it.
 ///
 /// What is spent need not be remembered: a stream that is forgotten once all it admitted is spent reopens nothing.
 pub fn spent(transaction: &Transaction) -> WallMs {
@@ -285,7 +285,7 @@ pub(super) fn signing_work(data: &Bytes, encoded: &Bytes) -> Work {
     Work { signatures: 1, verifications: 0, hashed_bytes, coded_bytes }
 }
 
-/// SHA-256 of destination, id, sequence (big endian), reply path (behind its presence byte) and data (facts 1.2).
+/// SHA-256 of destination, id, sequence (big endian), reply path (behind its presence byte) and data.
 fn signed_hash(
     destination: Did,
     id: TransactionId,

@@ -143,7 +143,7 @@ fn what_cannot_be_delivered_is_not_signed() {
 }
 
 #[test]
-fn the_signed_hash_is_the_one_of_the_facts() {
+fn the_signed_hash_has_the_documented_layout() {
     let via = Did([9; 20]);
     let draft = Draft { reply_via: Some(via), ..draft(&[12, 34]) };
     let transaction = Transaction::sign(&draft, &signer(1, 101), NETWORK, CRYPTO).unwrap();

@@ -191,7 +191,7 @@ impl Verifier {
 }
 
 /// Whether a transaction may be delivered at `now`: the tolerance counts at its beginning, never at its end, for what a
-/// stream forgets rests on the end (decision 5).
+/// stream forgets rests on the end.
 const fn live(transaction: &Transaction, now: WallMs) -> Result<(), VerifyError> {
     let (issued, lifetime_ms, expires) = (transaction.issued, transaction.lifetime_ms, transaction.expires());
     if lifetime_ms > LIFETIME_MAX_MS {

@@ -5,7 +5,7 @@
 
 use crate::units::Sequence;
 
-/// How many sequences a window retains (seed 000, Receiver state machine).
+/// How many sequences a window retains.
 pub const WINDOW_SLOTS: u64 = 32;
 
 /// How far below the highest sequence the window reaches.
@@ -15,7 +15,7 @@ pub const WINDOW_BACKTRACK: u64 = WINDOW_SLOTS - 1;
 pub type Digest = [u8; 32];
 
 crate::named! {
-    /// How a transaction stands to its stream's window (seed 000, Receiver state machine).
+    /// How a transaction stands to its stream's window.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
     #[repr(u8)]
     pub enum VerdictKind {
@@ -31,8 +31,7 @@ crate::named! {
         Fork = "fork",
         /// Below the retained window.
         Stale = "stale",
-        /// Out of the relay inbox, admitted before and not taken: in relay custody, so that the window was not asked
-        /// (decision 4).
+        /// Out of the relay inbox, admitted before and not taken: in relay custody, so that the window was not asked.
         Redelivered = "redelivered",
     }
 }

@@ -8,7 +8,7 @@ fn digest(seed: u8) -> Digest {
     [seed; 32]
 }
 
-/// The seed's state, kept as it is written there: 32 slots that are shifted, a new state for each acceptance.
+/// A reference window: 32 slots that are shifted, a new state for each acceptance.
 #[derive(Clone, Debug, PartialEq)]
 struct Model {
     high: u64,

@@ -134,7 +134,7 @@ pub fn put_slice(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// Appends a DID as records hold it: its 42-character hex string (decision 10).
+/// Appends a DID as records hold it: its 42-character hex string.
 pub fn put_did(out: &mut Vec<u8>, did: &Did) {
     put_slice(out, &did.to_hex());
 }

@@ -10,7 +10,7 @@ pub mod sweep;
 #[doc(hidden)]
 pub use crate::compat::paths::explore::*;
 
-/// Schedule seeds under which a plan is tried, its own included (design section 4): inputs and faults outlive a change of
+/// Schedule seeds under which a plan is tried, its own included: inputs and faults outlive a change of
 /// the code, schedules do not.
 pub const SCHEDULE_SEEDS: usize = 16;
 

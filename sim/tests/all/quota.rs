@@ -8,7 +8,7 @@ use groundhog_sim::units::{FaultId, NodeId};
 
 const RECEIVER: NodeId = NodeId(1);
 
-/// The seed's limits.
+/// The production limits.
 const SEED: Quota = Quota {
     messages_per_s: 8,
     message_burst: 32,

@@ -1,4 +1,4 @@
-//! What somebody does to a store costs the streams that it touches, as the seed says, and no other.
+//! Damage to a store affects only the streams whose records it touches.
 
 use crate::support::{Watched, assert_held, burst, quiet_plan, watch};
 use groundhog_engine::streams::key::{Class, Table};

@@ -111,7 +111,7 @@ async fn own_sequences_begin_anew_or_at_zero() {
     shows(Bug::FirstSequenceZero, async |bugs| start(bugs).await.issues(1).await.0, 0, 1).await;
 }
 
-/// Seed 001, section 4: no comparison of two clocks tells an old message from a new one.
+/// No comparison of two clocks tells an old message from a new one.
 #[tokio::test]
 async fn a_wall_clock_barrier_refuses_a_slow_clock_and_lets_a_fast_one_replay() {
     let slow_by_a_second = async |bugs| {

@@ -1,4 +1,4 @@
-//! A network that moves from counters in memory to durable ones (decision 18).
+//! A network that moves from counters in memory to durable ones.
 
 use super::*;
 use crate::guard::record::Row;

@@ -22,7 +22,7 @@ crate::events! {
     Released = 34 "release" { transition: TransitionNumber, depends: &'a [(RecordName, BatchNumber)], };
     /// The gathering batch is closed and its writing begins; `transitions` is how many wait for it. `records` has what it will
     /// write, and each value's length in bytes; `None` for a removal. After a failed batch the next one also writes the failed
-    /// one's records anew, as they are in memory (decision 13).
+    /// one's records anew, as they are in memory.
     BatchClosed = 35 "batch-closed" {
         batch: BatchNumber,
         transitions: u32,

@@ -40,7 +40,7 @@ pub enum Table {
     Receiver,
 }
 
-/// A record's name: the first 20 bytes of SHA-256 of its storage key (decision 10). Its file's name is this in hex.
+/// A record's name: the first 20 bytes of SHA-256 of its storage key. Its file's name is this in hex.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RecordName(pub [u8; 20]);
 

@@ -29,7 +29,7 @@ async fn send(case: &Case, kind: Kind) -> Result<Delivery, &'static str> {
     case.alice.send(BOB, message(kind, 1), Jitter::default()).await.map_err(|error| error.id())
 }
 
-/// The incident of seed 004: a handler that takes 20 s.
+/// The published incident: a handler that takes 20 s.
 #[tokio::test(start_paused = true)]
 async fn a_receipt_after_the_handler_makes_slowness_look_like_loss() {
     let [bad, good] = with_and_without(Bug::ReceiptAfterHandler);

@@ -1,4 +1,4 @@
-//! The set U: each kind of record that cannot be believed is named, kept and never served; the others are untouched.
+//! Bad records: each kind of record that cannot be believed is named, kept and never served; the others are untouched.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;

@@ -1,4 +1,4 @@
-//! The order of disk operations, which is what every crash point stands on (decisions 12 and 13).
+//! The order of disk operations, which is what every crash point stands on.
 
 use super::*;
 use crate::bugs::Bugs;

@@ -4,11 +4,11 @@
 //! message that was cut, or nothing. A chunk's envelope is a signed transaction that repeats the sequence, id and lifetime
 //! of the transaction it carries a piece of; it has no sequence of its own, moves no replay window and pays no quota
 //! ([`super::Streams::admit`] refuses it). The transaction that was put together is verified and admitted like any other,
-//! once (seed 000, Receiver state machine).
+//! once.
 //!
 //! What waits belongs to a peer and not to one connection with it: envelopes name their message and are signed, and the peer
 //! may bring the rest over its next connection. What never becomes whole goes when it expires, within the limits of its peer
-//! until then; neither seed 000 nor facts 11.2 let it go sooner.
+//! until then.
 //!
 //! What was put together leaves a tombstone until it expires, so that a whole retransmission is dropped here. Tombstones
 //! are bounded, so this is a saving and no guarantee: the replay window is what rejects the transaction again.
@@ -28,7 +28,7 @@ use crate::identity::Did;
 use crate::units::{Sequence, WallMs};
 use bytes::Bytes;
 
-/// The longest message that is cut, in bytes: a payload, encoded (facts 11.2).
+/// The longest message that is cut, in bytes: a payload, encoded.
 pub const MESSAGE_MAX_BYTES: usize = 60_000_000;
 
 /// The least that a chunk carries, the last one excepted, in bytes.

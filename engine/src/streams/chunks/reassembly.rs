@@ -32,7 +32,7 @@ pub struct ReassemblyLimits {
 }
 
 impl ReassemblyLimits {
-    /// The limits of facts 11.2; a peer's cost is that of one message as long as any.
+    /// The production limits. Each peer may buffer one message of the maximum size.
     pub const SEED: ReassemblyLimits = ReassemblyLimits {
         pending_messages: 512,
         message_bytes: MESSAGE_MAX_BYTES,

@@ -1,4 +1,4 @@
-//! Records that do not restore: their streams alone are refused (seed 000, Bad records).
+//! Records that do not restore: their streams alone are refused.
 
 use super::*;
 use crate::host::observe::BatchNumber;

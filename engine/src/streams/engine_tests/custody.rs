@@ -1,5 +1,4 @@
-//! Relay custody: what enters it, what finds itself there, what leaves it, and what a failure or a death makes of it
-//! (decision 4).
+//! Relay custody: what enters it, what finds itself there, what leaves it, and what a failure or a death makes of it.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;

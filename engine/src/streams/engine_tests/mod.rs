@@ -41,7 +41,7 @@ impl Streams {
         self.read(|tables| tables.introducer(stream)).flatten()
     }
 
-    /// The set U: every record that did not restore, and why.
+    /// Every record that did not restore, and why.
     fn unrestorable(&self) -> Vec<(RecordName, Unrestorable)> {
         self.read(|tables| tables.unrestorable().iter().map(|(name, why)| (*name, *why)).collect())
             .unwrap_or_default()

@@ -199,7 +199,7 @@ struct Retained {
     custody: Vec<[u8; 32]>,
 }
 
-/// The accounting in the seed's words, over plain lists: what an onlooker rebuilds from released results alone.
+/// A reference model of slot accounting, rebuilt from released results alone.
 #[derive(Clone, Default)]
 struct Model {
     streams: BTreeMap<u8, Retained>,

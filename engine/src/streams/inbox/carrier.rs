@@ -10,7 +10,7 @@ use crate::units::WallMs;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 
-/// The most mail in one inbox: the newest (facts 5.1).
+/// The most mail in one inbox: the newest.
 pub const RELAY_INBOX_MAX_ELEMENTS: usize = 64;
 
 /// How a carrier is set up.

@@ -1,4 +1,4 @@
-//! The relay inbox: mail that others hold for a node that is away (facts 6.1).
+//! The relay inbox: mail that others hold for a node that is away.
 //!
 //! Promise: held mail is judged as of the instant at which its holder took it, by the holder's own signature over that
 //! instant; a carrier keeps what it took until it is fetched, spent or named as pushed out, and refuses what it has no room

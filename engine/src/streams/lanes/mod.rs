@@ -2,7 +2,7 @@
 //!
 //! Promise: the frames of a lane leave in push order and its transfers one after the other; transfer k of a lane starts only
 //! once k-8 and all before it are delivered; control goes first, but at most four frames in a row while another lane could
-//! go (seed 000, Stream and transcript; facts 9). No clock, no host: whoever owns the connection asks for the next frame.
+//! go. No clock, no host: whoever owns the connection asks for the next frame.
 
 mod lane;
 
@@ -24,7 +24,7 @@ pub const RECEIVE_CREDIT_FRAMES: u32 = 16;
 /// The widest pool of channels of a connection.
 pub const POOL_MAX_CHANNELS: u8 = 4;
 
-/// The longest frame in bytes; whoever cuts a message into frames keeps to it (facts 9).
+/// The longest frame in bytes; whoever cuts a message into frames keeps to it.
 pub const FRAME_MAX_BYTES: usize = 64 * 1024;
 
 const _: () =

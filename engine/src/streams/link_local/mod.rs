@@ -1,4 +1,4 @@
-//! Link-local transactions: those whose replay protection is their application's (seed 000, Persistence and bounds).
+//! Link-local transactions: those whose replay protection is their application's.
 //!
 //! Promise: whether a transaction is link-local follows from its envelope and its connection alone, and no application is
 //! asked. A connection has one volatile window, which is never written and ends with the connection. Whatever is not

@@ -2,7 +2,7 @@
 //!
 //! Promise: what an origin is admitted in any span of time is at most its burst and what its rate gains in that span. A
 //! rejection consumes nothing, a reservation can be taken back exactly, and the tables are bounded. A restart forgets it
-//! all: the quota protects this node's time, not its memory of what it has seen (seed 000, Receiver state machine).
+//! all: the quota protects this node's time, not its memory of what it has seen.
 
 mod lane;
 #[cfg(test)]
@@ -14,7 +14,7 @@ use super::key::{Class, StreamKey};
 use super::wire::put_number;
 use crate::units::MonotonicNs;
 
-/// What one message costs at least where the message limit is delegated, in bytes (decision 15): with the seed's rates 256
+/// What one message costs at least where the message limit is delegated, in bytes: at the default rates 256
 /// delegated messages a second pass.
 pub const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 
@@ -34,7 +34,7 @@ pub struct LaneQuota {
 }
 
 impl LaneQuota {
-    /// The seed's limits, the same for every lane.
+    /// The production limits, the same for every lane.
     pub const SEED: LaneQuota = LaneQuota {
         messages_per_s: 8,
         message_burst: 32,
@@ -61,7 +61,7 @@ pub struct QuotaConfig {
 }
 
 impl QuotaConfig {
-    /// The seed's limits.
+    /// The production limits.
     pub const SEED: QuotaConfig = QuotaConfig { lanes: [LaneQuota::SEED; 4] };
 
     /// Limits for each lane, in the order of [`Class::ALL`].

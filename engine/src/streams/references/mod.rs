@@ -1,9 +1,8 @@
-//! Delegation references: on a link a delegation travels once, and then as its digest (decision 6).
+//! Delegation references: on a link a delegation travels once, and then as its digest.
 //!
 //! Promise: a reference of an honest sender resolves whenever its frame was under way for less than two delivery bounds,
 //! in whatever order frames, and the answers to them, arrive or are lost. A reference that misses drops its frame, which is
-//! never delivered late, so the frames of a lane reach admission in the order in which they arrived (seed 000, Stream and
-//! transcript).
+//! never delivered late, so the frames of a lane reach admission in the order in which they arrived.
 //!
 //! How: an inline delegation carries the sender's own clock as a *stamp*, and the receiver, once the delegation is in its
 //! table, gives the stamp back. The stamp begins a *lease*: so long after it, and no longer, the sender may put the digest
@@ -41,14 +40,14 @@ pub const SENT_MAX: usize = 64;
 /// Delegations that a receiver keeps, a link and direction.
 pub const RECEIVED_MAX: usize = 128;
 
-/// The longest that the transport takes over the delivery of a frame, in milliseconds (facts 9).
+/// The longest that the transport takes over the delivery of a frame, in milliseconds.
 pub const DELIVERY_BOUND_MS: u64 = 25_000;
 
 /// How long after its stamp a delegation may be referred to, in nanoseconds of the sender's clock.
 pub const LEASE_NS: u64 = DELIVERY_BOUND_MS * 1_000_000;
 
 /// How long after its last use a delegation is kept at least, in nanoseconds of the receiver's clock: the lease that the
-/// use may have begun, and the two delivery bounds of decision 6 after it.
+/// use may have begun, and two delivery bounds after it.
 pub const RETENTION_NS: u64 = LEASE_NS + 2 * DELIVERY_BOUND_MS * 1_000_000;
 
 /// The last 20 bytes of SHA-256 of an encoded delegation. A receiver files a delegation under the digest of what arrived,

@@ -264,7 +264,7 @@ fn a_receiver_that_evicts_by_age_alone_misses_on_that_link() {
     let mut receiver = ReceivedReferences::with_retention(0);
     drive(&busy_link(), &mut receiver);
     assert!(receiver.counters().missed > 0);
-    // What decision 6 says to the letter, without the lease that may have begun, is not enough either.
+    // Two delivery bounds alone, without the lease that may have begun, is not enough either.
     let mut receiver = ReceivedReferences::with_retention(TWO_DELIVERY_BOUNDS_MS * 1_000_000);
     drive(&busy_link(), &mut receiver);
     assert!(receiver.counters().missed > 0);

@@ -7,7 +7,7 @@ use super::limits::{CapacityLimit, SlotLimits};
 use crate::streams::record::Introducer;
 
 /// Streams by introducer. A stream whose slot does not exist, since the node keeps fewer successors than it did, is
-/// charged to no slot and holds a place in the table alone (decision 9).
+/// charged to no slot and holds a place in the table alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Charges {
     limits: SlotLimits,
@@ -77,7 +77,7 @@ impl Charges {
                 None => Err(CapacityLimit::Floor { floor: 0 }),
                 Some(floor) if charged < floor => Ok(()),
                 Some(floor) if pool == 0 => Err(CapacityLimit::Floor { floor }),
-                // Who meets both is told of the full pool (decision 15).
+                // Who meets both is told of the full pool.
                 Some(_) if self.pooled >= pool => Err(CapacityLimit::Pool { pool }),
                 Some(_) => self.within_claim(introducer),
             },

@@ -148,7 +148,7 @@ fn introducers() -> impl Strategy<Value = Introducer> {
         2 => Just(Introducer::Slotless)]
 }
 
-/// What a stream by stream recount finds: the rules in the seed's words, over a plain list.
+/// A reference model that recounts a plain list of streams.
 fn may_have(streams: &[Introducer], introducer: Introducer) -> bool {
     let of = |introducer| streams.iter().filter(|stream| **stream == introducer).count() as u32;
     let floor = match introducer {

@@ -1,11 +1,11 @@
 //! How many slots a node has, and the limits that new streams are held against.
 //!
-//! Promise: pure arithmetic of the seed's figures; a refusal names the limit that it met.
+//! Promise: pure arithmetic; a refusal names the limit that it met.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Successors that a node keeps where nothing else is asked for (seed 000, Receiver streams by connection slot).
+/// Successors that a node keeps where nothing else is asked for.
 pub const DEFAULT_SUCCESSORS: u8 = 3;
 
 /// Bits of a ring identifier: a node has a finger for each.
@@ -50,7 +50,7 @@ pub struct SlotLimits {
 }
 
 impl SlotLimits {
-    /// The seed's limits for a node that keeps so many successors: 2 (160 + s + 1) slots.
+    /// The production limits for a node that keeps so many successors: 2 (160 + s + 1) slots.
     pub const fn for_successors(successors: u8) -> Self {
         let slots = 2 * (RING_BITS + successors as u16 + 1);
         Self { slots, floor: 32, pool: 3_328, inbox: 768, self_share: 1_024 }
@@ -62,8 +62,8 @@ impl SlotLimits {
         floors + self.pool as u64 + self.inbox as u64 + self.self_share as u64
     }
 
-    /// How much of the pool one of `over_floor` slots above their floors may have: its even share, rounded up (decision
-    /// 2). Rounded up, the shares may be more than the pool, which is a limit of its own.
+    /// How much of the pool one of `over_floor` slots above their floors may have: its even share, rounded up.
+    /// The rounded shares may total more than the pool, which is a limit of its own.
     ///
     /// # Panics
     /// When `over_floor` is zero: who asks is one of them.
@@ -93,7 +93,7 @@ crate::named! {
         /// The node itself has its share.
         #[error("its share of {share} streams")]
         SelfShare { share: u32 } = "self",
-        /// The table is full, the set U counted in it.
+        /// The table is full, bad records counted in it.
         #[error("the table's limit of {capacity} streams")]
         Table { capacity: usize } = "table",
     }

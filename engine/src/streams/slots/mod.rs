@@ -1,5 +1,4 @@
-//! Connection slots: whom new streams are charged to, and how many each may have (seed 000, Receiver streams by connection
-//! slot).
+//! Connection slots: whom new streams are charged to, and how many each may have.
 //!
 //! Promise: a stream is charged to its introducer from its first transaction until it is retired, whoever brings the later
 //! ones. A slot with fewer streams than its floor is never refused because of streams that came through others.

@@ -1,7 +1,7 @@
 //! Which slots have a connection.
 //!
-//! Promise: an admitted connection takes the cleanest free slot, the one that uses least of its floor and of those the lowest
-//! (decisions 2 and 15), and frees it when it is retired. At a restart all slots are free, and charged as they were.
+//! Promise: an admitted connection takes the cleanest free slot, the one that uses least of its floor and of those the lowest,
+//! and frees it when it is retired. At a restart all slots are free, and charged as they were.
 
 use super::limits::SlotIndex;
 use crate::identity::Did;

@@ -1,6 +1,6 @@
 //! An admission: the verdict of a window, the origin's quota, and whether a new stream may begin.
 //!
-//! The order is (decision 15): what is spent leaves, a stream of the set U is refused, a link-local transaction goes to its
+//! The order is: what is spent leaves, a stream with a bad record is refused, a link-local transaction goes to its
 //! link's window, mail that is in custody is dispatched again, a new stream is held against the table and its introducer's
 //! share, new mail against the limit of custody, the window judges, the quota is charged, and the record is staged. So only
 //! what is admitted costs quota.
@@ -159,7 +159,7 @@ impl Tables {
         let Some(quota) = &mut self.quota else { return (None, Ok(())) };
         let Arriving { stream, data_bytes, monotonic: at, treatment: Treatment { limit, .. }, .. } =
             *arriving;
-        // An origin has one allowance at this node, whoever it signs for (decision 16).
+        // An origin has one allowance at this node, whoever it signs for.
         let payer = StreamKey { destination: self.config.account, ..*stream };
         let (result, undo) = quota.reserve(&payer, data_bytes, limit, at);
         if let Err(error) = result {

@@ -1,4 +1,4 @@
-//! What is counted of the tables' calls and streams (seed 000, Persistence and bounds; Bad records), and how much of each limit
+//! What is counted of the tables' calls and streams, and how much of each limit
 //! of the receiver's table is in use.
 //!
 //! Promise: what is counted is what callers are told. A failed batch takes back what its transitions were counted as, those
@@ -44,7 +44,7 @@ pub struct Counters {
     /// Batches that failed. Of a scan that failed as a whole see
     /// [`OpenError::counters`](crate::streams::OpenError::counters).
     pub persistence_failure: u64,
-    /// Records that did not restore: the size of the set U.
+    /// Records that did not restore.
     pub unrestorable_record: u64,
     /// Calls refused because their stream's record did not restore.
     pub unavailable_stream: u64,
@@ -83,7 +83,7 @@ impl RefusedByLimit {
 /// Streams of the receiver's table against each of its limits, staged ones included.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TableUse {
-    /// Streams in the table, the set U not counted.
+    /// Streams in the table, bad records not counted.
     pub streams: u32,
     /// Streams of the slot that has the most.
     pub fullest_slot: u32,

@@ -1,4 +1,4 @@
-//! Relay custody in the tables: what enters it, what finds itself there, and what leaves it (decision 4).
+//! Relay custody in the tables: what enters it, what finds itself there, and what leaves it.
 //!
 //! Promise: every change is an effect of a transition and is taken back with its batch. What is spent leaves memory at the
 //! next sweep, and a record with its next write; an absent carrier removes nothing.

@@ -139,7 +139,7 @@ impl Tables {
         }
     }
 
-    /// Why a stream is not served: it is new, and its record is in the set U. The known-bad engine refuses every stream as soon
+    /// Why a stream is not served: it is new, and its record is bad. The known-bad engine refuses every stream as soon
     /// as one record does not restore.
     fn unavailable(
         &mut self,
@@ -167,7 +167,7 @@ impl Tables {
         }
     }
 
-    /// Whether a table has a place more. Each record of the set U holds a place in both (decision 8).
+    /// Whether a table has a place more. Each bad record holds a place in both.
     fn has_room(&self, table: Table) -> bool {
         self.streams(table) + self.unrestorable.len() < self.config.capacity
     }
@@ -210,7 +210,7 @@ impl Tables {
         Some(receiver)
     }
 
-    /// How many streams a table holds, the set U not counted.
+    /// How many streams a table holds, bad records not counted.
     pub(super) fn streams(&self, table: Table) -> usize {
         match table {
             Table::Sender => self.senders.len(),

@@ -6,7 +6,7 @@ use crate::streams::record::{RecordError, Stored};
 use crate::streams::slots::SlotIndex;
 
 crate::named! {
-    /// Why a record is in the set U (seed 000, Bad records).
+    /// Why a record cannot be restored.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     pub enum Unrestorable {
         /// The store cannot believe its file.
@@ -24,7 +24,7 @@ crate::named! {
     }
 }
 
-/// A record of the set U.
+/// A record that could not be restored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BadStream {
     /// The name in whose place it lies.

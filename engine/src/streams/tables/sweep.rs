@@ -1,4 +1,4 @@
-//! What is spent leaves before an admission is judged (seed 000, Receiver streams by connection slot; decision 3).
+//! What is spent leaves before an admission is judged.
 //!
 //! Promise: the stream of the transaction at hand leaves first if it is spent, then those of the transaction's introducer,
 //! then the earliest of all, at most [`SWEPT_AT_A_TIME`]. They leave with the admission's own batch, and come back with
@@ -7,7 +7,7 @@
 use super::*;
 use crate::streams::events::EngineEvent;
 
-/// Streams that one admission retires at most (decision 3).
+/// Streams that one admission retires at most.
 pub const SWEPT_AT_A_TIME: usize = 64;
 
 impl Tables {

@@ -1,4 +1,4 @@
-//! The guard in the world: nodes number and sign their messages, and refuse what they have accepted before (seed 001).
+//! The guard in the world: nodes number and sign their messages, and refuse what they have accepted before.
 
 mod invariants;
 mod limits;

@@ -1,4 +1,4 @@
-//! Receipts in the world: devices that tell each other that a message arrived, and then do what it asks for (seed 004).
+//! Receipts in the world: devices that tell each other that a message arrived, and then do what it asks for.
 
 mod invariants;
 mod metrics;

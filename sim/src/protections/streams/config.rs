@@ -32,7 +32,7 @@ pub struct Config {
     /// How much an origin may send; absent where nothing limits it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota: Option<Quota>,
-    /// Limits of connection slots; absent for the seed's.
+    /// Limits of connection slots; absent for the production values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slots: Option<SlotLimits>,
     /// What connections carry beside plain frames.
@@ -62,7 +62,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The limits of every node's slots: the seed's where the plan says nothing.
+    /// The limits of every node's slots: production values unless the plan overrides them.
     pub fn slot_limits(&self) -> SlotLimits {
         self.slots.unwrap_or(SlotLimits::for_successors(DEFAULT_SUCCESSORS))
     }
@@ -179,7 +179,7 @@ pub(super) fn tuning_of(plan: &plan::Plan) -> Result<Tuning, PlanError> {
     Ok(tuning)
 }
 
-/// Absent where every figure is the seed's.
+/// `None` if every limit has its production value.
 fn slots(draft: &plan::Draft) -> Option<SlotLimits> {
     let mut dice = draft.dice("slots", 0);
     let of_successors = SlotLimits::for_successors(draft.roll(&CONFIG.successors, &mut dice));

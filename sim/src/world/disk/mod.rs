@@ -3,9 +3,9 @@
 //! Promise: a pure state machine. Its caller owns time, chance and faults; the same calls give the same disk. Inodes and
 //! names are apart: a file flush makes bytes and size durable and not the name, a directory flush makes its name changes
 //! so far durable, a rename over a name leaves the old or the new file and never neither. What is not flushed survives a
-//! process crash, still unflushed, and each part of it survives a power failure or not by itself (design section 3).
+//! process crash, still unflushed, and each part of it survives a power failure or not by itself.
 //!
-//! Where the design leaves room: directories cannot be renamed (engines do not); a removed directory takes with it what is
+//! Simplifications: directories cannot be renamed (engines do not); a removed directory takes with it what is
 //! undecided of the names in it; a rename between two directories is one change, which a flush of either makes durable; a
 //! file has one size, so that a flush which writes anything of a file writes its size.
 

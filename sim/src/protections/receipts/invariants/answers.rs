@@ -7,7 +7,7 @@ use groundhog_engine::receipts::Counters;
 use groundhog_engine::receipts::events::ReceiptEvent;
 use std::any::Any;
 
-/// Each copy is answered once, and before its work (N-S1, N-S3, N-S9).
+/// Each copy is answered once, and before its work.
 #[derive(Debug, Default)]
 pub struct Answered {
     timing: Timing,
@@ -83,7 +83,7 @@ impl Judge for Answered {
     }
 }
 
-/// Who introduces itself is not asked to prove who it is (N-L1).
+/// Who introduces itself is not asked to prove who it is.
 #[derive(Debug)]
 pub struct NoProofNeeded;
 
@@ -112,7 +112,7 @@ impl Judge for NoProofNeeded {
 /// The coverage point of held messages.
 pub(super) const HELD: &str = "receipts/held-and-handled";
 
-/// What is given up is counted (N-L4).
+/// What is given up is counted.
 #[derive(Debug, Default)]
 pub struct Counted(BTreeMap<NodeId, u64>);
 

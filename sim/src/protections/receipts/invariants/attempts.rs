@@ -6,7 +6,7 @@ use crate::program::prelude::*;
 /// The coverage point.
 pub(super) const COPY_ANSWERED: &str = "receipts/copy-answered-again";
 
-/// Each attempt is handled once, for as long as a node can remember it (N-S2, N-L2).
+/// Each attempt is handled once, for as long as a node can remember it.
 #[derive(Debug, Default)]
 pub struct EachAttemptOnce {
     capacity: usize,
@@ -114,7 +114,7 @@ impl Judge for EachAttemptOnce {
     }
 }
 
-/// Messages without a receipt are sent again in time, and not always after the same (N-S8, N-T2).
+/// Messages without a receipt are sent again in time, and not always after the same.
 #[derive(Debug, Default)]
 pub struct Retries {
     is_untimed: bool,

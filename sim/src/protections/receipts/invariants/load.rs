@@ -7,7 +7,7 @@ use crate::units::FrameNumber;
 /// The coverage point.
 pub(super) const FELL: &str = "receipts/load-fell";
 
-/// An overload ends once its cause has (N-L3).
+/// An overload ends once its cause has.
 #[derive(Debug, Default)]
 pub struct LoadFalls {
     timing: Timing,

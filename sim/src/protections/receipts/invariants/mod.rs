@@ -1,4 +1,4 @@
-//! What must hold of receipts, by the facts' own numbers (N-S1 and so on).
+//! The invariants of receipts; see `docs/receipts.md`.
 
 mod answers;
 mod attempts;

@@ -10,7 +10,7 @@ pub(super) const RECOVERED: &str = "receipts/full-and-recovered";
 /// The coverage point of slow handlers.
 pub(super) const SLOW: &str = "receipts/slow-and-acknowledged";
 
-/// Each send ends, and is refused only where too many wait (N-S5, N-S6).
+/// Each send ends, and is refused only where too many wait.
 #[derive(Debug, Default)]
 pub struct SendsEnd {
     is_untimed: bool,
@@ -88,7 +88,7 @@ impl Judge for SendsEnd {
     }
 }
 
-/// A sender is told that an attempt arrived if it has, and in time (N-S7, N-S10).
+/// A sender is told that an attempt arrived if it has, and in time.
 #[derive(Debug, Default)]
 pub struct Proven {
     is_untimed: bool,

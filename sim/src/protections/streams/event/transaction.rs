@@ -12,7 +12,7 @@ use std::fmt;
 /// What travels: a signed transaction, named by what its signature binds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// The stream as the seed defines it: by delegator, whatever the engine believes.
+    /// The true stream, keyed by delegator, regardless of the key that the engine uses.
     pub stream: StreamKey,
     /// Its sequence.
     pub sequence: Sequence,

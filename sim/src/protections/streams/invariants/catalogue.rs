@@ -10,7 +10,7 @@ use groundhog_engine::bugs::Bug;
 /// One invariant of the catalogue.
 #[derive(Clone, Copy)]
 pub struct Entry {
-    /// What a list says of it: it states a sentence of the seed, or a decision.
+    /// The invariant's id, kind and statement.
     pub about: About,
     /// A checker for one run.
     pub build: fn() -> Box<dyn Monitor>,
@@ -45,118 +45,115 @@ macro_rules! invariants {
 invariants! {
     at_most_once::AtMostOnce, Outcome, "streams/at-most-once",
         "A node dispatches each transaction at most once, across crashes and restarts. Only mail in custody, which the application has \
-         not taken yet, may be dispatched again. (000, opening; design section 5)",
+         not taken yet, may be dispatched again.",
         detects MemoryStoreAfterRestart RequestRunsUnadmitted VolatileWindowForRelayedCopies VolatileWindowForUndeclared
             TombstonesInsteadOfWindow;
     honest::Honest, Outcome, "streams/honest",
         "An honest sender's transaction is never refused as stale, as a fork or as a replay when it first arrives, however the lanes \
-         are interleaved. (000, Stream and transcript; design section 5)",
+         are interleaved.",
         detects OneStreamForAllClasses ClassSpreadOverChannels LaneWindow64 ChunkEnvelopesAdmitted;
     one_digest::OneDigest, Outcome, "streams/one-digest",
-        "A sequence number is never used for two different transactions, even after a restart. (000, Persistence and bounds)",
+        "A sequence number is never used for two different transactions, even after a restart.",
         detects KeyedByDelegatee LeaseWrittenAfterExposure ResumedAtLastUsed;
     old_or_new::OldOrNew, Outcome, "streams/old-or-new",
-        "After a crash, each record is complete and holds its old or its new value, and never one from before what was already told. \
-         (000, group commit, Atomicity; Order)",
+        "After a crash, each record is complete and holds its old or its new value, and never one from before what was already told.",
         detects NoFlushBeforeRename NoDirectoryFlush AncestorsNotFlushed FailedFlushRetried EarlyRelease CustodyNotUndone;
     verdict::Verdict, Outcome, "streams/verdict",
         "A verdict depends only on the sequence number, the digest and the window of the stream, never on timestamps. What failed has \
-         no effect on later verdicts. (000, Receiver state machine; Fail closed)",
+         no effect on later verdicts.",
         detects PartialUndo CancelledCallerBreaksOrder NeverRetired RetiredTooEarly ListingErrorSkipped;
     refusal_true::RefusalTrue, Outcome, "streams/refusal-true",
         "A transaction is refused as replay, fork or stale only after the record behind that verdict is durable, so that no power \
-         failure can change it. (000, group commit, Release)",
+         failure can change it.",
         detects EarlyReleaseOfRefusals;
     refusals_change_nothing::RefusalsChangeNothing, Outcome, "streams/refusals-change-nothing",
-        "A refused transaction leaves no trace in the record of its stream. (000; design section 5)";
+        "A refused transaction leaves no trace in the record of its stream.";
     available::Available, Outcome, "streams/available",
         "A stream is refused as unavailable only if its record is damaged or missing, a new stream for lack of room only if a limit is \
-         reached, and a transaction as expired only if it has expired. (000, Persistence and bounds; Bad records; decision 5)";
+         reached, and a transaction as expired only if it has expired.";
     conservation::Conservation, Outcome, "streams/conservation",
-        "Every message is dispatched, held as mail, or lost for exactly one known cause. (design section 5)";
+        "Every message is dispatched, held as mail, or lost for exactly one known cause.";
     delivered::Delivered, Outcome, "streams/delivered",
         "A message that is sent after all faults have ended is dispatched before the run ends, unless a permitted cause, such as a \
-         refusal, prevents it. (design section 5)";
+         refusal, prevents it.";
     stalled_class::StalledClass, Outcome, "streams/stalled-class",
-        "A stalled handler or channel delays only the classes of that channel. (000, Stream and transcript)";
+        "A stalled handler or channel delays only the classes of that channel.";
     origin_rate::OriginRate, Outcome, "streams/origin-rate",
         "No origin gets more messages through than its quota allows, and a message is refused for its quota only when the quota is used \
-         up. (000, Receiver state machine; facts 7)",
+         up.",
         detects QuotaNotUndone QuotaClockBeforeLock RelayedLimitDelegated RejectionChargesQuota;
     slots::Slots, Outcome, "streams/slots",
         "Each connection has a slot, and a flood of new streams fills only the slots that it comes through. Above its guaranteed floor \
          a slot gets its fair share of the common pool and no more, no limit of the table is exceeded, and a new connection gets the \
-         free slot with the fewest streams. (000, Receiver streams by connection slot)",
+         free slot with the fewest streams.",
         detects LimitPerTableOnly AnyFreeSlot InboxAndSelfMerged PoolTotalNotEnforced FairClaimNotEnforced ChargesNotRebuilt
             ExistingStreamRecharged;
     refusal_ends::RefusalEnds, Outcome, "streams/refusal-ends",
         "New streams are no longer refused for lack of room once enough old ones have expired: when fewer are left than the floor of \
-         the slot, or the share of the inbox or of the node itself. (000, Receiver streams by connection slot; design section 5)";
+         the slot, or the share of the inbox or of the node itself.";
     relay_unchanged::RelayUnchanged, Outcome, "streams/relay-unchanged",
-        "A node that only relays a stream keeps no record of it and runs none of its messages. (000, Receiver state machine)",
+        "A node that only relays a stream keeps no record of it and runs none of its messages.",
         detects RelayHeaderTrusted HopAdmits;
     mail::Mail, Outcome, "streams/mail",
         "Mail is held only by a node that has admitted it, and an application takes each mail at most once. Mail that is not taken is \
-         still stored, in custody, expired, or lost for one known cause. (000, Receiver streams by connection slot; design section 5)",
+         still stored, in custody, expired, or lost for one known cause.",
         detects CustodyNeedsReplay NoCustody CustodyDroppedOnAbsentCarrier RelayInboxEvicts MailHeldUnadmitted SingleCopyRelayInbox;
     stall_ends::StallEnds, Outcome, "streams/stall-ends",
         "Custody holds at most 64 mails that the application has not taken yet. When it is full, new mail is refused only until the \
-         earliest of them expires, which takes at most its lifetime plus 7 days and 12 seconds. (000, Receiver streams by connection \
-         slot; design section 5)";
+         earliest of them expires, which takes at most its lifetime plus 7 days and 12 seconds.";
     store_limits::StoreLimits, Outcome, "streams/store-bounds",
         "A store holds at most 32,768 records and no more bytes than its budget. A record that is still needed is never removed to make \
-         room. (000, Persistence and bounds)";
+         room.";
     markers::Markers, Outcome, "store/markers",
         "Each record has a marker file, so that a lost record is noticed. The marker is created only after the record is durable, and \
-         is durable itself with the next batch. (000, Bad records; decisions 12 and 13)",
+         is durable itself with the next batch.",
         detects OneFlushForMarkerAndRecord MarkBeforeFlushAtOpen MarkerTrustedAfterFailedFlush RecordRemovedBeforeMarker;
     bad_records::BadRecords, Outcome, "streams/bad-records",
         "A record that is incomplete, unreadable, misfiled, invalid or missing makes only its own stream unavailable, and is kept as it \
-         is. Other streams are not affected, and the store is read only once, when it is opened. (000, Bad records)",
+         is. Other streams are not affected, and the store is read only once, when it is opened.",
         detects BadRecordFailsTheStore LostRecordBeginsAnew UndecodableRecordDiscarded MisfiledRecordServed VanishedRootRecreated;
     of_all::OfAll<NoPanic>;
     of_all::OfAll<NoThread>;
     link_local::LinkLocal, Outcome, "streams/link-local",
         "A window that one connection keeps in memory judges only what came over that connection, and lets each transaction through at \
-         most once. (000, Persistence and bounds; decision 7)",
+         most once.",
         detects VolatileWindowOutlivesLink;
     namespace_once::NamespaceOnce, Outcome, "streams/namespace-once",
         "A namespace that does its own replay protection acts on each payload at most once, however often it arrives and across \
-         restarts. (000, Persistence and bounds)",
+         restarts.",
         detects NamespaceForgetsAtRestart;
     reference_resolves::ReferenceResolves, Outcome, "links/reference-resolves",
         "A frame may refer to a delegation that was sent before. The receiver still knows it if the frame was in transit for less than \
-         two delivery timeouts, however long it then waits in its lane. (000, Stream and transcript; decision 6)",
+         two delivery timeouts, however long it then waits in its lane.",
         detects ReferenceTableLru ReferencesResolvedAtDequeue;
     arrival_order::ArrivalOrder, Outcome, "links/arrival-order",
-        "The frames of one lane are admitted in the order in which they arrived: none is held back and admitted later. (000, Stream and \
-         transcript)",
+        "The frames of one lane are admitted in the order in which they arrived: none is held back and admitted later.",
         detects MissedFrameHeld;
     chunks::Chunks, Outcome, "streams/chunks",
         "A message that is sent in chunks is dispatched exactly as it was sent, and only once. Messages with missing chunks use limited \
-         memory. (000, Receiver state machine; facts 11.2)";
+         memory.";
     counters::Counters, Outcome, "streams/counters",
         "A node's counters agree with the results that it returned to its callers. What fails with its batch is counted as one \
-         persistence failure, and as nothing else. (000, Persistence and bounds)",
+         persistence failure, and as nothing else.",
         detects FailedBatchStaysCounted;
     release::Release, Mechanism, "commit/release",
         "A result is returned only after everything that it depends on is durable. This includes refusals, and reservations that write \
-         nothing themselves. (000, group commit, Release)",
+         nothing themselves.",
         detects NoFlushBeforeRename NoDirectoryFlush AncestorsNotFlushed FailedFlushRetried EarlyRelease EarlyReleaseOfRefusals;
     two_batches::TwoBatches, Mechanism, "commit/two-batches",
-        "A transition waits for at most two batches: the one that is being written, and its own. (000, group commit, Latency)";
+        "A transition waits for at most two batches: the one that is being written, and its own.";
     undo_digest::UndoDigest, Mechanism, "commit/undo-digest",
         "After a failed batch, the engine's tables match its last durable records, and its quotas are as if the transitions that failed \
-         had never happened. (000, group commit, Fail closed; design section 5)",
+         had never happened.",
         detects PartialUndo CustodyNotUndone;
     lease::Lease, Mechanism, "streams/lease",
         "A node sends a signed transaction only after its sequence number is reserved on disk. One write reserves at least 64 numbers, \
-         and a crash skips at most 64. (000, Persistence and bounds)",
+         and a crash skips at most 64.",
         detects LeaseWrittenAfterExposure ResumedAtLastUsed;
     // What is reported of the other mistakes with quotas agrees with itself.
     quota::Quota, Mechanism, "streams/quota",
         "Quotas work as exact token buckets: a refused message uses nothing, a failed batch gives back what it used, and the clock \
-         never goes back. (000, Receiver state machine; facts 7)",
+         never goes back.",
         detects QuotaNotUndone;
 }
 

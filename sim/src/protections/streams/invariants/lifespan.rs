@@ -1,4 +1,4 @@
-//! When transactions are spent, in the seed's words, and which streams a node may have forgotten because they are.
+//! When transactions are spent, and which streams a node may have forgotten because they are.
 //!
 //! Promise: this is reckoned from what is signed and from what clocks showed, and shares no code with the engine's reckoning.
 //! A node may forget a stream only at an admission, and only when its clock then is past the last instant at which
@@ -7,10 +7,10 @@
 use super::prelude::*;
 use crate::plan::{ClockFault, FaultKind};
 
-/// How far a clock may be behind another, in milliseconds (decision 5).
+/// How far a clock may be behind another, in milliseconds.
 pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
 
-/// How long mail may wait in a relay inbox, in milliseconds (decision 5).
+/// How long mail may wait in a relay inbox, in milliseconds.
 pub const RELAY_INBOX_MAX_MS: u64 = 604_800_000;
 
 /// The last instant at which a transaction can be delivered by a clock up to the tolerance behind.

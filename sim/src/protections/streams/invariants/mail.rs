@@ -8,7 +8,7 @@ use super::prelude::*;
 use super::reference_custody::{Delivery, Memory};
 use crate::protections::streams::event::transaction::MailGone;
 
-/// Carriers that are asked to hold each mail at least: the owner and a successor, where there is one (facts 6.1). More are
+/// Carriers that are asked to hold each mail at least: the owner and a successor, where there is one. More are
 /// asked where more are up.
 const ASKED: usize = 2;
 

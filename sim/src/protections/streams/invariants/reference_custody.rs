@@ -7,7 +7,7 @@ use super::prelude::*;
 use super::store_acts::StoreActs;
 use crate::protections::streams::model::interning::Numbers;
 
-/// The limit of custody (000, Receiver streams by connection slot).
+/// The limit of custody.
 pub const CUSTODY_MAX: usize = 64;
 
 /// Whether the record that a delivery is in custody with is still what it was.

@@ -1,4 +1,4 @@
-//! The quota of one node as a reference keeps it: the seed's rules without any cleverness, over what was released.
+//! The quota of one node as a reference keeps it: plain token buckets, over what was released.
 //!
 //! Promise: it follows from the events that an engine reports about its transitions and batches, and from nothing that the
 //! engine computed. Where it cannot know which batch a transition waited for, it says so until the node's next life.

@@ -1,6 +1,6 @@
 //! `streams/relay-unchanged`: a node that relays keeps no record of the streams that it relays, and runs none of their messages.
 //!
-//! What ends at a node is admitted there whoever it was signed for (decision 16): mail that it is to hold, and requests that
+//! What ends at a node is admitted there whoever it was signed for: mail that it is to hold, and requests that
 //! look for their end on the way.
 
 use super::prelude::*;

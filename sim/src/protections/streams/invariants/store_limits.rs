@@ -3,7 +3,7 @@
 
 use super::prelude::*;
 
-/// Records in a full store (000, `TRANSACTION_REPLAY_STORE_MAX_RECORDS`): both tables full.
+/// Records in a full store: both tables full.
 pub const MOST_RECORDS: u64 = 32_768;
 
 /// See the module.

@@ -1,6 +1,6 @@
 //! Records as invariants read them: a sender's lease, or a receiver's window, out of a record file's value.
 //!
-//! Promise: the window here is built from the seed's words and shares no code with the engine's, so that an invariant that
+//! Promise: the window here follows `docs/streams.md` and shares no code with the engine's, so that an invariant that
 //! compares the two compares two things.
 
 use super::prelude::*;
@@ -8,7 +8,7 @@ use groundhog_engine::store::name::record_name;
 use groundhog_engine::streams::record::{decode, storage_key};
 use groundhog_engine::streams::window::Window;
 
-/// Slots of a window (000, Receiver state machine).
+/// Slots of a window.
 pub const WINDOW_SLOTS: u64 = 32;
 
 /// A stream's window: the highest sequence, and which digest holds each of the last 32.

@@ -1,4 +1,4 @@
-//! `streams/verdict`: every verdict is the seed's `observe` over what arrived, and over nothing else.
+//! `streams/verdict`: every verdict matches a reference window that sees only the arrivals.
 //!
 //! A reference window of each stream reads arrivals (sequence and digest: no timestamp, no relay, no other stream) in
 //! the order of admission, with the outcome that each was answered with. A failed or refused admission never was. After

@@ -5,7 +5,7 @@
 
 use super::*;
 
-/// A node writes at most one batch while one more gathers (seed 000; decision 12).
+/// A node writes at most one batch while one more gathers.
 const MOST_BATCHES: u64 = 2;
 
 /// See the module.

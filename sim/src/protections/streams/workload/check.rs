@@ -19,7 +19,7 @@ const CHUNK_OVERHEAD_BYTES: usize = 2_048;
 /// The longest time between two maintenance passes: a day.
 const MAX_MAINTENANCE_MS: u64 = 86_400_000;
 
-/// The most successors with which no share of the table is lost to its hard limit (000, Load bounds).
+/// The most successors with which no share of the table is lost to its hard limit.
 const MAX_SUCCESSORS: u64 = 15;
 
 impl Plan {

@@ -149,7 +149,7 @@ section! {
 /// How long after its boot a node's engines are open, with much to spare.
 const OPEN_US: u64 = 30_000;
 
-/// Deliveries that fill custody (seed 000, Receiver streams by connection slot).
+/// Deliveries that fill custody.
 const CUSTODY: u32 = 64;
 
 /// How mail is held; `None` where the scenario has none.

@@ -10,7 +10,7 @@ use crate::plan::draw::links::LINKS;
 use crate::protections::streams::ring::{Order, View};
 use serde::{Deserialize, Serialize};
 
-/// The most relays that a message may pass, as the seed's system has it.
+/// The most relays that a message may pass.
 pub const HOP_BUDGET: u8 = 64;
 
 /// How members keep their views, and the links between them. Every node of the plan is a member whenever it is ready, from
