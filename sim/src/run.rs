@@ -145,7 +145,9 @@ fn run_with(plan: &Plan, options: RunOptions, probe: Option<Probe>) -> Ran {
         run.unwrap_or_else(|_| Err(RunError::Simulator(caught().to_string())))
     });
     let running = running.map_err(|error| RunError::Thread(error.to_string()))?;
-    running.join().unwrap_or_else(|_| Err(RunError::Simulator("its thread ended without a word".to_owned())))
+    running
+        .join()
+        .unwrap_or_else(|_| Err(RunError::Simulator("its thread exited without a result".to_owned())))
 }
 
 fn simulate(plan: Arc<Plan>, options: RunOptions, planted: Option<Planted>, probe: Option<Probe>) -> Ran {

@@ -73,13 +73,13 @@ pub trait State: Send + 'static {
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum CommitError {
     /// A batch that the result depends on could not be written. The transition is undone.
-    #[error("the result is not durable and was undone: {0}")]
+    #[error("the commit failed and was rolled back: {0}")]
     Failed(Arc<BatchError>),
     /// The machine went down before the batch was durable: nobody knows whether it is.
     #[error("the machine went down before the result was durable")]
     Unscheduled,
     /// Too many transitions or records wait for one batch: [`BATCH_LIMIT`]. Nothing was applied.
-    #[error("{limit} transitions or records already wait for one batch: nothing was done")]
+    #[error("the next batch is full with {limit} transitions or records; nothing was changed")]
     Overloaded { limit: usize },
 }
 

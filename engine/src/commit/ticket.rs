@@ -98,7 +98,7 @@ impl Batch {
 }
 
 /// A transition's result, to be had once it is durable. The transition itself has already happened.
-#[must_use = "a result that nobody waits for is a transition whose caller is gone"]
+#[must_use = "the transition takes effect even if its result is not awaited"]
 #[derive(Debug)]
 pub struct Ticket<T>(pub(super) Option<Result<Waiting<T>, CommitError>>);
 

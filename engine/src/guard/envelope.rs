@@ -30,7 +30,7 @@ pub struct Envelope {
 
 /// The signature is not that of the sender whom the envelope names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("its signature is not that of its sender")]
+#[error("the signature does not match the sender")]
 pub struct InvalidSignature;
 
 impl Envelope {

@@ -33,7 +33,7 @@ crate::named! {
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum Refusal {
         /// It is this node's own, or came from it: an echo says nothing of anybody.
-        #[error("it is this node's own")]
+        #[error("the message was sent by this node")]
         Own = "own",
         /// See [`InvalidSignature`].
         #[error(transparent)]
@@ -45,19 +45,19 @@ crate::named! {
         #[error(transparent)]
         Seen(#[from] Seen) => Seen::id,
         /// What was accepted from the sender is not known any more: it waits until nothing of that can be fresh.
-        #[error("what was accepted from its sender before is unknown, and may be fresh for {left_ms} ms more")]
+        #[error("the sender is quarantined for another {left_ms} ms, until its earlier messages are stale")]
         Quarantined { left_ms: u64 } = "quarantined",
         /// The sender's record was written by a later release, or by nobody that this one knows. It is left as it is.
-        #[error("its sender's record was written by another release: run that one, or clear the record")]
+        #[error("the sender's record was written by another release: run that release, or clear the record")]
         Unsupported = "unsupported",
         /// The sender's sequences are out of a durable counter, and its connection does not show one.
-        #[error("its sender has a durable counter, and its connection does not show one")]
+        #[error("the sender is known to have a durable counter, but its connection does not advertise one")]
         Unproven = "unproven",
         /// The sender is new, and no more are remembered.
-        #[error("its sender is new, and {peers} peers are remembered already, which is the limit")]
+        #[error("the sender is new, and the limit of {peers} peers is reached")]
         Full { peers: usize } = "full",
         /// That it was accepted cannot be made durable: this node's own fault.
-        #[error("that it was accepted is not durable: {0}")]
+        #[error("the acceptance could not be made durable: {0}")]
         NotDurable(#[from] CommitError) = "not-durable",
     }
 }
@@ -85,12 +85,12 @@ crate::named! {
     pub enum IssueError {
         /// The record of this node's own sequences is damaged, missing, or another release's: any of them may have been used.
         #[error(
-            "the record of this node's own sequences cannot be read, so any may have been used: \
-             restore it, or give this node a new key"
+            "this node's sequence record is unreadable, so any sequence may have been used: restore the \
+             record, or give the node a new key"
         )]
         Unreadable = "unreadable",
         /// The sequences would wrap. Nothing was written.
-        #[error("there are no {count} sequences left")]
+        #[error("fewer than {count} sequences are left")]
         Exhausted { count: u64 } = "exhausted",
         /// The reservation cannot be made durable: nothing is issued.
         #[error(transparent)]

@@ -91,10 +91,10 @@ crate::named! {
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum NotFresh {
         /// It is too old.
-        #[error("it is {age_ms} ms old, and {max_age_ms} ms is the limit")]
+        #[error("the message is {age_ms} ms old; the limit is {max_age_ms} ms")]
         Stale { age_ms: u64, max_age_ms: u64 } = "stale",
         /// Its time is too far ahead of this node's clock.
-        #[error("its time is {ahead_ms} ms ahead, and {max_skew_ms} ms is the limit")]
+        #[error("the timestamp is {ahead_ms} ms in the future; the limit is {max_skew_ms} ms")]
         Future { ahead_ms: u64, max_skew_ms: u64 } = "future",
     }
 }

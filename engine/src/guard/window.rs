@@ -29,10 +29,10 @@ crate::named! {
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum Seen {
         /// It is not above the floor, under which nothing is told apart.
-        #[error("its sequence is not above the floor {floor}")]
+        #[error("the sequence is not above the floor {floor}")]
         Floor { floor: Sequence } = "floor",
         /// It seems to have been accepted lately.
-        #[error("its sequence was accepted before")]
+        #[error("the sequence was already accepted")]
         Replay = "replay",
     }
 }

@@ -173,10 +173,10 @@ pub enum DiskAnswer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum DiskErrorKind {
     /// No such name.
-    #[error("it is not there")]
+    #[error("no such file or directory")]
     NotFound,
     /// The name is taken.
-    #[error("the name is taken")]
+    #[error("the file already exists")]
     AlreadyExists,
     /// No space left.
     #[error("no space is left")]
@@ -188,13 +188,13 @@ pub enum DiskErrorKind {
     #[error("the file system is read-only")]
     ReadOnly,
     /// Not allowed.
-    #[error("it is not allowed")]
+    #[error("permission denied")]
     PermissionDenied,
     /// A directory stands where a file was expected, or the other way round, or it is not empty.
-    #[error("a directory in the place of a file, or the other way round, or one that is not empty")]
+    #[error("wrong file type, or the directory is not empty")]
     WrongKind,
     /// Another process holds the directory.
-    #[error("another process holds the directory")]
+    #[error("the directory is locked by another process")]
     Locked,
     /// The handle is closed, or the system lacks the resources to open or use one. The file itself may be intact.
     #[error("no usable file handle (too many open files, out of memory, a lost mount, or a closed file)")]

@@ -19,7 +19,7 @@ crate::named! {
         #[error("its sender was not introduced within {} s", ceiling.as_secs_f64())]
         Expired { ceiling: Duration } = "held-too-long",
         /// There was no place for it.
-        #[error("{capacity} messages wait for introductions, which is the limit")]
+        #[error("the deferred queue is full with {capacity} messages")]
         QueueFull { capacity: usize } = "deferred-queue-full",
     }
 }

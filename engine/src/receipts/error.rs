@@ -15,7 +15,7 @@ crate::named! {
         #[error(transparent)]
         NoPlace(#[from] NoPlace) => NoPlace::id,
         /// No receipt came within the window of any attempt. The message may have arrived all the same.
-        #[error("no receipt came for any of {attempts} attempts, though the message may have arrived")]
+        #[error("no receipt after {attempts} attempts; the message may still have arrived")]
         TimedOut { attempts: u32 } = "timed-out",
         /// The bytes of a message that nobody waits for did not leave.
         #[error("the message was not sent: {0}")]
@@ -32,10 +32,10 @@ crate::named! {
         #[error("an ordinary message must be bound to the identity that it claims to come from")]
         NotBound = "not-bound",
         /// The limit that all introductions share is used up.
-        #[error("too many introductions arrive, and all devices share one limit for them")]
+        #[error("the introduction rate limit, which all senders share, is exceeded")]
         IntroductionRateExhausted = "introduction-rate-exhausted",
         /// A receipt whose wait is over, or never was.
-        #[error("nobody waits for a receipt of attempt {} of message {}", .0.number, .0.message)]
+        #[error("no send is waiting for a receipt for attempt {} of message {}", .0.number, .0.message)]
         NobodyWaits(Attempt) = "nobody-waits",
         /// The machine is going down.
         #[error(transparent)]
@@ -45,7 +45,7 @@ crate::named! {
 
 /// A connection took no bytes for as long as anybody could wait for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the connection took no bytes for {} s", window.as_secs_f64())]
+#[error("the connection accepted no data for {} s", window.as_secs_f64())]
 pub struct Stalled {
     /// How long.
     pub window: Duration,

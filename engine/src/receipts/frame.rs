@@ -74,7 +74,7 @@ pub enum Frame {
 
 /// The bytes are no frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("these {length} bytes are no frame")]
+#[error("invalid frame of {length} bytes")]
 pub struct Malformed {
     /// How many there are.
     pub length: usize,

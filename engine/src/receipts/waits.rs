@@ -30,11 +30,11 @@ crate::named! {
     pub enum NoPlace {
         /// As many sends wait as may.
         #[error(
-            "{limit} messages wait for their receipts, which is the limit: send again once one of them has ended"
+            "the wait table is full with {limit} messages: retry after one has completed"
         )]
         WaitsFull { limit: usize } = "waits-full",
         /// This message is being sent to this device.
-        #[error("message {message} waits for its receipt already: give each message an identifier of its own")]
+        #[error("message {message} is already waiting for its receipt: give each message a unique id")]
         AlreadyWaiting { message: MessageId } = "already-waiting",
     }
 }

@@ -22,7 +22,7 @@ crate::named! {
         /// The id is new, and the registry is full. It never forgets a live id to make room. The limit is 0 where a negative one
         /// refuses every message.
         #[error(
-            "no room for a new message: the registry holds {entries} ids, which is its limit, until one expires"
+            "the registry is full with {entries} ids until one expires"
         )]
         Full { entries: usize } = "full",
         /// Its signer has used a newer certificate since.

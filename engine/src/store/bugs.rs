@@ -11,12 +11,12 @@ crate::bugs::list! { SHARED "docs/disk.md";
     EarlyRelease "early-release" "A result is returned before its batch is durable.";
     EarlyReleaseOfRefusals "early-release-of-refusals" "A refusal is returned before the batch that it is based on is durable.";
     PartialUndo "partial-undo" "When a batch fails, only that batch is undone, and not the next one, which builds on it.";
-    CancelledCallerBreaksOrder "cancelled-caller-breaks-order" "When a caller gives up, its write goes on by itself: later transitions neither see it nor wait for it.";
+    CancelledCallerBreaksOrder "cancelled-caller-breaks-order" "If a caller cancels, its write continues unordered: later transitions neither see it nor wait for it.";
     RecordRemovedBeforeMarker "record-removed-before-marker" "When an expired stream is removed, its record is deleted before its marker.";
     MemoryStoreAfterRestart "memory-store-after-restart" "After a restart the engine ignores what its store holds, as if it had kept everything in memory.";
     LostRecordBeginsAnew "lost-record-begins-anew" "A marker without its record is ignored, and the stream starts again as if it were new.";
     UndecodableRecordDiscarded "undecodable-record-discarded" "A record that cannot be decoded is treated as absent and overwritten.";
     MisfiledRecordServed "misfiled-record-served" "A complete record is used even if it has the file name of another stream.";
     ListingErrorSkipped "listing-error-skipped" "If the directory of the store cannot be listed, the engine starts as if the store were empty.";
-    VanishedRootRecreated "vanished-root-recreated" "If the directory of the store is gone, a write creates a new one and goes on.";
+    VanishedRootRecreated "vanished-root-recreated" "If the store's directory is missing, a write recreates it and continues.";
 }

@@ -15,10 +15,10 @@ pub enum StoreError {
     #[error("record {record} is {length} bytes long, the whole budget is {capacity}")]
     StorageValueExceedsCapacity { record: RecordName, length: u64, capacity: u64 },
     /// The directory is gone. It is never created again: an empty one would forget every record.
-    #[error("the store's directory {root} is gone")]
+    #[error("the store's directory {root} no longer exists")]
     StorageRootMissing { root: DiskPath },
     /// The record is damaged or missing: it is kept as it is until an operator clears it. Nothing was changed.
-    #[error("record {record} is bad and is kept as it is")]
+    #[error("record {record} is damaged and will not be overwritten")]
     RecordUnavailable { record: RecordName },
     /// A disk operation failed.
     #[error(transparent)]
@@ -50,10 +50,10 @@ crate::named! {
         #[error("the store in {root} holds {used} bytes, its budget was lowered to {capacity}")]
         BudgetLowered { root: DiskPath, used: u64, capacity: u64 } = "budget-lowered",
         /// A record carries the last batch number there is.
-        #[error("record {record} carries the last batch number there is")]
+        #[error("record {record} has the maximum batch number")]
         BatchesExhausted { record: RecordName } = "batches-exhausted",
         /// The directory vanished while it was opened.
-        #[error("the store's directory {root} is gone")]
+        #[error("the store's directory {root} no longer exists")]
         RootMissing { root: DiskPath } = "root-missing",
         /// A disk operation failed: no half-read directory is ever believed.
         #[error(transparent)]

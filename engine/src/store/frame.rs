@@ -41,7 +41,7 @@ pub struct Header {
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum FrameError {
     /// Too short for a header, or another magic.
-    #[error("the file does not begin like a record")]
+    #[error("the file has no valid record header")]
     NotARecord,
     /// Written by a build with another format.
     #[error("format version {0} is not {VERSION}")]

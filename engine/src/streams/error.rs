@@ -73,7 +73,7 @@ crate::named! {
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum ReserveError {
         /// The stream's sequences would wrap. Nothing was written.
-        #[error("stream {stream} has no {count} sequence numbers left")]
+        #[error("stream {stream} has fewer than {count} sequence numbers left")]
         SequenceExhausted { stream: StreamKey, count: u64 } = "sequence-exhausted",
         /// See [`Refusal`].
         #[error(transparent)]

@@ -66,7 +66,7 @@ impl fmt::Display for Introducer {
             Introducer::Slot(slot) => slot.fmt(f),
             Introducer::Inbox => f.write_str("the inbox"),
             Introducer::Own => f.write_str("this node itself"),
-            Introducer::Slotless => f.write_str("whoever has no slot"),
+            Introducer::Slotless => f.write_str("a sender without a slot"),
         }
     }
 }
@@ -139,13 +139,13 @@ crate::named! {
         #[error("the record cannot be decoded completely")]
         Undecodable = "undecodable",
         /// They are the record of a build that did not charge streams to anybody.
-        #[error("the record was written by an older build and does not say when its stream expires")]
+        #[error("the record was written by an older build and has no expiry time")]
         WithoutCharge = "without-charge",
         /// The window is not one.
         #[error(transparent)]
         InvalidWindow(#[from] InvalidWindow) = "invalid-window",
         /// More custody than the whole store may hold.
-        #[error("{entries} entries in custody are more than {CUSTODY_MAX_ENTRIES}")]
+        #[error("{entries} custody entries exceed the limit of {CUSTODY_MAX_ENTRIES}")]
         CustodyTooLong {
             /// How many.
             entries: usize,

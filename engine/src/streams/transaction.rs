@@ -61,7 +61,7 @@ pub enum DraftError {
     #[error("a lifetime of {lifetime_ms} ms is longer than {LIFETIME_MAX_MS} ms")]
     LifetimeTooLong { lifetime_ms: u64 },
     /// The data is beyond its limit.
-    #[error("{bytes} bytes of data are more than {DATA_MAX_BYTES}")]
+    #[error("{bytes} bytes of data exceed the limit of {DATA_MAX_BYTES}")]
     DataTooLong { bytes: usize },
 }
 

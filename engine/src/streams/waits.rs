@@ -29,7 +29,7 @@ pub struct Reservation {
 }
 
 /// The wait for what has taken effect already, until it is durable: a ticket, or why there is none, taken out when it is told.
-#[must_use = "what nobody waits for has happened all the same, and is lost"]
+#[must_use = "the operation takes effect even if its result is not awaited"]
 #[derive(Debug)]
 pub struct Waiting<T, E>(pub(super) Result<Ticket<Result<T, E>>, Option<E>>);
 
@@ -85,7 +85,7 @@ impl Judged {
 }
 
 /// The wait for an admission, which has taken effect already. Gives `First`, `Advance`, `Late` or `Redelivered`.
-#[must_use = "an admission that nobody waits for loses its transaction"]
+#[must_use = "the transaction is lost if its admission is not awaited"]
 pub struct Admitting {
     pub(super) record: Option<RecordName>,
     pub(super) judged: Waiting<Judged, AdmitError>,

@@ -12,7 +12,7 @@ use bytes::Bytes;
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum WireError {
     /// The bytes end inside the named field.
-    #[error("the bytes end inside {field}")]
+    #[error("unexpected end of input in {field}")]
     Short { field: &'static str },
     /// A number is longer than its type, or than it needs to be.
     #[error("{field} is not a canonical number")]

@@ -169,7 +169,7 @@ fn a_check_tells_what_an_open_would_and_its_repeat_fails_again() {
     let text = out(&output);
     assert_eq!(output.status.code(), Some(1), "{text}");
     assert!(text.contains("missing: there is a marker, but no record"), "{text}");
-    assert!(text.contains("undecodable: the file does not begin like a record"), "{text}");
+    assert!(text.contains("undecodable: the file has no valid record header"), "{text}");
     assert!(text.contains(&record) && text.contains("FAILED   store check"), "{text}");
     let line = repeat(&text);
     assert_eq!(pasted(line).status.code(), Some(1), "{line}");
@@ -262,7 +262,7 @@ fn what_lies_in_a_records_place_or_under_another_name_is_told() {
     let output = store.call("check", &[]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(1), "{text}");
-    assert!(text.contains("BAD       unreadable: a directory in the place of a file"), "{text}");
+    assert!(text.contains("BAD       unreadable: wrong file type"), "{text}");
     assert!(text.contains("BAD       missing"), "{text}");
     assert!(text.contains(&format!("1 with names that no record has, \"{upper}\"")), "{text}");
     assert_eq!(store.json("check")["foreign"], serde_json::json!([upper]));

@@ -119,16 +119,16 @@ impl Plan {
         vocabulary.bugs(&self.bugs).map_err(|what| PlanError::wrong("plan", what))?;
         for kind in self.swarm.keys() {
             let mut known = vocabulary.keys().filter_map(|key| key.kind.as_ref());
-            let what = format_args!("unknown variant `{kind}`, which is no kind of fault");
+            let what = format_args!("unknown variant `{kind}`, which is not a kind of fault");
             ensure(known.any(|known| known.id == kind), "swarm", what)?;
         }
         if let Some(shown) = &self.shows {
             let is_known = vocabulary.invariants.iter().chain([&READY]).any(|about| about.id == shown);
-            ensure(is_known, "shows", format_args!("`{shown}` is no invariant of {protection}"))?;
+            ensure(is_known, "shows", format_args!("`{shown}` is not an invariant of {protection}"))?;
         }
         for id in self.deviations.keys() {
             let is_known = vocabulary.deviations.iter().any(|deviation| deviation.id == id);
-            let what = format_args!("`{id}` is no tolerated deviation of {protection}");
+            let what = format_args!("`{id}` is not a tolerated deviation of {protection}");
             ensure(is_known, "deviations", what)?;
         }
         for (node, number) in self.nodes.iter().zip(0..) {
@@ -236,7 +236,7 @@ impl Plan {
                 ensure(*of <= MAX_SURVIVORS, place, what)?;
                 let in_order = kept.is_sorted_by(|one, next| one < next);
                 ensure(in_order, place, "the changes in `kept` are not in order, or one is listed twice")?;
-                let what = format_args!("`kept` names a change beyond the {of}, which are counted from 0");
+                let what = format_args!("an index in `kept` is not below the number of changes, {of}");
                 ensure(kept.last().is_none_or(|last| last < of), place, what)?;
             }
             if let FaultKind::SlowProcessor { factor, .. }
@@ -258,7 +258,8 @@ impl Plan {
             When::Step { count, .. } => ensure(count > 0, place, "steps are counted from 1")?,
             When::Operation { node, .. } => {
                 if let FaultKind::Crash { node: whose, .. } = fault.kind {
-                    let what = format_args!("an operation of {node} can only end {node} itself, not {whose}");
+                    let what =
+                        format_args!("an operation of {node} can only crash {node} itself, not {whose}");
                     ensure(whose == node, place, what)?;
                 }
             }

@@ -299,7 +299,7 @@ impl ClockFault {
         match self {
             Self::Step { by_ms } => ("clock-step", format!("the wall clock of {node} jumps by {by_ms} ms")),
             Self::Drift { ppm } => ("clock-drift", format!("the clocks of {node} run {ppm:+} ppm off")),
-            Self::Freeze => ("clock-frozen", format!("the wall clock of {node} stands still")),
+            Self::Freeze => ("clock-frozen", format!("the wall clock of {node} is frozen")),
             Self::Pause => ("machine-paused", format!("the machine of {node} is paused")),
             Self::BehindAtBoot { by_ms } => {
                 let what = format!("the wall clock of {node} is {by_ms} ms behind at its first boot after");

@@ -70,7 +70,7 @@ pub struct Intensity {
 impl Intensity {
     /// What these levels make of the kind that a key counts.
     pub(super) fn of(levels: &Levels, key: &Key) -> Self {
-        let kind = key.kind.as_ref().unwrap_or_else(|| panic!("{} counts no kind of fault", key.path));
+        let kind = key.kind.as_ref().unwrap_or_else(|| panic!("{} is not a fault count", key.path));
         let level = levels.get(kind.id).copied().unwrap_or(Level::Light);
         Self { level, heavy: kind.heavy.into() }
     }

@@ -54,7 +54,7 @@ plants! {
     EntropyInside, "entropy-inside",
         "The size of a message is read from /dev/urandom inside the run, which nothing intercepts. `--check` names the event.";
     FigureOfProcess, "figure-of-process",
-        "A figure of the outcome depends on the process, but no event does. `--check` names the figure.";
+        "A metric depends on the process, but no event does. `--check` names the metric.";
     ThreadInside, "thread-inside",
         "A task starts a thread inside the run. madsim refuses it, and the invariant `engine/no-thread` names the node and the task.";
     TaskWithoutEnd, "task-without-end",

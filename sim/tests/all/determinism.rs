@@ -218,7 +218,10 @@ fn a_thread_that_a_task_starts_is_refused_named_and_ends_its_life_alone() {
     let outcome = planted(Plant::ThreadInside);
     let [broken] = &outcome.violations[..] else { panic!("{:?}", outcome.violations) };
     assert_eq!((broken.invariant, broken.node), ("engine/no-thread", Some(NodeId(0))));
-    assert_eq!(broken.saw, "an operating-system thread was started by task `sender of control`, in life 0");
+    assert_eq!(
+        broken.saw,
+        "an operating-system thread was started by task `sender of control`, in incarnation 0"
+    );
     assert_eq!(outcome.cut, None);
     assert!(planted(Plant::ThreadInside) == outcome, "a refused thread leaves the run deterministic");
 }
@@ -359,7 +362,7 @@ fn a_plan_that_names_what_does_not_exist_is_not_run() {
     for (at, kind, says) in [
         (When::Time { us: 0 }, crash(9), "there is no node 9"),
         (When::Time { us: 0 }, link, "no channel 4"),
-        (elsewhere, crash(1), "can only end node 0 itself"),
+        (elsewhere, crash(1), "can only crash node 0 itself"),
     ] {
         let mut plan = quiet_plan(2);
         plan.faults.push(Fault { id: FaultId(0), at, until_us: None, kind });

@@ -59,7 +59,9 @@ pub enum CutError {
     #[error("a message of {bytes} bytes is longer than {MESSAGE_MAX_BYTES}")]
     MessageTooLong { bytes: usize },
     /// Pieces of that size are not allowed.
-    #[error("{bytes} bytes per chunk are not between {CHUNK_DATA_MIN_BYTES} and {CHUNK_DATA_MAX_BYTES}")]
+    #[error(
+        "a chunk size of {bytes} bytes is outside the range {CHUNK_DATA_MIN_BYTES} to {CHUNK_DATA_MAX_BYTES}"
+    )]
     ChunkSize { bytes: usize },
     /// A piece is not cut again.
     #[error("the message is a chunk itself and cannot be split again")]
@@ -200,7 +202,7 @@ crate::named! {
         Nested = "nested-chunk",
         /// Its envelopes speak for another transaction.
         #[error(
-            "the chunks belong to another transaction than the message in them: sequence {envelope}, not {sequence}"
+            "the chunks have sequence {envelope}, but the reassembled message has sequence {sequence}"
         )]
         OtherTransaction { sequence: Sequence, envelope: Sequence } = "other-transaction",
     }

@@ -76,7 +76,7 @@ crate::named! {
         #[error("there is no chunk {position}: the message has {total}")]
         NoSuchPosition { position: u32, total: u32 } = "no-such-position",
         /// Its message has too many chunks.
-        #[error("{total} chunks are more than {limit}")]
+        #[error("{total} chunks exceed the limit of {limit}")]
         TooManyChunks { total: u32, limit: u32 } = "too-many-chunks",
         /// It carries too much, or nothing.
         #[error("a chunk of {bytes} bytes is not between 1 and {limit}")]
@@ -85,7 +85,7 @@ crate::named! {
         #[error("the chunk does not match the others of its message")]
         Mismatch = "chunk-mismatch",
         /// Its message grows too long.
-        #[error("a message of more than {limit} bytes")]
+        #[error("the message exceeds {limit} bytes")]
         MessageTooLong { limit: usize } = "message-too-long",
         /// Too many messages of its peer wait.
         #[error("{limit} messages of this peer already wait for chunks")]

@@ -46,7 +46,7 @@ crate::named! {
         #[error("the mail is for {destination}")]
         NotDestination { destination: Did } = "not-destination",
         /// It is held from a later instant on than clocks may differ. It may be delivered later.
-        #[error("the mail says that it was held at {held}, more than {CLOCK_TOLERANCE_MS} ms after {now}")]
+        #[error("the mail's hold time {held} is more than {CLOCK_TOLERANCE_MS} ms after {now}")]
         HeldAhead { held: WallMs, now: WallMs } = "held-ahead",
         /// The holder's delegation did not count when it began to hold it.
         #[error("the holder: {0}")]

@@ -36,7 +36,7 @@ pub struct Delegates {
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum NamespaceError {
     /// The name does not fit.
-    #[error("a namespace's name has 1 to 255 bytes, and {name:?} has {}", name.len())]
+    #[error("a namespace name must have 1 to 255 bytes, but {name:?} has {}", name.len())]
     Name { name: String },
     /// It was declared before.
     #[error("the namespace {name:?} is declared twice")]
@@ -166,7 +166,7 @@ impl Link {
 type LinkWindow = Arc<Mutex<Option<Window>>>;
 
 /// Takes one acceptance by a link's window back; those after it must be taken back first.
-#[must_use = "an acceptance whose transaction is refused is taken back"]
+#[must_use = "the acceptance must be rolled back if its transaction is refused"]
 #[derive(Debug)]
 pub struct LinkUndo {
     window: LinkWindow,

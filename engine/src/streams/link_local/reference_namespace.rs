@@ -37,7 +37,7 @@ crate::named! {
         #[error("the payload is meant for another epoch")]
         OtherEpoch = "other-epoch",
         /// Its sender has begun a later life since.
-        #[error("the payload is from life {life} of its sender, but life {newest} has already begun")]
+        #[error("the payload is from incarnation {life} of its sender, but incarnation {newest} has already started")]
         EarlierLife { life: u64, newest: u64 } = "earlier-life",
         /// Its number was acted on.
         #[error("number {number} was already acted on")]

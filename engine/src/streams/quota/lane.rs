@@ -78,7 +78,7 @@ pub(super) struct Lane {
 }
 
 /// Takes one call of [`OriginQuota::reserve`] back.
-#[must_use = "a reservation whose message is not admitted is taken back"]
+#[must_use = "the reservation must be rolled back if its message is not admitted"]
 #[derive(Debug)]
 pub struct QuotaUndo {
     key: StreamKey,

@@ -101,10 +101,10 @@ crate::named! {
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum QuotaError {
         /// The message bucket is empty.
-        #[error("{stream} has used up its messages for now")]
+        #[error("{stream} has exhausted its message quota")]
         MessageRateExhausted { stream: StreamKey } = "message-rate-exhausted",
         /// The byte bucket holds less than the message costs.
-        #[error("{stream} may send {available_bytes} bytes for now, but the message costs {cost_bytes}")]
+        #[error("{stream} has {available_bytes} bytes of quota left, but the message costs {cost_bytes}")]
         ByteRateExhausted { stream: StreamKey, cost_bytes: u64, available_bytes: u64 } = "byte-rate-exhausted",
         /// Every place of the lane's table is taken, by streams that are still to be remembered.
         #[error("all {capacity} quota records of lane {lane} are in use")]

@@ -69,18 +69,20 @@ pub enum Stage {
 #[derive(Debug, thiserror::Error)]
 pub enum ShrinkError {
     /// The plan does not break the invariant.
-    #[error("the plan does not break {invariant}")]
+    #[error("the plan does not violate {invariant}")]
     NotBroken {
         /// The invariant.
         invariant: String,
     },
     /// Two runs of one plan differed.
-    #[error("not deterministic: {of} gave fingerprint {first}, and run again {again}",
+    #[error("not deterministic: {of} gave fingerprint {first}, then {again}",
         of = match .0.stage { Stage::Original => "the plan", Stage::Shrunk => "the shrunk plan" },
         first = .0.words(.0.first, .0.broke_first), again = .0.words(.0.again, .0.broke_again))]
     Flaky(Box<Flaky>),
     /// The plan's run did not come to its end.
-    #[error("a run of the plan was cut short ({0:?}), so it is not known whether it breaks the invariant")]
+    #[error(
+        "a run of the plan stopped early ({0:?}), so it is unknown whether the plan violates the invariant"
+    )]
     Cut(Cut),
     /// The plan could not be run.
     #[error("{0}")]

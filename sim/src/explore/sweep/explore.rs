@@ -48,7 +48,7 @@ impl fmt::Display for SweptDeath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (node, Life(life)) = self.life();
         let death = self.death.id().replace('-', " ");
-        write!(f, "{death} of {node} in life {life} ")?;
+        write!(f, "{death} of {node} in incarnation {life} ")?;
         match self.at {
             When::Operation { operation, phase, .. } => {
                 let phase = match phase {
@@ -191,7 +191,7 @@ impl Explorer<'_> {
         if let Some(cut) = cut {
             tally.cut.get_or_insert_with(|| finding(words(&cut))).runs += 1;
         } else if astray {
-            let saw = "a death did not come, or left another image than was foreseen".to_owned();
+            let saw = "a planned crash did not occur, or left an unexpected disk image".to_owned();
             tally.failed.get_or_insert_with(|| finding(saw)).runs += 1;
         } else if invariants.is_empty() {
             tally.level(depth).late += u64::from(probed.late);

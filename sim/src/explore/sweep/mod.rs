@@ -109,7 +109,7 @@ pub enum Stopped {
     #[error("it was interrupted")]
     Interrupted,
     /// The plan as it is does not run to its end.
-    #[error("even without a crash the plan does not run to its end: {0:?}")]
+    #[error("the plan does not finish even without a crash: {0:?}")]
     Cut(Cut),
     /// A run failed.
     #[error(transparent)]

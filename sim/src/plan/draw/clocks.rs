@@ -24,36 +24,36 @@ const TOLERANCE: &str = "clock_tolerance_ms";
 crate::section! {
     /// Clocks. If the protection has a key `clock_tolerance_ms`, faults are reduced so that any two clocks stay within it.
     CLOCKS Clocks clocks {
-        /// How many of 1,000 nodes have clocks that are wrong from the start.
+        /// Share of nodes whose clocks are skewed from the start, per 1,000.
         skewed_per_mille = 0, PER_MILLE;
-        /// How wrong their wall clocks are, in milliseconds.
+        /// Wall clock offset of a skewed node, in milliseconds.
         offset_ms = 0, -MAX_ERROR_MS..=MAX_ERROR_MS
             => "clock-offsets" x 2 "Wall clocks that are wrong from the start." with skewed_per_mille;
-        /// How much too fast their clocks run, in parts per million.
+        /// Clock rate error of a skewed node, in parts per million; positive is fast.
         drift_ppm = 0, -500_000..=500_000
             => "clock-drift" x 3 "Clocks that run too fast or too slow from the start." with skewed_per_mille;
-        /// How many of 1,000 nodes have a wall clock that is wrong after each boot until it is corrected.
+        /// Share of nodes whose wall clock is wrong after each boot until it is corrected, per 1,000.
         wrong_at_boot_per_mille = 0, PER_MILLE
             => "clocks-wrong-at-boot" x 3 "Wall clocks that are wrong after each boot until they are corrected.";
-        /// How wrong it is, in milliseconds. The minimum sets the clock to 1970.
+        /// Error of a clock that is wrong at boot, in milliseconds. The minimum sets the clock to 1970.
         wrong_at_boot_ms = 0, -MAX_ERROR_MS..=MAX_ERROR_MS;
-        /// How long after a boot it is corrected, in microseconds.
+        /// Time from a boot until a wrong clock is corrected, in microseconds.
         corrected_after_us = 200_000, TIME_US;
-        /// Jumps of a wall clock.
+        /// Number of wall clock steps.
         steps = 0, COUNT => "clock-steps" x 3 "Wall clocks that jump forward or back.";
-        /// By how much, in milliseconds.
+        /// Size of a wall clock step, in milliseconds; negative is backwards.
         step_ms = 0, -MAX_ERROR_MS..=MAX_ERROR_MS;
         /// Periods in which a clock runs too fast or too slow.
         drifts = 0, COUNT => "clock-drift-times" x 3 "Periods in which a clock runs too fast or too slow.";
-        /// How much too fast it runs, in parts per million.
+        /// Clock rate error during a drift period, in parts per million; positive is fast.
         drifts_ppm = 50_000, -500_000..=500_000;
-        /// Periods in which a wall clock stands still.
-        freezes = 0, COUNT => "clock-freezes" x 3 "Periods in which a wall clock stands still.";
+        /// Periods in which a wall clock is frozen.
+        freezes = 0, COUNT => "clock-freezes" x 3 "Periods in which a wall clock is frozen.";
         /// Periods in which a machine is paused.
         pauses = 0, COUNT => "clock-pauses" x 3 "Periods in which a machine is paused.";
         /// Restarts from a snapshot: the wall clock is behind when the node boots again.
         snapshots = 0, COUNT => "snapshots" x 3 "Restarts from a snapshot, with a wall clock that is behind.";
-        /// How far behind, in milliseconds.
+        /// Wall clock lag after a restart from a snapshot, in milliseconds.
         snapshot_behind_ms = 500, 0..=MAX_ERROR_MS;
         /// How long a drift, freeze or pause lasts, in milliseconds.
         lasts_ms = 300, TIME_MS;

@@ -13,7 +13,7 @@ crate::section! {
         /// Crashes and power failures while a batch is committed, spread evenly over its phases and roles.
         in_commit = 0, COUNT
             => "deaths-in-commit" x 2 "Crashes and power failures while a batch is committed.";
-        /// How many of 1,000 of these are followed by another while the store is opened again; at least 700 after a rename.
+        /// Share of crashes in a commit that are followed by another while the store reopens, per 1,000; at least 700 after a rename.
         in_open_per_mille = 0, PER_MILLE
             => "deaths-in-open" x 3 "Crashes and power failures while a store is opened, after another one during a commit."
             with in_commit;
@@ -26,9 +26,9 @@ crate::section! {
         /// Crashes and power failures at a random time.
         at_time = 0, COUNT
             => "deaths-at-times" x 3 "Crashes and power failures at a random time.";
-        /// How many of 1,000 of the last three are power failures.
+        /// Share of the at_operation, at_poll and at_time crashes that are power failures, per 1,000.
         power_per_mille = 500, PER_MILLE;
-        /// How long a node is down, in microseconds.
+        /// Downtime after a crash, in microseconds.
         down_us = 50_000, TIME_US;
     }
 }

@@ -6,12 +6,12 @@ use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, Key, When};
 use crate::units::NodeId;
 
 crate::section! {
-    /// Faults of disks.
+    /// Disk faults.
     DISKS Disks disks {
-        /// Batches that fail on a slow disk while others wait for the next batch.
+        /// Batches that fail on a slow disk while transitions are queued for the next batch.
         failing_batches = 0, COUNT
-            => "failing-batches" x 3 "Batches that fail on a slow disk while others wait for the next batch.";
-        /// How many of 1,000 failing batches are followed by a power failure a few batches later.
+            => "failing-batches" x 3 "Batches that fail on a slow disk while transitions are queued for the next batch.";
+        /// Share of failing batches that are followed by a power failure a few batches later, per 1,000.
         power_after_failure_per_mille = 0, PER_MILLE
             => "power-after-failing-batches" x 3 "Power failures soon after a batch failed." with failing_batches;
         /// Failed directory flushes just after markers were created, then good batches, then a power failure.
@@ -30,16 +30,16 @@ crate::section! {
             => "read-only-disks" x 2 "File systems that turn read-only until their node restarts.";
         /// Periods in which a disk is slow.
         slow = 0, COUNT => "slow-disks" x 3 "Periods in which a disk is slow.";
-        /// How many times slower.
+        /// Latency multiplier of a slow disk.
         slow_factor = 10, 2..=100_000;
-        /// Periods in which a disk does not answer.
+        /// Periods in which disk operations hang.
         stuck = 0, COUNT => "stuck-disks" x 3 "Disk operations that hang for a while.";
         /// Times at which the operating system writes cached data to the disk.
         write_backs = 0, COUNT
             => "write-backs" x 3 "Times at which the operating system writes cached data to the disk.";
         /// Writes of which one sector lands in another file.
         misdirected = 0, COUNT => "misdirected-writes" x 2 "Writes of which one sector lands in another file.";
-        /// How long a fault lasts, in milliseconds.
+        /// Duration of a disk fault, in milliseconds.
         lasts_ms = 200, TIME_MS;
     }
 }

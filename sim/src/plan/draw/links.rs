@@ -8,59 +8,59 @@ use crate::units::NodeId;
 use std::collections::BTreeSet;
 
 crate::section! {
-    /// Which links exist and what they are like. Neighbours on a ring are always linked.
+    /// Network topology and link properties. Neighbours on a ring are always linked.
     LINKS Links links {
-        /// Nodes that many others talk to and that most faults strike.
+        /// Number of hubs, the nodes that get most of the traffic and faults.
         hubs = 4, COUNT;
         /// Nodes linked to each hub.
         spokes = 5, 1..=64;
         /// Random pairs of nodes to link. A pair that is already linked adds nothing.
         chords = 8, COUNT;
-        /// Least one-way latency of a link in microseconds.
+        /// Minimum one-way latency of a link, in microseconds.
         latency_us = 1_000, WAIT_US;
-        /// Most additional latency of a frame in microseconds.
+        /// Maximum random extra latency of a frame, in microseconds.
         jitter_us = 500, WAIT_US;
         /// Bandwidth of each direction in bytes a second; 0 is unlimited.
         bandwidth_bytes_per_s = 0, SIZE;
-        /// Channels of a connection.
+        /// Number of channels per connection.
         channels = 2, 1..=4;
-        /// How many of 1,000 links have channels that deliver in order.
+        /// Share of links whose channels deliver in order, per 1,000.
         ordered_per_mille = 500, PER_MILLE
             => "unordered-channels" x 3 "Channels that deliver in any order.";
-        /// How many of 1,000 frames are lost at all times.
-        loss_per_mille = 0, PER_MILLE => "steady-loss" x 3 "Frames that links lose all the time.";
-        /// How many of 1,000 frames are delivered twice at all times.
+        /// Share of frames lost throughout the run, per 1,000.
+        loss_per_mille = 0, PER_MILLE => "steady-loss" x 3 "Frame loss throughout the run.";
+        /// Share of frames duplicated throughout the run, per 1,000.
         duplicate_per_mille = 0, PER_MILLE
-            => "steady-duplicates" x 3 "Frames that links deliver twice all the time.";
+            => "steady-duplicates" x 3 "Frame duplication throughout the run.";
     }
 }
 
 crate::section! {
-    /// Faults of links.
+    /// Temporary network faults.
     NETWORK Network network {
-        /// Periods in which a link is cut.
-        partitions = 0, COUNT => "partitions" x 3 "Links that are cut for a while.";
-        /// How many of 1,000 cuts, losses and delays affect one direction only.
+        /// Periods in which a link is partitioned.
+        partitions = 0, COUNT => "partitions" x 3 "Temporary partitions of a link.";
+        /// Share of partitions, losses and delays that affect only one direction, per 1,000.
         one_way_per_mille = 300, PER_MILLE;
         /// Periods in which frames are lost.
         losses = 0, COUNT => "losses" x 3 "Periods in which a link loses frames.";
-        /// How many of 1,000 frames are lost in them.
+        /// Share of frames lost during a loss period, per 1,000.
         loss_per_mille = 200, PER_MILLE;
         /// Periods in which frames are delivered twice.
         duplicates = 0, COUNT => "duplicates" x 3 "Periods in which a link delivers frames twice.";
-        /// How many of 1,000 frames are delivered twice in them.
+        /// Share of frames duplicated during a duplication period, per 1,000.
         duplicate_per_mille = 300, PER_MILLE;
-        /// Periods in which frames take longer.
-        delays = 0, COUNT => "delays" x 3 "Periods in which the frames of a link take longer.";
-        /// How much longer, in microseconds.
+        /// Periods in which a link has extra latency.
+        delays = 0, COUNT => "delays" x 3 "Periods in which a link has extra latency.";
+        /// Extra latency during a delay period, in microseconds.
         delay_us = 20_000, TIME_US;
         /// Periods in which bandwidth is low.
         narrow = 0, COUNT => "narrow-links" x 3 "Periods in which a link has little bandwidth.";
-        /// How low, in bytes a second.
+        /// Bandwidth during a low-bandwidth period, in bytes per second.
         narrow_bytes_per_s = 100_000, 1..=1_000_000_000_000;
         /// Periods in which one channel of a connection delivers nothing.
         stalled_channels = 0, COUNT => "stalled-channels" x 3 "Channels that deliver nothing for a while.";
-        /// How long a fault lasts, in milliseconds.
+        /// Duration of a network fault, in milliseconds.
         lasts_ms = 200, TIME_MS;
     }
 }

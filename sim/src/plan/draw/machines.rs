@@ -5,23 +5,23 @@ use crate::plan::scenario::{COUNT, PER_MILLE, SIZE};
 use crate::plan::{Costs, DiskLatency, Profile};
 
 crate::section! {
-    /// What the machines are like.
+    /// CPU and disk performance of each node.
     MACHINES Machines machines {
         /// Processor cores of a node.
         cores = 2, 1..=64;
         /// Time to create, open, rename, remove, list or lock, in microseconds.
         metadata_us = 15, 1..=1_000_000;
-        /// Time to read or write each 4 KiB or part of them, in microseconds.
+        /// Time to read or write each 4 KiB block, in microseconds.
         transfer_us = 8, 1..=1_000_000;
         /// Time to flush a file, in microseconds.
         flush_us = 300, 1..=10_000_000;
         /// Time to flush a directory, in microseconds.
         flush_directory_us = 350, 1..=10_000_000;
-        /// How much longer a disk operation may take at most, in thousandths.
+        /// Maximum random extra latency of a disk operation, in thousandths of its base latency.
         disk_jitter_per_mille = 500, 0..=100_000;
         /// Space on each disk in bytes; 0 is unlimited.
         disk_capacity_bytes = 0, SIZE;
-        /// How many of 1,000 seeds have disks that ignore upper and lower case in file names.
+        /// Share of seeds with case-insensitive file systems, per 1,000.
         disk_ignores_case_per_mille = 0, PER_MILLE;
         /// Time to make a signature, in nanoseconds.
         signature_ns = 20_000, COUNT;
@@ -31,7 +31,7 @@ crate::section! {
         hash_kib_ns = 2_500, COUNT;
         /// Time to encode or decode 1,024 bytes, in nanoseconds.
         code_kib_ns = 600, COUNT;
-        /// Time in which the application handles a message, in nanoseconds.
+        /// Time that the application takes to handle a message, in nanoseconds.
         handler_ns = 20_000, 0..=1_000_000_000;
     }
 }

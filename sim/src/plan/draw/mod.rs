@@ -20,11 +20,11 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 crate::section! {
-    /// How long a run is, in simulated time.
+    /// The length of a run in simulated time.
     TIME Time time {
-        /// How long faults can happen, in milliseconds.
+        /// Length of the period with faults, in milliseconds.
         chaos_ms = 2_000, 1..=604_800_000;
-        /// How long the run goes on without faults afterwards, in milliseconds.
+        /// Length of the fault-free period at the end of the run, in milliseconds.
         settle_ms = 5_000, 100..=604_800_000;
     }
 }

@@ -16,17 +16,17 @@ use bytes::Bytes;
 use serde::Deserialize;
 
 crate::section! {
-    /// Nodes that send each other signed messages.
+    /// The behaviour of guard nodes.
     GUARD Keys guard {
-        /// How often a node sends each message.
+        /// Number of times that a node sends each message.
         copies = 1, 1..=1_000;
-        /// How long a node waits before it sends a message again, in milliseconds.
+        /// Delay before a node resends a message, in milliseconds.
         again_ms = 2_000, 1..=604_800_000;
-        /// By how much any two clocks may differ, in milliseconds.
+        /// Maximum difference between any two clocks, in milliseconds.
         clock_tolerance_ms = 1_000, TOLERANCE_MS;
-        /// In how many lives a node runs an earlier release at most, whose numbers begin anew with each of them.
+        /// Maximum number of incarnations in which a node runs a legacy release, whose counter restarts at each boot.
         earlier_lives = 0, 0..=10;
-        /// Whether nodes of this release ask each other where their numbers come from: 1 if they do.
+        /// If 1, connections advertise whether the sender's counter is durable, and guards check it.
         asks_for_counter = 0, 0..=1;
     }
 }

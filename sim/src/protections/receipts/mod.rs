@@ -14,29 +14,29 @@ use serde::Deserialize;
 use std::num::{NonZeroU32, NonZeroUsize};
 
 crate::section! {
-    /// What devices are like that send each other messages and receipts.
+    /// The behaviour and limits of devices that exchange receipts.
     RECEIPTS Keys receipts {
-        /// How long the handler of a message works, in milliseconds.
+        /// Running time of a message's handler, in milliseconds.
         handler_ms = 0, TIME_MS;
-        /// How many handlers of a node run at once; 0 for any number.
+        /// Maximum number of concurrent handlers per node; 0 is unlimited.
         handlers = 0, 0..=1_000_000;
-        /// How many of 1,000 handlers fail in the end. As many audit records are not written.
+        /// Share of handlers that fail, per 1,000. The same share of audit writes fails.
         failing_per_mille = 0, PER_MILLE;
-        /// How many of 1,000 handlers never end, where any number can run at once.
+        /// Share of handlers that never finish, per 1,000. Applies only if receipts.handlers is 0.
         hanging_per_mille = 0, PER_MILLE;
-        /// How many of 1,000 messages open an introduction.
+        /// Share of messages that open an introduction, per 1,000.
         openings_per_mille = 0, PER_MILLE;
-        /// How many of 1,000 messages are ordinary ones. All others carry an introduction back.
+        /// Share of ordinary messages, per 1,000. Messages that are neither openings nor ordinary are introduction replies.
         ordinary_per_mille = 0, PER_MILLE;
-        /// Nodes that cannot read receipts, as mobile ones: the first so many.
+        /// Number of nodes, starting at node 0, that cannot read receipts.
         mobile_nodes = 0, 0..=65_536;
-        /// Sends of a node that may wait for receipts.
+        /// Maximum number of sends per node that are waiting for a receipt.
         waits = 256, 1..=1_000_000;
-        /// Attempts that a node remembers.
+        /// Maximum number of attempts in a node's seen table.
         seen_capacity = 1_024, 1..=1_000_000;
-        /// Messages that a node holds until their senders are introduced.
+        /// Maximum number of messages that a node defers until their senders are introduced.
         deferred_capacity = 64, 0..=1_000_000;
-        /// Introductions that a node takes a second, whoever they are from.
+        /// Introductions that a node accepts per second, from all senders together.
         introductions_per_s = 8, 1..=1_000_000;
     }
 }

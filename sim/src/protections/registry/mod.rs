@@ -17,37 +17,37 @@ use serde::Deserialize;
 use std::sync::Arc;
 
 crate::section! {
-    /// The registry of each node, and who submits to it.
+    /// Each node's registry and its clients.
     REGISTRY Keys registry {
-        /// Most message ids that a registry holds at one time. 0 stands for 10,000; below 0 every message is refused.
+        /// Maximum number of ids in a registry. 0 means 10,000; a negative value refuses every message.
         max_entries = 0, -1..=1_000_000;
-        /// How far ahead messages may expire, in seconds. 0 stands for 1,800.
+        /// Maximum remaining lifetime of an accepted message, in seconds. 0 means 1,800.
         max_lifetime_s = 0, 0..=1_000_000;
-        /// Ids of rejected messages: 0 keeps them, 1 releases them, 2 sends each message to a registry of either kind.
+        /// Policy for the ids of rejected messages: 0 keeps them, 1 releases them, 2 runs both policies side by side.
         when_rejected = 0, 0..=2;
         /// How long messages are valid, in seconds.
         valid_for_s = 60, 0..=1_000_000;
         /// Connections over which a client submits each message at the same time.
         connections = 1, 1..=64;
-        /// How often a client submits a message at most: again after no answer, and where it was refused for now.
+        /// Maximum number of submissions per message. A client retries after a timeout or a temporary refusal.
         tries = 3, 1..=1_000;
         /// How long a client waits before it submits a message again, in milliseconds.
         again_ms = 200, 1..=604_800_000;
-        /// Copies that a client submits from the beginning of a message's last second on, half a second apart.
+        /// Number of duplicates that a client submits 500 ms apart, starting in a message's last valid second.
         late_copies = 0, 0..=1_000;
-        /// How many of 1,000 messages are overtaken by a forged copy.
+        /// Share of messages that are overtaken by a forged copy, per 1,000.
         forged_per_mille = 0, 0..=1_000;
         /// Messages that a client signs before it changes to its next certificate.
         certificate_messages = 1_000, 1..=1_000_000;
-        /// How long it takes at most to authenticate a message, in milliseconds.
+        /// Maximum time to authenticate a message, in milliseconds.
         authentication_ms = 0, 0..=604_800_000;
-        /// How long the handler of a message runs at most, in milliseconds.
+        /// Maximum running time of a message's handler, in milliseconds.
         handler_ms = 10, 0..=604_800_000;
-        /// How many of 1,000 messages the handler rejects at first, once or twice.
+        /// Share of messages that the handler rejects once or twice before accepting them, per 1,000.
         rejected_per_mille = 0, 0..=1_000;
-        /// How many of 1,000 such handlers panic instead.
+        /// Share of rejecting handlers that panic instead, per 1,000.
         panics_per_mille = 0, 0..=1_000;
-        /// By how much any two clocks may differ, in milliseconds.
+        /// Maximum difference between any two clocks, in milliseconds.
         clock_tolerance_ms = 1_000, TOLERANCE_MS;
     }
 }

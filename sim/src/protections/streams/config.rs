@@ -97,19 +97,19 @@ impl Quota {
 }
 
 section! {
-    /// The engines' limits.
+    /// The limits of the streams engine.
     CONFIG ConfigKeys config {
         /// Id of the network.
         network_id = 1, 0..=4_294_967_295;
-        /// Most streams in each table.
+        /// Maximum number of streams in each of the sender and receiver tables.
         stream_capacity = 16_384, 1..=16_384;
-        /// Most bytes in the record store.
+        /// Maximum size of the record store, in bytes.
         store_budget_bytes = 41_943_040, 1_024..=1_099_511_627_776;
         /// Lifetime of a delegation in milliseconds.
         delegation_lifetime_ms = 2_592_000_000, 1..=31_536_000_000;
         /// Lifetime of a transaction in milliseconds.
         transaction_lifetime_ms = 600_000, 1..=6_000_000;
-        /// How far two clocks may differ, in milliseconds.
+        /// Maximum difference between any two clocks, in milliseconds.
         clock_tolerance_ms = 3_000, TOLERANCE_MS;
         /// Messages of each class that an origin may send per second; 0 for no quota at all.
         quota_messages_per_s = 0, COUNT;
@@ -119,19 +119,19 @@ section! {
         quota_bytes_per_s = 4_194_304, 1..=1_099_511_627_776;
         /// Bytes of data that an origin may send at once after a pause.
         quota_byte_burst = 67_108_864, 1..=1_099_511_627_776;
-        /// Origins of a class whose quotas are kept at one time.
+        /// Maximum number of origins per class whose quotas are tracked.
         quota_records = 1_024, 1..=1_000_000;
         /// Connection slots of a node; 0 to compute them from its successors.
         slots = 0, 0..=10_000;
-        /// Successors that a node keeps.
+        /// Successor list length from which the default number of slots is computed.
         successors = 3, 0..=255;
-        /// Streams that are guaranteed to each slot, which is its floor.
+        /// The floor: the number of streams guaranteed to each slot.
         slot_floor = 32, 0..=16_384;
-        /// Streams that all slots together may have above their floors, which is the pool.
+        /// The pool: the number of streams that all slots together may have above their floors.
         slot_pool = 3_328, 0..=16_384;
-        /// Streams for mail from a node's own relay inbox.
+        /// Maximum number of streams introduced by mail from the node's relay inbox.
         inbox_share = 768, 0..=16_384;
-        /// Streams for a node's own out-of-band signalling.
+        /// Maximum number of streams introduced by out-of-band signalling.
         self_share = 1_024, 0..=16_384;
         /// Sequence numbers that a sender reserves with one write, and that one crash may skip.
         lease_length = 64, 1..=1_000_000;

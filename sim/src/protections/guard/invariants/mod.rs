@@ -62,32 +62,32 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
 pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "acted-again-after-rollback",
-        means: "The disk lost what it had promised to keep, or became what it was, so a message that is still fresh was accepted again.",
+        means: "The disk lost flushed data or was rolled back, so a fresh message was accepted again.",
         invariants: &[ActedOnce::ID],
     },
     Deviation {
         id: "acted-again-after-clock-step",
-        means: "A wall clock went back or stood still, so a message was still fresh after the guard had forgotten its sender, and was accepted again.",
+        means: "A wall clock stepped back or froze, so a message was still fresh after the guard had removed its sender, and was accepted again.",
         invariants: &[ActedOnce::ID],
     },
     Deviation {
         id: "number-used-again",
-        means: "The disk lost what it had promised to keep, or became what it was, so a node used numbers again, and its new messages were taken for copies.",
+        means: "The disk lost flushed data or was rolled back, so a node reused sequences and its new messages were refused as replays.",
         invariants: &[NewNumbers::ID, TrueRefusal::ID],
     },
     Deviation {
         id: "counted-from-one-again",
-        means: "A node of an earlier release counts from one again after each start, or has just changed to this release, so its new messages were taken for copies.",
+        means: "A legacy node restarted its counter at 1, or has just upgraded, so its new messages were refused as replays.",
         invariants: &[TrueRefusal::ID],
     },
     Deviation {
         id: "refused-late-after-restart",
-        means: "A message was overtaken on its way, and its receiver restarted before it came: it cannot be told from a copy.",
+        means: "A message was overtaken in flight and its receiver restarted before it arrived, so it is indistinguishable from a replay.",
         invariants: &[TrueRefusal::ID],
     },
     Deviation {
         id: "taken-for-copy",
-        means: "A message was overtaken on its way, and the filter of accepted numbers took it for a copy, or had forgotten its time.",
+        means: "A message was overtaken in flight, and the filter of accepted sequences gave a false positive or no longer covered it.",
         invariants: &[TrueRefusal::ID],
     },
 ];
@@ -96,25 +96,25 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
 pub(super) const COVERAGE: &[Point] = &[
     Point {
         id: "guard/copy-after-restart",
-        says: "A copy of a message comes that an earlier life of its receiver accepted, and is refused by the floor.",
+        says: "A replay of a message accepted before a restart was refused by the floor.",
         scenarios: &["restart-rejoin"],
         per_thousand_seeds: 500,
     },
     Point {
         id: "guard/accepted-after-failure",
-        says: "A message is accepted that was refused before because its receiver could not write its record.",
+        says: "A message was accepted on retry after a write failure at its receiver.",
         scenarios: &["lossy-flush"],
         per_thousand_seeds: 500,
     },
     Point {
         id: "guard/made-to-wait",
-        says: "A peer has to wait because its record is damaged.",
+        says: "A peer was quarantined because its record was damaged.",
         scenarios: &["corrupt-row"],
         per_thousand_seeds: 300,
     },
     Point {
         id: "guard/served-after-change",
-        says: "A node that has changed to this release is served, after it had to wait for that.",
+        says: "An upgraded node was accepted after its quarantine.",
         scenarios: &["upgrade-order"],
         per_thousand_seeds: 300,
     },
@@ -160,7 +160,7 @@ impl ActedOnce {
 impl Judge for ActedOnce {
     const ID: &'static str = "guard/acted-once";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A node acts on each message of another node at most once, over all its lives, and on none of its own.";
+    const STATES: &'static str = "A node acts on each message from another node at most once, across crashes and restarts, and never on its own messages.";
 
     fn begin(&mut self, plan: &Plan) {
         self.0 = Book::of(plan);
@@ -201,7 +201,7 @@ pub struct TrueRefusal(Book);
 impl Judge for TrueRefusal {
     const ID: &'static str = "guard/true-refusal";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A refusal is true: a copy was accepted before, an old message is old, and the floor after a restart is no higher than what had come.";
+    const STATES: &'static str = "Every refusal is justified: a replay was accepted before, a stale message is too old, and the floor after a restart does not exceed the highest sequence received.";
 
     fn begin(&mut self, plan: &Plan) {
         self.0 = Book::of(plan);
@@ -254,13 +254,13 @@ impl Judge for TrueRefusal {
             return;
         }
         let known = match (decision.is_known, before) {
-            (true, _) => "this life has accepted it",
-            (false, Some(_)) => "an earlier life had accepted it",
+            (true, _) => "this incarnation had accepted it",
+            (false, Some(_)) => "an earlier incarnation had accepted it",
             (false, None) => "it had never accepted it",
         };
         let highest = highest_before.map_or_else(
-            || "none had come before it started".to_owned(),
-            |highest| format!("#{highest} was the highest that had come before it started"),
+            || "no message had arrived before it started".to_owned(),
+            |highest| format!("#{highest} was the highest sequence received before it started"),
         );
         let (by, sequence) = (signed.by, signed.sequence);
         let did = format!("refused message {message}, #{sequence} of {by}, as {why}: {known}, and {highest}");
@@ -275,7 +275,7 @@ pub struct BlamesNobody;
 impl Judge for BlamesNobody {
     const ID: &'static str = "guard/blames-nobody";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A peer is not blamed for a copy that somebody else sent, for a slow network, or for this node's own disk and clock.";
+    const STATES: &'static str = "A peer is never penalised for a third party's replay, a slow network, or the receiver's own disk or clock.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Seen::Refused { .. }) = event.seen::<Seen>() {
@@ -299,7 +299,7 @@ impl Judge for NewNumbers {
     const ID: &'static str = "guard/new-numbers";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str =
-        "No two messages of a node of this release have the same number, whatever crashes.";
+        "A node with a durable counter never reuses a sequence number, even after a crash.";
 
     fn begin(&mut self, plan: &Plan) {
         (self.config, self.rolled_back) = (plan.config.said(), Since::rolled_back(plan));
@@ -352,8 +352,7 @@ impl DurableFirst {
 impl Judge for DurableFirst {
     const ID: &'static str = "guard/durable-first";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str =
-        "A number is sent or accepted only once a record covers it that every power failure leaves.";
+    const STATES: &'static str = "A sequence is sent or accepted only after a durable record covers it.";
 
     fn begin(&mut self, plan: &Plan) {
         let record = |node| record_name(&peer_key(&account(plan.seed, NodeId(node as u16))));
@@ -386,7 +385,7 @@ impl Judge for DurableFirst {
             highest.0 >= sequence || regime == Regime::Migrates
         };
         if !self.covers(found, node, self.records[by.index()], covered) {
-            let did = format!("acted on #{sequence} of {by}, and could forget that in a power failure");
+            let did = format!("acted on #{sequence} of {by} before its record was durable");
             found.did_wrong(node, did);
         }
     }
@@ -442,7 +441,7 @@ impl WaitEnds {
 impl Judge for WaitEnds {
     const ID: &'static str = "guard/wait-ends";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A peer whose record is damaged waits until everything is stale that was accepted from it before, and is then served.";
+    const STATES: &'static str = "A peer whose record is damaged is quarantined until all its earlier messages are stale, and is then accepted again.";
 
     fn begin(&mut self, plan: &Plan) {
         self.book = Book::of(plan);
@@ -465,7 +464,7 @@ impl Judge for WaitEnds {
             && waited_ns > with_drift(self.book.config.limits.quarantine_ns())
         {
             let (by, seconds) = (signed.by, waited_ns / 1_000_000_000);
-            found.did_wrong(node, format!("still makes {by} wait, {seconds} s after it began to"));
+            found.did_wrong(node, format!("still quarantines {by} after {seconds} s"));
         }
     }
 
@@ -476,8 +475,8 @@ impl Judge for WaitEnds {
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         const COLUMNS: &[&str] = &["senders served", "messages refused before", "longest until served"];
         let rows = std::mem::take(&mut self.rows);
-        let note = "For each life of a receiver, from 0: how many senders it accepted a message of, how many new messages it had \
-                    refused them before, and how long the first acceptance took where it had refused any.";
+        let note = "For each incarnation (life) of a receiver: the senders that it accepted, the new messages that it refused \
+                    first, and the longest such outage.";
         let figure = Figure::new("After a start", "life", Shape::Table { columns: COLUMNS, rows });
         vec![("starts", Figure { note, ..figure })]
     }

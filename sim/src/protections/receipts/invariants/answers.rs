@@ -28,7 +28,7 @@ struct Copies {
 impl Judge for Answered {
     const ID: &'static str = "receipts/answered-first";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A node answers each copy that it takes once, and before it does any work for it. It never answers what it drops.";
+    const STATES: &'static str = "A node sends one receipt for each copy that it accepts, before it starts the handler. It never sends one for a dropped message.";
 
     fn begin(&mut self, plan: &Plan) {
         self.timing = plan.config.said();
@@ -66,7 +66,7 @@ impl Judge for Answered {
         if wrong {
             let Copies { taken, answered, begun, .. } = copies;
             let did = format!(
-                "took {taken} copies of message {message}, answered {answered} and began the work for {begun}"
+                "accepted {taken} copies of message {message}, sent {answered} receipts and started {begun} handlers"
             );
             found.did_wrong(node, did);
         }
@@ -76,7 +76,8 @@ impl Judge for Answered {
         for ((node, message), Copies { taken, answered, last_taken, over, .. }) in &self.messages {
             let due = if self.timing.is_receipt_after_handler() { over } else { taken };
             if answered < due && found.checked_if(last_taken.plus_ns(S) < found.at) {
-                let did = format!("took {taken} copies of message {message} and answered {answered}");
+                let did =
+                    format!("accepted {taken} copies of message {message} but sent {answered} receipts");
                 found.did_wrong(*node, did);
             }
         }
@@ -90,8 +91,7 @@ pub struct NoProofNeeded;
 impl Judge for NoProofNeeded {
     const ID: &'static str = "receipts/first-contact";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str =
-        "A node never drops what a device sends for itself because it does not prove who it is.";
+    const STATES: &'static str = "A node never drops a message as unauthenticated if it came from its own sender, even on first contact.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Seen::Acted { copy, .. } | Seen::Refused { copy, .. }) = event.seen::<Seen>()
@@ -103,7 +103,9 @@ impl Judge for NoProofNeeded {
             return;
         };
         if copy != REPLAYED {
-            let did = format!("dropped message {message}, and its sender cannot prove more on first contact");
+            let did = format!(
+                "dropped message {message} as unauthenticated, although its sender cannot authenticate on first contact"
+            );
             found.did_wrong(node, did);
         }
     }
@@ -119,8 +121,7 @@ pub struct Counted(BTreeMap<NodeId, u64>);
 impl Judge for Counted {
     const ID: &'static str = "receipts/given-up-counted";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str =
-        "A node counts each message that it gives up after it has answered it, since no sender is told.";
+    const STATES: &'static str = "A node counts every message that it abandons after sending the receipt, because the sender is not notified.";
     const POINTS: &'static [&'static str] = &[HELD];
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -141,7 +142,7 @@ impl Judge for Counted {
         let counted = counters.map_or(0, |counters| counters.given_up);
         if counted < *given_up {
             let did =
-                format!("gave {given_up} messages up, {message} the last, and its counter says {counted}");
+                format!("abandoned {given_up} messages, most recently {message}, but counted {counted}");
             found.did_wrong(node, did);
         }
     }

@@ -73,7 +73,8 @@ impl EachAttemptOnce {
 impl Judge for EachAttemptOnce {
     const ID: &'static str = "receipts/each-attempt-once";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A node does the work for each attempt that arrives once, for as long as it can remember the attempt.";
+    const STATES: &'static str =
+        "A node handles each attempt that arrives exactly once, as long as the attempt is in its seen table.";
     const POINTS: &'static [&'static str] = &[COPY_ANSWERED];
 
     fn begin(&mut self, plan: &Plan) {
@@ -94,7 +95,7 @@ impl Judge for EachAttemptOnce {
                 found.checked();
                 found.reached(COPY_ANSWERED);
                 if runs.is_last_new {
-                    let did = format!("took an attempt of message {message} for one that it had seen");
+                    let did = format!("treated a new attempt of message {message} as a duplicate");
                     found.did_wrong(node, did);
                 }
             }
@@ -103,7 +104,7 @@ impl Judge for EachAttemptOnce {
                 runs.begun += 1;
                 if runs.begun > runs.due {
                     let Runs { begun, due, .. } = runs;
-                    let did = format!("did the work for message {message} {begun} times, for {due} attempts");
+                    let did = format!("handled message {message} {begun} times for {due} attempts");
                     found.did_wrong(node, did);
                 } else if runs.forgotten > 0 && runs.begun > runs.due - runs.forgotten {
                     found.tolerated("forgotten-attempt");
@@ -165,8 +166,8 @@ impl Retries {
 impl Judge for Retries {
     const ID: &'static str = "receipts/retries";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A message without a receipt is sent again 2 s after its window has closed, and for the last time 5 s after the next one; \
-         both up to 0.2 s later, so that senders that retry at once part.";
+    const STATES: &'static str = "An unacknowledged message is retried 2 s after its first window closes, and once more 5 s \
+         after the second. Each delay has up to 0.2 s of jitter.";
 
     fn begin(&mut self, plan: &Plan) {
         self.is_untimed = is_untimed(plan);

@@ -55,7 +55,7 @@ impl LoadFalls {
 impl Judge for LoadFalls {
     const ID: &'static str = "receipts/load-falls";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "After all faults have ended, a node that does more work than new messages ask for has less and less left to do.";
+    const STATES: &'static str = "After all faults have ended, the backlog shrinks at any node that handles messages faster than new ones arrive.";
     const POINTS: &'static [&'static str] = &[FELL];
 
     fn begin(&mut self, plan: &Plan) {
@@ -107,8 +107,8 @@ impl Judge for LoadFalls {
         } else if load.begun > load.new + waited && load.waiting >= waited.max(MANY) && !self.is_lossy {
             let Load { begun, waiting, .. } = *load;
             let did = format!(
-                "did more work than had waited and came since, {begun} handlers, and {waiting} copies wait: messages that \
-                 arrived are sent again"
+                "started {begun} handlers, more than its backlog and new messages needed, but {waiting} \
+                 copies are still queued: retries sustain the overload"
             );
             found.did_wrong(node, did);
             // Once is enough.

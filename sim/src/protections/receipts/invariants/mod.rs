@@ -42,12 +42,12 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
 pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "answered-and-lost",
-        means: "A node died after it had answered a message and before the work for it was done. Its sender is not told.",
+        means: "A node crashed after sending a receipt and before the handler finished. The sender is not notified.",
         invariants: &[Answered::ID],
     },
     Deviation {
         id: "forgotten-attempt",
-        means: "A copy was handled again, because its receiver had restarted or had seen too many other messages since.",
+        means: "A duplicate was handled again, because its receiver had restarted or had evicted it from the seen table.",
         invariants: &[EachAttemptOnce::ID],
     },
 ];
@@ -56,7 +56,7 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
 pub(super) const COVERAGE: &[Point] = &[
     Point {
         id: SLOW,
-        says: "A handler worked for longer than a sender waits, and the sender had its receipt all the same.",
+        says: "A handler ran for longer than the receipt window, and the sender still got its receipt.",
         scenarios: &["slow-handler"],
         per_thousand_seeds: 300,
     },
@@ -68,19 +68,19 @@ pub(super) const COVERAGE: &[Point] = &[
     },
     Point {
         id: FELL,
-        says: "Many messages waited for handlers when all faults had ended, and later none.",
+        says: "A large handler backlog drained after all faults had ended.",
         scenarios: &["retry-storm"],
         per_thousand_seeds: 300,
     },
     Point {
         id: COPY_ANSWERED,
-        says: "A copy of an attempt was answered again, and not handled again.",
+        says: "A duplicate attempt was acknowledged again but not handled again.",
         scenarios: &["lost-receipts"],
         per_thousand_seeds: 300,
     },
     Point {
         id: RECOVERED,
-        says: "A node refused to send because too many of its messages waited for receipts, and sent again later.",
+        says: "A node refused a send because its wait table was full, and later recovered.",
         scenarios: &["wait-table-full"],
         per_thousand_seeds: 300,
     },

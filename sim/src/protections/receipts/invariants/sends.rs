@@ -31,8 +31,8 @@ impl SendsEnd {
 impl Judge for SendsEnd {
     const ID: &'static str = "receipts/sends-end";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "Each send ends within three windows of 10 s and the delays between them, 37.4 s in all by default. It is refused only while as many \
-         others wait for receipts as may.";
+    const STATES: &'static str = "Each send completes within three receipt windows plus the retry delays, 37.4 s by default. \
+         It is refused only if the wait table is full.";
     const POINTS: &'static [&'static str] = &[RECOVERED];
 
     fn begin(&mut self, plan: &Plan) {
@@ -58,7 +58,7 @@ impl Judge for SendsEnd {
         let began = self.sends.remove(&(node, message));
         let took_ns = began.map_or(0, |began| at.0 - began.0);
         if found.checked_if(!self.is_untimed) && took_ns > with_drift(self.timing.longest_send_ns()) {
-            let did = format!("learned after {} s what became of message {message}", took_ns / super::S);
+            let did = format!("took {} s to complete the send of message {message}", took_ns / super::S);
             found.did_wrong(node, did);
         }
         if what == note::WAITS_FULL {
@@ -66,7 +66,8 @@ impl Judge for SendsEnd {
             found.checked();
             let waiting = self.sends.keys().filter(|(of, _)| *of == node).count();
             if waiting < self.limit {
-                let did = format!("refused to send, while {waiting} messages waited and {} may", self.limit);
+                let did =
+                    format!("refused a send with {waiting} messages waiting; the limit is {}", self.limit);
                 found.did_wrong(node, did);
             }
         } else if what == note::ACKNOWLEDGED
@@ -81,7 +82,7 @@ impl Judge for SendsEnd {
         for ((node, message), began) in &self.sends {
             let is_overdue = found.at.0 - began.0 > with_drift(self.timing.longest_send_ns());
             if found.checked_if(is_overdue && !self.is_untimed) {
-                let did = format!("never learned what became of message {message}, sent at t={began}");
+                let did = format!("never completed the send of message {message}, started at t={began}");
                 found.did_wrong(*node, did);
             }
         }
@@ -102,8 +103,7 @@ pub struct Proven {
 impl Judge for Proven {
     const ID: &'static str = "receipts/proven";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str =
-        "A sender learns that an attempt arrived only after it has, and within its window, 10 s by default.";
+    const STATES: &'static str = "An attempt is reported as acknowledged only if it arrived, and only within its receipt window, 10 s by default.";
     const POINTS: &'static [&'static str] = &[SLOW];
 
     fn begin(&mut self, plan: &Plan) {
@@ -127,11 +127,13 @@ impl Judge for Proven {
                 let attempt = copy + 1;
                 let took_ns = self.sent.get(&(message, copy)).map_or(0, |sent| at.0 - sent.0);
                 let did = if !self.taken.contains(&(message, copy)) {
-                    format!("learned that attempt {attempt} of message {message} arrived, and it had not")
+                    format!(
+                        "reported attempt {attempt} of message {message} as acknowledged, but it had not arrived"
+                    )
                 } else if found.checked_if(!self.is_untimed) && took_ns > with_drift(self.timing.window_ns())
                 {
                     let ms = took_ns / 1_000_000;
-                    format!("learned after {ms} ms that attempt {attempt} of message {message} arrived")
+                    format!("reported attempt {attempt} of message {message} as acknowledged after {ms} ms")
                 } else {
                     return;
                 };

@@ -49,19 +49,19 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
 pub(super) const COVERAGE: &[Point] = &[
     Point {
         id: "registry/copy-while-handled",
-        says: "A copy of a message comes while its handler runs, and is refused.",
+        says: "A duplicate was refused while the handler of the original was running.",
         scenarios: &["same-id-everywhere"],
         per_thousand_seeds: 500,
     },
     Point {
         id: "registry/copy-in-last-second",
-        says: "A copy of a message comes in the last second in which it is valid, and is refused.",
+        says: "A duplicate was refused in the last second of its validity.",
         scenarios: &["expiry-second"],
         per_thousand_seeds: 500,
     },
     Point {
         id: "registry/room-again",
-        says: "A message is handled that a full registry had refused before.",
+        says: "A message was handled after a full registry had refused it.",
         scenarios: &["registry-full"],
         per_thousand_seeds: 500,
     },
@@ -83,7 +83,7 @@ fn reach(decision: &Decision, found: &mut Found<'_>) {
 pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "handled-again-after-restart",
-        means: "A restart empties the registry, so a message that was handled before is handled again if a copy comes while it is valid.",
+        means: "A restart empties the registry, so a duplicate of a message that is still valid is handled again.",
         invariants: &[HandledOnce::ID],
     },
     Deviation {
@@ -106,7 +106,7 @@ impl Judge for HandledOnce {
     const ID: &'static str = "registry/handled-once";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str =
-        "One delivery of a message reaches the handler, over all connections, while the message is valid.";
+        "At most one delivery of a valid message reaches the handler, across all connections.";
 
     fn begin(&mut self, plan: &Plan) {
         self.0 = Book::of(plan);
@@ -139,8 +139,7 @@ pub struct Valid(Book);
 impl Judge for Valid {
     const ID: &'static str = "registry/valid";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str =
-        "What reaches a handler is signed by its author, has not expired, and does not expire too far ahead.";
+    const STATES: &'static str = "A message reaches the handler only if it is authentic, has not expired, and does not expire too far in the future.";
 
     fn begin(&mut self, plan: &Plan) {
         self.0 = Book::of(plan);
@@ -171,7 +170,7 @@ pub struct TrueRefusal(Book);
 impl Judge for TrueRefusal {
     const ID: &'static str = "registry/true-refusal";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A refusal is true: a duplicate was handled before, a full registry is full, and nobody else's forgery or refused message counts.";
+    const STATES: &'static str = "Every refusal is justified: a duplicate was handled before, and a full registry is at its limit. Forged and refused messages never cause the refusal of another.";
 
     fn begin(&mut self, plan: &Plan) {
         self.0 = Book::of(plan);
@@ -248,7 +247,7 @@ impl Judge for Limit {
     const ID: &'static str = "registry/limit";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str =
-        "A registry never holds more ids than its limit, and forgets none that is valid to make room.";
+        "A registry never exceeds its limit, and never evicts a valid id to make room.";
 
     fn begin(&mut self, plan: &Plan) {
         self.book = Book::of(plan);
@@ -274,8 +273,8 @@ impl Judge for Limit {
         let mut figures = Vec::new();
         if self.is_full {
             let rows = [(self.limit, self.row())].into();
-            let note = "Messages of each server's busiest client, and of all others. Refused: the registry was full each time. It has \
-                        no shares for clients, so whoever fills it takes the place of everybody.";
+            let note = "Messages of each server's busiest client, and of all others. A refused message found the registry full at \
+                        every attempt. Clients have no separate shares, so one can exclude all others.";
             let figure =
                 Figure::new("Full registries", "limit of ids", Shape::Table { columns: COLUMNS, rows });
             figures.push(("full-registries", Figure { note, ..figure }));
@@ -309,7 +308,7 @@ const SLACK_US: u64 = 2_000_000;
 impl Judge for OneAnswer {
     const ID: &'static str = "registry/one-answer";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "Each submission gets exactly one answer, unless its server dies first.";
+    const STATES: &'static str = "Each submission gets exactly one answer, unless its server crashes first.";
 
     fn begin(&mut self, plan: &Plan) {
         let Config { handler_ms, .. } = plan.config.said();
@@ -336,7 +335,7 @@ impl Judge for OneAnswer {
         };
         found.checked();
         if self.due.get_mut(&(node, message)).and_then(Vec::pop).is_none() {
-            let did = format!("answered {answer} to message {message}, which had its answers already");
+            let did = format!("gave an extra answer, {answer}, to message {message}");
             found.did_wrong(node, did);
         }
         let handled = &mut self.handled.entry((node, message)).or_default()[usize::from(releases)];
@@ -352,7 +351,7 @@ impl Judge for OneAnswer {
         }
         let late = self.due.iter().find_map(|(of, due)| Some((*of, *due.iter().find(late)?)));
         if let Some(((node, message), since)) = late {
-            found.did_wrong(node, format!("never answered message {message}, which it took at t={since}"));
+            found.did_wrong(node, format!("never answered message {message}, received at t={since}"));
         }
     }
 
@@ -376,10 +375,13 @@ impl Judge for OneAnswer {
         if rows.is_empty() {
             return Vec::new();
         }
-        let note = "The same messages to two registries: one keeps the id of a message that its handler rejected, one releases \
-                    it. Kept, a message that is rejected once is never accepted. Released, its handler runs again.";
-        let figure =
-            Figure::new("What a rejection costs", "times rejected", Shape::Table { columns: COLUMNS, rows });
+        let note = "Both policies get the same messages. If ids are kept, a message that was rejected once is never accepted. \
+                    If they are released, its handler runs again.";
+        let figure = Figure::new(
+            "Cost of keeping or releasing rejected ids",
+            "times rejected",
+            Shape::Table { columns: COLUMNS, rows },
+        );
         vec![("rejections", Figure { note, ..figure })]
     }
 }

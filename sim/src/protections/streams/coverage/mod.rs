@@ -80,11 +80,11 @@ coverage! {
     PowerReceiverBeforeRelease = "death/power/receiver/before-release", ["crash-mid-batch"], 50,
         "The power failed after a batch with receiver records was durable and before any of its results was returned.";
     DeathWhileOpening = "death/while-opening", ["crash-mid-batch"], 1,
-        "A node died after it had booted and before its store was open.";
+        "A node crashed while opening its store.";
     FailedWithAnother = "batch/failed-with-another-gathering", ["crash-mid-batch"], 50,
         "A batch failed while transitions were already waiting for the next one.";
     FailedBatchLanded = "store/failed-batch-landed", ["crash-mid-batch"], 1,
-        "A batch failed, but one of its records was on the disk all the same.";
+        "A batch failed, but one of its records still reached the disk.";
     OpenMarked = "open/marked-unmarked-record", ["crash-mid-batch"], 1,
         "A node opened its store, found a record without its marker, and created the marker.";
     OpenRemovedTemporary = "open/removed-temporary", ["crash-mid-batch"], 1,
@@ -122,7 +122,7 @@ coverage! {
     RedeliveredBelow = "custody/redelivered-below-window", ["custody-churn"], 1,
         "Mail in custody was dispatched again, though its sequence number lay below the window of its stream.";
     DiedBeforeTaking = "custody/died-before-taking", ["custody-churn"], 1,
-        "A node died before the application had taken mail that was dispatched to it.";
+        "A node crashed before the application had taken mail that was dispatched to it.";
     InboxShareMet = "inbox/share-met", ["mail-flood"], 1,
         "A new stream was refused because the relay inbox had used up its share of the table.";
     DelegationExpired = "delegation/expired-refused", ["skewed-clocks"], 1,
@@ -148,11 +148,11 @@ coverage! {
     ReferenceMissed = "reference/missed", ["reference-misses"], 1,
         "A frame was dropped because its receiver no longer kept a delegation that it referred to.";
     ChunksReassembled = "chunk/reassembled", ["chunked-transfers"], 1_000,
-        "A message was put together from its chunks.";
+        "A message was reassembled from its chunks.";
     PartialExpired = "chunk/partial-expired", ["chunked-transfers"], 1,
         "A message expired while some of its chunks were missing.";
     TombstoneOverflow = "chunk/tombstone-overflow", ["chunked-transfers"], 1,
-        "A node forgot too early that it had put a message together from chunks, because there were too many such messages.";
+        "A tombstone of a reassembled message was evicted before it expired.";
     ClaimCut = "slots/claim-cut-by-another-flooder", ["origin-flood"], 500,
         "A new stream was refused at the fair share of its slot, which was smaller because another slot used the pool too.";
     PoolFull = "slots/pool-full", ["origin-flood"], 100,
@@ -184,7 +184,7 @@ coverage! {
     Rejoined = "ring/rejoined", ["ring-churn"], 1_000,
         "A node that had left the ring joined it again, with its old store.";
     RetiredUnderWay = "ring/retired-under-way", ["ring-churn"], 20,
-        "A working connection was closed while something was under way on it.";
+        "A working connection was closed with frames in flight.";
     SelfCharged = "ring/self-charged", ["ring-churn"], 1_000,
         "An out-of-band signal arrived, which counts towards the node's own share of the table.";
     MailHandedOff = "ring/mail-handed-off", ["ring-churn"], 100,
@@ -206,9 +206,9 @@ coverage! {
     RecordInUpperCase = "store/record-in-upper-case", ["bad-records"], 150,
         "A record's file name was changed to upper case, and the node reported a missing record when it opened its store.";
     RecordsSwapped = "store/records-swapped", ["bad-records"], 250,
-        "Two records changed places, and the node reported a misfiled record when it opened its store.";
+        "Two record files were swapped, and the node reported a misfiled record when it opened its store.";
     RecordTruncated = "store/record-truncated", ["bad-records"], 700,
-        "A record was cut short, and the node reported an undecodable record when it opened its store.";
+        "A record was truncated, and the node reported an undecodable record when it opened its store.";
     BitFlipped = "store/record-bit-flipped", ["bad-records"], 450,
         "A bit of a record was flipped, and the node reported an undecodable record when it opened its store.";
     RecordUnreadable = "store/record-unreadable", ["bad-records"], 230,
@@ -224,11 +224,11 @@ coverage! {
     SenderBeganAgain = "store/sender-began-again-after-clear", ["operator-clear"], 1_300,
         "A sender signed sequence 0 again after the record of its stream had been removed.";
     RecordWithoutCharge = "store/record-without-charge", ["hard-cutover"], 1_400,
-        "A node opened its store and reported a record of an older build, which charged streams to nobody.";
+        "A node opened its store and reported a legacy record without a slot charge.";
     SharedSnapshot = "store/shared-snapshot", ["hard-cutover"], 700,
         "A node opened its store and reported the snapshot of all streams that an older build had written.";
     RetirementCut = "retirement/cut-by-a-death", ["retirement"], 370,
-        "A node died while a batch that removes expired streams was not durable yet.";
+        "A node crashed before a batch that removes expired streams was durable.";
     RetirementUndone = "retirement/undone-with-its-batch", ["retirement"], 200,
         "A batch that removes expired streams failed.";
     RetiredBeganAgain = "retirement/began-again", ["retirement"], 8_000,

@@ -56,7 +56,7 @@ invariants! {
         "A sequence number is never used for two different transactions, even after a restart.",
         detects KeyedByDelegatee LeaseWrittenAfterExposure ResumedAtLastUsed;
     old_or_new::OldOrNew, Outcome, "streams/old-or-new",
-        "After a crash, each record is complete and holds its old or its new value, and never one from before what was already told.",
+        "After a crash, each record is complete and holds its old or its new value, never one older than a result that was already returned.",
         detects NoFlushBeforeRename NoDirectoryFlush AncestorsNotFlushed FailedFlushRetried EarlyRelease CustodyNotUndone;
     verdict::Verdict, Outcome, "streams/verdict",
         "A verdict depends only on the sequence number, the digest and the window of the stream, never on timestamps. What failed has \

@@ -29,7 +29,7 @@ impl Monitor for Conservation {
         }
         if let Some(first) = unexplained.first() {
             let saw = format!(
-                "message {first} was neither dispatched nor lost for a known cause; {} such in all",
+                "message {first} was neither dispatched nor lost for a known cause; {} in total",
                 unexplained.len()
             );
             found.broken(None::<NodeId>, saw);
@@ -80,7 +80,7 @@ mod tests {
             cause: LossCause::CALLER_GONE,
         }));
         let saw = ledger.finish();
-        assert_eq!(saw, ["message 0#2 was neither dispatched nor lost for a known cause; 1 such in all"]);
+        assert_eq!(saw, ["message 0#2 was neither dispatched nor lost for a known cause; 1 in total"]);
     }
 
     #[test]

@@ -69,18 +69,18 @@ deviations! {
         "If a clock is wrong by more than the tolerance, valid delegations look expired or not yet valid.",
         from "streams/delivered";
     super::old_or_new::FAILED_BATCH_LANDED,
-        "A batch that was reported as failed may still be on the disk. After a restart its transactions count as admitted, though no caller was told so.",
+        "A batch that was reported as failed may still be on the disk. After a restart its transactions count as admitted, although their callers got an error.",
         from "streams/old-or-new";
     super::at_most_once::CLOCK_EXCURSION,
         "If a wall clock runs far ahead and is then set back, the node may have forgotten transactions that can still arrive, and dispatch them again.",
         from "streams/at-most-once";
     super::conservation::CANCELLED_CALLER,
-        "A caller that gives up only stops waiting. Its request still takes effect, and its message is lost.",
+        "A cancelled request still takes effect, and its message is lost.",
         from "streams/conservation";
     // The lease invariant reads the disk: what was signed under a lease that somebody took away since, and is sent,
     // cannot be shown to be covered.
     "unavailable-stream", under RecordTouched,
-        "A stream whose record was damaged, moved or removed by somebody is refused until an operator clears it.",
+        "A stream whose record was damaged, moved or removed externally is refused until an operator clears it.",
         from "streams/available" "streams/lease";
     super::at_most_once::CLEARED_RECEIVER,
         "After an operator clears a receiver's record, its stream starts again, and transactions that have not expired may be dispatched once more.",

@@ -33,7 +33,7 @@ impl Monitor for LinkLocal {
                 let (stream, told) = (now.names.stream(&transaction.stream), told.id());
                 let expected = expected.as_ref().map_or("nothing", VerdictKind::id);
                 let saw = format!(
-                    "{node} judged {stream}#{sequence} as {told} on connection {link}, but by what came over that connection it is {expected}"
+                    "{node} judged {stream}#{sequence} as {told} on connection {link}, but earlier traffic on that connection makes it {expected}"
                 );
                 found.broken(*node, saw);
             }

@@ -35,7 +35,8 @@ impl Monitor for RefusalTrue {
         let accepted = at_arrival.max(replayed).or_else(|| now.lifespans.of(now.record()));
         if found.checked_if(!accepted.is_some_and(|spent| now.lifespans.is_past(*node, spent))) {
             let (name, verdict) = (now.names.transaction(transaction), verdict.id());
-            let saw = "before the record behind that was durable: a power failure now could undo it";
+            let saw =
+                "before the record that justifies the refusal was durable: a power failure now could undo it";
             found.broken(*node, format!("{node} refused {name} as {verdict} {saw}"));
         }
     }

@@ -21,7 +21,7 @@ impl Release {
         let lacks = |found: &&Option<u64>| found.map_or(!removed, |found| found < batch);
         match (self.surviving.iter().find(lacks), self.surviving.is_empty()) {
             (None, false) => None,
-            (Some(Some(generation)), _) => Some(format!("take it back to batch {generation}")),
+            (Some(Some(generation)), _) => Some(format!("roll it back to batch {generation}")),
             // No surviving state at all would be a fault of the view, and is told as one: a record is there or it is not.
             (Some(None), _) | (None, true) => Some(String::from("lose it")),
         }

@@ -32,10 +32,10 @@ mod tests {
     fn a_panic_and_a_thread_each_break_their_own_and_a_death_neither() {
         let task = Task::Program { does: "sender", of: "control", peer: None };
         for (id, saw) in [
-            ("engine/no-panic", "a task of node 2 panicked in life 1: a window with no top"),
+            ("engine/no-panic", "a task of node 2 panicked in incarnation 1: a window with no top"),
             (
                 "engine/no-thread",
-                "an operating-system thread was started by task `sender of control`, in life 1",
+                "an operating-system thread was started by task `sender of control`, in incarnation 1",
             ),
         ] {
             let mut ledger = Ledger::over(id, Ledger::plan());

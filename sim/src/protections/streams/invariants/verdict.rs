@@ -335,7 +335,7 @@ impl Monitor for Verdict {
         };
         let (stream, told) = (now.names.stream(&transaction.stream), told.id());
         let expected = expected.map_or("unavailable, because its record is damaged", |kind| kind.id());
-        let saw = format!("as {told}, but by what had arrived before it is {expected}");
+        let saw = format!("as {told}, but earlier arrivals make it {expected}");
         found.broken(node, format!("{node} judged {stream}#{sequence} {saw}"));
     }
 

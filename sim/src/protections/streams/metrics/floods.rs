@@ -78,8 +78,8 @@ impl Monitor for Floods {
             add_row(&mut rows, victim.attackers.len() as u64, row);
         }
         let shape = Shape::Table { columns: COLUMNS, rows };
-        let note = "An attacker opens streams under fresh accounts, over so many connections. Honest streams below \
-                    the floor of their connection are never refused; above it, the attacker may take their place.";
+        let note = "Attackers open streams from new accounts. Honest streams below their connection's floor are never \
+                    refused; above it, they compete with the attacker for the pool.";
         let figure = Figure::new("Attackers with many fresh accounts", "attacker's connections", shape);
         vec![("attackers", Figure { note, ..figure })]
     }

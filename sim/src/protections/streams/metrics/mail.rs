@@ -62,8 +62,8 @@ impl Monitor for Mail {
         if !stalls.is_empty() {
             counts.insert("custody stalls", stalls.len() as u64);
         }
-        let note = "As its carriers saw it: what was delivered may still be lost there.";
-        let mail = Figure::new("Mail, by what became of it", "mails", Shape::Counts(counts));
+        let note = "Counted at the carriers, so mail that was delivered can also count as lost.";
+        let mail = Figure::new("Mail, by outcome", "mails", Shape::Counts(counts));
         let stalls = Figure::new("Custody refuses mail", "stalls", Shape::Spans(stalls));
         vec![("mail", Figure { note, ..mail }), ("custody-stalls", stalls)]
     }

@@ -41,8 +41,8 @@ impl Monitor for Traffic {
         lines.insert("intended", take(&mut self.intended));
         let latencies = Shape::Latency(classes().zip(take(&mut self.latencies)).collect());
         let longest = Shape::Longest(classes().zip(take(&mut self.longest)).collect());
-        let note = "In simulated time, from the intended time of sending to delivery. - stands where fewer than ten samples lie \
-                    above.";
+        let note = "Simulated time from the intended send time to delivery. A dash means fewer than ten samples above the \
+                    percentile.";
         vec![
             ("latency", Figure { note, ..Figure::new("Latency", "messages", latencies) }),
             ("longest-latency", Figure::new("Longest latency", "nanoseconds", longest)),

@@ -381,8 +381,8 @@ fn what_is_misspelt_in_a_plan_is_refused_with_the_words_that_there_are() {
     for (word, misspelt, says) in [
         ("\"kind\": \"crash\"", "\"kind\": \"chrash\"", "`store`, or one of `crash`, `disk`"),
         ("\"death\": \"p", "\"death\": \"q", "expected `process` or `power`"),
-        ("\"faults\":", "\"shows\": \"streams/nothing\", \"faults\":", "is no invariant of streams"),
-        ("\"deviations\": {", "\"deviations\": {\"none\": 1, ", "is no tolerated deviation of streams"),
+        ("\"faults\":", "\"shows\": \"streams/nothing\", \"faults\":", "is not an invariant of streams"),
+        ("\"deviations\": {", "\"deviations\": {\"none\": 1, ", "is not a tolerated deviation of streams"),
         ("\"faults\":", "\"more\": 1, \"faults\":", "unknown field `more`"),
     ] {
         assert!(text.contains(word), "{word}: {text}");

@@ -9,39 +9,39 @@ use std::collections::BTreeMap;
 section! {
     /// Attackers, who record every frame.
     ADVERSARIES Adversaries adversaries {
-        /// Recorded frames sent again.
+        /// Number of recorded frames that an attacker replays.
         replays = 0, COUNT => "replays" x 3 "Recorded frames that an attacker sends again.";
-        /// How many of 1,000 of these are sent on another lane.
+        /// Share of replays that use another lane, per 1,000.
         other_lane_per_mille = 200, PER_MILLE;
-        /// How many of 1,000 of these go to another node, whose name is written into their header.
+        /// Share of replays that are readdressed to another node in the unsigned header, per 1,000.
         readdressed_per_mille = 0, PER_MILLE;
         /// Attackers that each flood one node with transactions from new accounts.
         parties = 0, 0..=64;
         /// Nodes of the first attacker, each with a connection to its victim.
         party_slots = 1, 1..=1_000;
-        /// How many times as many nodes each further attacker has.
+        /// Factor by which each further attacker has more nodes than the previous one.
         party_factor = 8, 1..=64;
-        /// New accounts of each node of an attacker.
+        /// New accounts per attacker node.
         flood_keys = 100, 0..=100_000
             => "origin-floods" x 3 "New accounts with which an attacker floods a node." with parties;
-        /// Time between two transactions of one node of an attacker in microseconds.
+        /// Interval between the transactions of one attacker node, in microseconds.
         flood_every_us = 1_000, TIME_US;
-        /// How often a flood comes, each time when the streams of the one before have expired.
+        /// Number of waves in a flood.
         flood_waves = 1, 1..=100;
-        /// Time between two waves in milliseconds.
+        /// Interval between flood waves, in milliseconds.
         flood_wave_ms = 5_000, TIME_MS;
-        /// How many of 1,000 nodes of an attacker send through an honest neighbour of their victim.
+        /// Share of attacker nodes that send through an honest neighbour of their victim, per 1,000.
         flood_relayed_per_mille = 0, PER_MILLE;
-        /// How many of 1,000 accounts send a second transaction through an honest neighbour of their victim.
+        /// Share of flood accounts that send a second transaction through an honest neighbour of their victim, per 1,000.
         flood_again_per_mille = 0, PER_MILLE;
-        /// How many of 1,000 floods are application traffic, whose streams expire only after seven days.
+        /// Share of floods in the application class, whose streams expire only after seven days, per 1,000.
         flood_application_per_mille = 0, PER_MILLE;
         /// How far ahead of its clock an attacker dates its transactions, in milliseconds.
         flood_stamp_ms = 0, -86_400_000..=86_400_000;
-        /// How many of 1,000 floods have a forged signature or delegation.
+        /// Share of floods with a forged signature or delegation, per 1,000.
         forged_per_mille = 0, PER_MILLE
             => "forged-floods" x 3 "Floods with a forged signature or delegation." with flood_keys;
-        /// Times at which an attacker's connections, and some others of its victim, are closed and opened again.
+        /// Number of times that an attacker's connections, and some others of its victim, are closed and reopened.
         rotations = 0, COUNT
             => "rotations" x 3 "Times at which an attacker closes its connections and opens them again." with parties;
         /// Connections between honest nodes that are closed and opened again.

@@ -33,7 +33,7 @@ impl OwnFault {
     pub(crate) fn told(&self, until: &str) -> Told {
         match self {
             OwnFault::StallHandler { node, class } => {
-                let what = format!("the {class} handler of {node} finishes nothing");
+                let what = format!("the {class} handler of {node} is stalled");
                 Told { whom: format!("{node} {class}"), ..Told::lasting("stalled-handler", *node, what) }
             }
             OwnFault::Store { node, act, stopped_us } => {
@@ -59,13 +59,13 @@ impl From<OwnFault> for FaultKind {
 section! {
     /// Faults of handlers and processors.
     HANDLERS Handlers handlers {
-        /// Periods in which the handler of one class at a node finishes nothing.
+        /// Periods in which a node's handler for one class is stalled.
         stalls = 0, COUNT => "stalled-handlers" x 3;
         /// Periods in which the processors of a node are slow.
         slow_processors = 0, COUNT => "slow-processors" x 3;
-        /// How many times slower.
+        /// Time multiplier of a slow processor.
         slow_factor = 8, 2..=100_000;
-        /// How long a fault lasts, in milliseconds.
+        /// Duration of a handler or processor fault, in milliseconds.
         lasts_ms = 200, TIME_MS;
     }
 }

@@ -60,53 +60,53 @@ pub struct ChunksPlan {
 }
 
 section! {
-    /// What connections carry beside plain frames, and connections that are dropped.
+    /// Link-local namespaces, delegation references, chunking and dropped connections.
     PEERS Peers peers {
         /// Bursts of a namespace with its own replay protection; with 0 there is no such namespace.
         namespace_bursts = 0, COUNT;
-        /// Messages of each.
+        /// Messages per namespace burst.
         namespace_messages = 6, 1..=1_000_000;
-        /// Time between two of them in microseconds.
+        /// Interval between the messages of a namespace burst, in microseconds.
         namespace_every_us = 500, TIME_US;
-        /// How many of 1,000 of these bursts go through a relay, where there is one.
+        /// Share of namespace bursts that go through a relay, if one exists, per 1,000.
         namespace_relayed_per_mille = 0, PER_MILLE;
-        /// How often each message of the namespace is sent in all.
+        /// Number of times that each namespace message is sent.
         namespace_copies = 1, 1..=100;
-        /// Time between two copies in microseconds.
+        /// Interval between the copies of a namespace message, in microseconds.
         namespace_copy_every_us = 300_000, TIME_US;
         /// How many messages carry the same payload of the namespace.
         envelopes = 1, 1..=1_000;
-        /// How many of 1,000 seeds have a namespace that limits its messages itself.
+        /// Share of seeds in which the namespace enforces its own message rate limit, per 1,000.
         message_limit_per_mille = 0, PER_MILLE;
         /// Connections that are dropped and opened again while both nodes are up.
         dropped_connections = 0, COUNT => "dropped-connections" x 3;
-        /// How long such a connection is closed, in milliseconds.
+        /// Time until a dropped connection reopens, in milliseconds.
         dropped_ms = 50, TIME_MS;
         /// Delegations that a sender can refer to on one connection; with 0 every frame carries its own.
         references_sent = 0, 0..=65_536;
         /// Delegations that a receiver keeps for one connection.
         references_received = 128, 1..=65_536;
-        /// Bytes of a chunk of a message that is too long for a frame; 0 if there are no such messages.
+        /// Chunk size for messages that exceed a frame, in bytes; 0 disables chunking.
         chunk_bytes = 0, 0..=62_464;
         /// Messages of one peer that may wait for missing chunks.
         pending_messages = 512, 1..=65_536;
-        /// Most bytes for all messages that wait for missing chunks.
+        /// Maximum memory for all incomplete chunked messages, in bytes.
         reassembly_bytes = 240_000_000, 1..=1_000_000_000;
-        /// Most bytes for the waiting messages of one peer.
+        /// Maximum memory for one peer's incomplete chunked messages, in bytes.
         peer_reassembly_bytes = 67_500_128, 1..=1_000_000_000;
         /// Messages of one peer that are remembered as complete.
         tombstones = 1_024, 0..=65_536;
         /// Bursts of messages that are sent in chunks.
         long_bursts = 0, COUNT;
-        /// Messages of each.
+        /// Messages per chunked burst.
         long_messages = 2, 1..=1_000_000;
-        /// Time between two of them in microseconds.
+        /// Interval between the messages of a chunked burst, in microseconds.
         long_every_us = 5_000, TIME_US;
-        /// Bytes of data in each.
+        /// Payload size of each chunked message, in bytes.
         long_bytes = 100_000, 0..=59_000_000;
-        /// How often each is sent in all.
+        /// Number of times that each chunked message is sent.
         long_copies = 1, 1..=100;
-        /// Time between two copies in microseconds.
+        /// Interval between the copies of a chunked message, in microseconds.
         long_copy_every_us = 300_000, TIME_US;
         /// Messages of a class that may wait for the application; 0 for no limit.
         mailbox_messages = 0, COUNT;

@@ -6,37 +6,37 @@ use super::ring::RING;
 use std::collections::BTreeSet;
 
 section! {
-    /// What the nodes send.
+    /// Bursts of messages.
     LOAD Load load {
-        /// Bursts of messages in all.
+        /// Total number of bursts.
         bursts = 60, COUNT;
-        /// How many of 1,000 bursts go between a hub and its spokes; the rest goes between other linked nodes.
+        /// Share of bursts between a hub and its spokes, per 1,000. The rest are between other linked nodes.
         hub_per_mille = 800, PER_MILLE;
-        /// How many of 1,000 bursts go through a relay.
+        /// Share of bursts that go through a relay, per 1,000.
         relayed_per_mille = 0, PER_MILLE;
         /// Streams of a hub. Its bursts use the same few streams, and new ones are opened over time.
         streams = 16, 1..=10_000;
-        /// Times at which the bursts of one hub begin together.
+        /// Number of waves per hub. The bursts of a wave start together.
         waves = 6, 1..=10_000;
-        /// How far from such a time a burst may begin, in microseconds.
+        /// Maximum offset of a burst from the start of its wave, in microseconds.
         wave_spread_us = 2_000, TIME_US;
-        /// Messages of a burst.
+        /// Messages per burst.
         messages = 4, 1..=1_000_000;
-        /// Time between two of them in microseconds.
+        /// Interval between the messages of a burst, in microseconds.
         every_us = 500, TIME_US;
-        /// Bytes of data in each.
+        /// Payload size of each message, in bytes.
         bytes = 128, 0..=60_000_000;
-        /// How often each is sent in all.
+        /// Number of times that each message is sent.
         copies = 1, 1..=100 => "copies" x 2 "Messages that their sender sends more than once.";
-        /// Time between two copies in microseconds.
+        /// Interval between the copies of a message, in microseconds.
         copy_every_us = 300_000, TIME_US;
-        /// With 5, the caller of every fifth message stops waiting for its reservation; 0 for never.
+        /// Cancel the sequence reservation of every Nth message; 0 cancels none.
         cancel_reserve_every = 0, COUNT
             => "cancelled-reservations" x 2 "Callers that stop waiting for a reservation of sequence numbers.";
-        /// With 5, the caller of every fifth message stops waiting for its admission; 0 for never.
+        /// Cancel the admission of every Nth message; 0 cancels none.
         cancel_admit_every = 0, COUNT
             => "cancelled-admissions" x 2 "Callers that stop waiting for an admission.";
-        /// How long such a caller waits first, in microseconds.
+        /// Delay before a reservation or admission is cancelled, in microseconds.
         cancel_after_us = 300, TIME_US;
         /// Bursts after all faults have ended. Each has at most 4 messages, sent once and at most 1 ms apart.
         after_quiesce_bursts = 8, COUNT;

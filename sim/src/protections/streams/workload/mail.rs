@@ -68,7 +68,7 @@ const MOST_MAILS: u32 = 10_000;
 
 impl MailAct {
     pub(crate) fn check(&self, at: &At<'_>) -> Result<(), PlanError> {
-        at.ensure(at.plan.config.mail.is_some(), "it is about mail, but config.mail is missing")?;
+        at.ensure(at.plan.config.mail.is_some(), "mail actions require config.mail")?;
         let &Self::Flood { mails, .. } = self else { return Ok(()) };
         let what = format_args!("a flood of {mails} mails, but 1 to {MOST_MAILS} are allowed");
         at.ensure((1..=MOST_MAILS).contains(&mails), what)
@@ -95,40 +95,40 @@ impl MailAct {
 }
 
 section! {
-    /// Mail that is held for nodes that are away, and what they do with it.
+    /// Mail that carriers hold for offline nodes.
     MAIL Mail mail {
         /// How long a carrier keeps mail, in milliseconds; with 0 no mail is held.
         lifetime_ms = 0, TIME_MS;
-        /// Bytes of mail that a carrier keeps in all.
+        /// Maximum total size of the mail at one carrier, in bytes.
         carrier_bytes = 1_048_576, 1..=1_099_511_627_776;
         /// How often a node fetches its mail, in milliseconds.
         drain_every_ms = 60_000, 1..=604_800_000;
         /// How long an application waits before it takes mail, in microseconds.
         take_after_us = 20_000, TIME_US;
-        /// Periods in which a hub is away while mail for it is sent. It fetches the mail when it is back.
+        /// Periods in which a hub is offline while mail is sent to it. It fetches the mail when it returns.
         absences = 0, COUNT
             => "mail-absences" x 2 "Periods in which a node is away while mail for it arrives." with lifetime_ms;
-        /// Origins of the mail of one absence.
+        /// Number of origins that send mail during an absence.
         origins = 3, 1..=64;
-        /// Mails of each.
+        /// Mails per origin during an absence.
         mails = 8, 1..=64;
-        /// How long the hub is away, in milliseconds.
+        /// Duration of an absence, in milliseconds.
         away_ms = 400, 1..=604_800_000;
-        /// How many of 1,000 absences end with another crash after the mail was admitted and before it is taken.
+        /// Share of absences followed by a crash after the mail is admitted and before it is taken, per 1,000.
         dies_per_mille = 0, PER_MILLE
             => "mail-deaths" x 3 "Nodes that crash again after mail was admitted and before it is taken." with absences;
         /// Later messages of the same streams that arrive before the mail is delivered again.
         overtaking = 0, 0..=1_000;
-        /// How many of 1,000 absences have one carrier that loses the mail.
+        /// Share of absences in which one carrier loses the mail, per 1,000.
         carrier_lost_per_mille = 0, PER_MILLE
             => "lost-carriers" x 3 "Absences in which one carrier loses the mail." with absences;
-        /// How many of 1,000 absences are followed by a time in which the hub can reach no carrier.
+        /// Share of absences after which the hub temporarily cannot reach any carrier, per 1,000.
         unreachable_per_mille = 0, PER_MILLE
             => "unreachable-carriers" x 3 "Absences after which no carrier can be reached for a while." with absences;
-        /// How many of 1,000 absences have an application that takes no mail until the hub has crashed.
+        /// Share of absences after which the application takes no mail until the hub has crashed, per 1,000.
         refusing_per_mille = 0, PER_MILLE
             => "refusing-applications" x 3 "Absences after which the application takes no mail for a while." with absences;
-        /// How many of 1,000 absences have every carrier lose the mail.
+        /// Share of absences in which every carrier loses the mail, per 1,000.
         lost_per_mille = 0, PER_MILLE
             => "lost-mail" x 3 "Absences in which every carrier loses the mail." with absences resets;
         /// Periods in which 64 mails fill custody and are lost at every carrier, and more mail arrives.
@@ -141,7 +141,7 @@ section! {
         /// Periods in which an attacker sends mail to a hub from new accounts.
         floods = 0, COUNT
             => "mail-floods" x 3 "Periods in which an attacker sends mail to a node from new accounts." with lifetime_ms;
-        /// Mails of each flood.
+        /// Mails per flood.
         flood_mails = 64, 1..=10_000;
     }
 }

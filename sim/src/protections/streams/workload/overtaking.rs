@@ -8,32 +8,32 @@ use crate::plan::draw::links::LINKS;
 use crate::plan::{Draw, Scenario};
 
 section! {
-    /// Situations in which one class or one channel is stalled while other traffic goes on.
+    /// Stalls of one class or channel, each with traffic that tests its isolation.
     SCENES Scenes scenes {
-        /// How many of 1,000 seeds have no faults but these situations, each lasting to the end of the run.
+        /// Share of quiet seeds, whose only faults are these stalls, each lasting to the end of the run, per 1,000.
         quiet_per_mille = 0, PER_MILLE;
-        /// How long faults last in such a seed, in milliseconds.
+        /// Length of the period with faults in a quiet seed, in milliseconds.
         quiet_chaos_ms = 4_000, 1..=604_800_000;
-        /// The handler of one class is stalled until its frames queue up, while the other classes go on.
+        /// Stalls of one class's handler until its frames queue up, while the other classes keep sending.
         stalled_classes = 0, COUNT
-            => "scenes-stalled-class" x 2 "Situations in which the handler of one class is stalled while the others go on.";
-        /// One channel is stalled, while every class between the two nodes goes on.
+            => "scenes-stalled-class" x 2 "Stalls of one class's handler while the other classes keep sending.";
+        /// Stalls of one channel while all classes keep sending.
         stalled_channels = 0, COUNT
-            => "scenes-stalled-channel" x 2 "Situations in which one channel is stalled while every class goes on.";
-        /// The receiver of one channel is stalled, while a long burst of one class goes on.
+            => "scenes-stalled-channel" x 2 "Stalls of one channel while all classes keep sending.";
+        /// Stalls of one channel's receiver during a long burst.
         stalled_receivers = 0, COUNT
-            => "scenes-stalled-receiver" x 2 "Situations in which the receiver of one channel is stalled during a long burst.";
-        /// Messages of the class that is stalled.
+            => "scenes-stalled-receiver" x 2 "Stalls of one channel's receiver during a long burst.";
+        /// Messages sent in the stalled class.
         behind = 26, 1..=10_000;
-        /// Messages of each other class.
+        /// Messages sent in each other class during a stall.
         beside = 20, 1..=10_000;
         /// Long bursts of one class, close together.
         floods = 0, COUNT => "floods" x 2 "Long bursts of messages of one class, close together.";
-        /// Messages of each.
+        /// Messages per long burst.
         flood = 160, 1..=100_000;
-        /// Time between two messages in microseconds.
+        /// Interval between messages during a stall or long burst, in microseconds.
         every_us = 100, TIME_US;
-        /// How long the stall lasts, in milliseconds.
+        /// Duration of a stall, in milliseconds.
         lasts_ms = 400, TIME_MS;
     }
 }

@@ -84,18 +84,18 @@ section! {
         successors = 0, 0..=15;
         /// Time between two maintenance passes of a member, in milliseconds.
         maintenance_ms = 60_000, 1..=86_400_000;
-        /// Hops that a message may take.
+        /// Maximum number of hops per message.
         hop_budget = 64, 1..=64;
-        /// How many of 1,000 bursts of the classes control and storage are requests that look for their end on the way.
+        /// Share of control and storage bursts that are lookups, whose final node is found by routing, per 1,000.
         searches_per_mille = 0, PER_MILLE;
         /// Nodes that join the ring only after the run has begun.
         outside = 0, COUNT
             => "late-joins" x 2 "Nodes that join the ring after the run has begun." with successors;
-        /// Times at which a member leaves the ring.
+        /// Number of times that a member leaves the ring.
         leaves = 0, COUNT => "leaves" x 3 "Nodes that leave the ring." with successors;
-        /// How many of 1,000 members that leave tell the others and hand over what they hold.
+        /// Share of leaving members that notify the others and hand off their mail, per 1,000.
         hand_off_per_mille = 500, PER_MILLE;
-        /// How long handing over takes, in milliseconds.
+        /// Duration of a hand-off, in milliseconds.
         hand_off_ms = 20, 0..=86_400_000;
         /// How long a node that left stays away, in milliseconds. It does not return after the faults have ended.
         away_ms = 600_000, TIME_MS;

@@ -132,7 +132,7 @@ impl StoreAct {
                 ("records-swapped", format!("{at} swaps its file name with the {with}"))
             }
             Self::Truncate { to_bytes, .. } => {
-                ("record-truncated", format!("{at} is cut to {to_bytes} bytes"))
+                ("record-truncated", format!("{at} is truncated to {to_bytes} bytes"))
             }
             Self::FlipBit { bit, .. } => ("record-bit-flipped", format!("bit {bit} of {at} is flipped")),
             Self::Unreadable { sector, .. } => {
@@ -144,9 +144,10 @@ impl StoreAct {
                 ("budget-lowered", format!("the budget of the store of {node} is lowered to {to} bytes"))
             }
             Self::Clear { .. } => ("stream-cleared", format!("an operator clears {at}")),
-            Self::WithoutCharge { .. } => {
-                ("record-without-charge", format!("{at} becomes one of an older build, without a charge"))
-            }
+            Self::WithoutCharge { .. } => (
+                "record-without-charge",
+                format!("{at} is replaced by a legacy record without a slot charge"),
+            ),
             Self::SharedSnapshot => {
                 let from = "gets a snapshot of all streams from an older build";
                 ("shared-snapshot", format!("the store of {node} {from}"))
@@ -177,7 +178,7 @@ impl StoreAct {
 }
 
 section! {
-    /// What operators do to stores, and damage to stored records. Each happens at another node.
+    /// Operator actions and damage to stored records. Each affects a different node.
     STORE Store store {
         /// Records that are removed while their markers stay.
         records_removed = 0, COUNT => "records-removed" x 2;
@@ -189,7 +190,7 @@ section! {
         upper_case = 0, COUNT => "upper-case" x 2;
         /// Pairs of records that swap their file names.
         records_swapped = 0, COUNT => "records-swapped" x 2;
-        /// Records that are cut short.
+        /// Records that are truncated.
         records_truncated = 0, COUNT => "records-truncated" x 2;
         /// Records with a flipped bit.
         bits_flipped = 0, COUNT => "bits-flipped" x 2;
@@ -207,11 +208,11 @@ section! {
         cleared_receivers = 0, COUNT => "cleared-receivers" x 2;
         /// Senders' records that an operator clears.
         cleared_senders = 0, COUNT => "cleared-senders" x 2;
-        /// Receivers' records written by an older build, which charged streams to nobody.
+        /// Receiver records in a legacy format without a slot charge.
         without_charge = 0, COUNT => "records-without-charge" x 2;
         /// Snapshots of all streams, written by an older build.
         shared_snapshots = 0, COUNT => "shared-snapshots" x 2;
-        /// How long a node is stopped for it, in microseconds.
+        /// Downtime of a node while its store is modified, in microseconds.
         stopped_us = 20_000, 1..=3_600_000_000;
     }
 }

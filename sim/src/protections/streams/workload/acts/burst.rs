@@ -106,7 +106,7 @@ impl Burst {
         }
         at.on_ring()?;
         let may_search = matches!(self.class, Class::Control | Class::Storage);
-        let what = "requests that look for their end are of class control or storage, not";
+        let what = "ring lookups must be of class control or storage, not";
         at.ensure(may_search || self.route != Route::Search, format_args!("{what} {}", self.class))?;
         at.by_ring(self.via)?;
         at.exists(self.to)
@@ -119,7 +119,7 @@ impl Burst {
         text.push_str(match self.route {
             Route::Links => "",
             Route::Ring => " over the ring",
-            Route::Search => " over the ring, as requests that look for their end",
+            Route::Search => " over the ring, as lookups",
             Route::OutOfBand => " out of band",
         });
         let each = if self.count > 1 { " each" } else { "" };

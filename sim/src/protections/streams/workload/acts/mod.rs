@@ -170,7 +170,7 @@ impl Act {
                 let frame =
                     format!("a recorded frame ({class}#{sequence} from {origin} to {destination}{copy})");
                 let lane = lane.map_or_else(String::new, |lane| format!(" on the {lane} lane"));
-                let under = if *readdressed { ", as if it were for that" } else { "" };
+                let under = if *readdressed { ", readdressed to that node" } else { "" };
                 format!("an attacker at {node} sends {frame} to {to} again{lane}{under}")
             }
             Self::Flood(flood) => flood.words(node),
