@@ -151,6 +151,7 @@ fn run_with(plan: &Plan, options: RunOptions, probe: Option<Probe>) -> Ran {
 }
 
 fn simulate(plan: Arc<Plan>, options: RunOptions, planted: Option<Planted>, probe: Option<Probe>) -> Ran {
+    groundhog_engine::identity::memo::enable_on_this_thread();
     let runtime = Runtime::new(plan.schedule_seed);
     let (stop, reached_us) = (Arc::clone(&options.stop), Arc::clone(&options.reached_us));
     let shared = World::begin(plan, runtime.handle(), options, planted, probe)?;

@@ -4,6 +4,9 @@
 //! that the caller brings, never drawn.
 
 pub mod delegation;
+#[cfg(feature = "signature-memo")]
+#[doc(hidden)]
+pub mod memo;
 pub mod signing;
 
 use crate::host::observe::Whose;

@@ -91,6 +91,8 @@ impl PublicKey {
     /// valid signature into another valid one.
     pub fn verifies(&self, crypto: Crypto, statement: &Statement, signature: &Signature) -> bool {
         match crypto {
+            #[cfg(feature = "signature-memo")]
+            Crypto::Ed25519 if super::memo::contains(self, statement, signature) => true,
             Crypto::Ed25519 => VerifyingKey::from_bytes(&self.0).is_ok_and(|key| {
                 key.verify_strict(statement.as_bytes(), &ed25519_dalek::Signature::from_bytes(&signature.0))
                     .is_ok()
@@ -139,7 +141,12 @@ impl KeyPair {
     /// Signs `statement`. The same statement gives the same signature each time.
     pub fn sign(&self, crypto: Crypto, statement: &Statement) -> Signature {
         match crypto {
-            Crypto::Ed25519 => Signature(self.signing.sign(statement.as_bytes()).to_bytes()),
+            Crypto::Ed25519 => {
+                let signature = Signature(self.signing.sign(statement.as_bytes()).to_bytes());
+                #[cfg(feature = "signature-memo")]
+                super::memo::insert(&self.public, statement, &signature);
+                signature
+            }
             Crypto::KeyedHash => keyed_hash(&self.public, statement),
         }
     }
