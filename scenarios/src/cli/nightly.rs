@@ -258,7 +258,10 @@ const SELF_TEST_PER_MILLE: u32 = 400;
 /// How long fresh seeds go on at most before somebody looks whether they broke an invariant.
 const LOOK_AFTER: Duration = Duration::from_secs(20);
 
-/// How long they go on at least, while there is time.
+/// By default, random settings take the first fifth of each round and fresh seeds the rest, so that an interrupted run has both.
+const ROUND: Duration = Duration::from_secs(300);
+
+/// The minimum length of a stretch of fresh seeds, while there is time.
 const LEAST_STRETCH: Duration = Duration::from_secs(1);
 
 /// What the self-test is called among the parts of a night.
@@ -288,7 +291,7 @@ impl Worker<'_> {
             progress.finish();
         }
         self.self_test(injected, jobs);
-        self.random_settings(jobs);
+        self.requested_random_runs(jobs);
         self.fresh_seeds(jobs);
         let write = || self.results.write_failing(&manner, self.monitor);
         self.until(self.part(1_000), &manner.stop, write);
@@ -356,15 +359,24 @@ impl Worker<'_> {
         (number > 0).then(failure)
     }
 
-    /// Runs with random settings. They take at most a fifth of the time left, or four fifths if their number was requested.
-    fn random_settings(&self, jobs: usize) {
-        let requested = self.arguments.random_runs.or(self.night.seeds.map(|_| 0));
-        let fifths = if requested.is_some() { 4 } else { 1 };
-        let now = Instant::now();
-        let deadline = now + self.part(1_000).saturating_duration_since(now) * fifths / 5;
+    /// Runs random settings until `deadline`, continuing after the runs that are done.
+    fn random_runs_until(&self, deadline: Instant, jobs: usize) {
+        let requested = self.random_runs_requested();
         let first_seed = self.night.first_seed;
         let phase = NightlyPhase { requested, first_seed, shard: self.arguments.shard, jobs, deadline };
         phase.run(self.results, self.monitor);
+    }
+
+    fn random_runs_requested(&self) -> Option<u64> {
+        self.arguments.random_runs.or(self.night.seeds.map(|_| 0))
+    }
+
+    /// A requested number of random runs precedes the fresh seeds and may take four fifths of the time left.
+    fn requested_random_runs(&self, jobs: usize) {
+        if self.random_runs_requested().is_some() {
+            let now = Instant::now();
+            self.random_runs_until(now + self.part(1_000).saturating_duration_since(now) * 4 / 5, jobs);
+        }
     }
 
     /// Fresh seeds of every scenario until the time is nearly over; what fails is cut down between two stretches of them.
@@ -391,7 +403,14 @@ impl Worker<'_> {
         if runs.peek().is_none() {
             shrink();
         }
+        let mut next_round = Instant::now();
         while runs.peek().is_some() && Instant::now() < end && !self.monitor.is_stopped() {
+            if self.random_runs_requested().is_none() && Instant::now() >= next_round {
+                let now = Instant::now();
+                let round = end.saturating_duration_since(now).min(ROUND);
+                next_round = now + round;
+                self.random_runs_until(now + round / 5, jobs);
+            }
             let left = end.saturating_duration_since(Instant::now());
             // Most of a short night is left for what its first seeds break. Where the seeds are counted all of them come first, so that
             // what is cut down does not depend on how fast they were.
