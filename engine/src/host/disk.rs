@@ -3,6 +3,8 @@
 //! Promise: an operation is named by what POSIX would call it, and by nothing else, so that the real and the simulated
 //! disk answer the same requests.
 
+pub use super::file::{FileRequest, OpenOptions};
+
 use bytes::Bytes;
 use std::borrow::Borrow;
 use std::fmt;

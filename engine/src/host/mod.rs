@@ -4,6 +4,7 @@
 //! [`Host`]. Engines draw no randomness: ids and keys are arguments.
 
 pub mod disk;
+mod file;
 pub mod memory;
 pub mod native;
 pub mod observe;
@@ -11,7 +12,9 @@ pub mod observe;
 pub(crate) mod test_machine;
 
 use crate::units::{MonotonicNs, WallMs};
-use disk::{DirectoryEntry, DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle};
+use disk::{
+    DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle, FileRequest,
+};
 use futures_util::future::BoxFuture;
 use observe::{CommitEvent, Reported};
 use std::ops::Deref;
@@ -54,6 +57,14 @@ pub trait Machine: Send + Sync + 'static {
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled>;
     /// One disk operation.
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>>;
+    /// Performs an operation that updates or reads part of a file. The default implementation refuses every request.
+    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
+        Box::pin(std::future::ready(Err(DiskError {
+            kind: DiskErrorKind::PermissionDenied,
+            operation: "use the unimplemented Machine::file_operation on",
+            path: request.path(|_| None),
+        })))
+    }
     /// Lets go of a handle. Has no durable effect and cannot fail.
     fn close(&self, file: FileHandle);
     /// Spends processor time; free on a real machine.

@@ -1,18 +1,23 @@
 //! Files in memory, and what a power failure leaves of them.
 
+use super::content::Content;
 use crate::host::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
+    FileRequest, OpenOptions,
 };
 use crate::locked;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-#[derive(Debug, Default)]
-struct Content {
-    bytes: Bytes,
-    flushed: Bytes,
+/// An open file or a directory lock. Access modes are not enforced.
+struct Handle {
+    path: DiskPath,
+    target: Named,
+    dsync: bool,
 }
+
+type Outcome = Result<DiskAnswer, DiskErrorKind>;
 
 /// What a name stands for. A file is the same one under whichever name.
 #[derive(Clone, Debug)]
@@ -23,7 +28,7 @@ enum Named {
 
 impl Named {
     fn file(bytes: Bytes) -> Self {
-        Self::File(Arc::new(Mutex::new(Content { flushed: bytes.clone(), bytes })))
+        Self::File(Arc::new(Mutex::new(Content::durable(bytes))))
     }
 }
 
@@ -46,7 +51,7 @@ pub(in crate::host) struct Disk {
     /// Names that changed since their directory was flushed, and what each stood for then.
     unflushed: BTreeMap<DiskPath, Option<Named>>,
     locked: BTreeSet<DiskPath>,
-    handles: BTreeMap<u64, (DiskPath, Named)>,
+    handles: BTreeMap<u64, Handle>,
     last_handle: u64,
     /// Operations to fail, each once.
     pub failures: Vec<Failure>,
@@ -56,32 +61,51 @@ impl Disk {
     /// Does one operation, or fails it.
     pub fn perform(&mut self, request: DiskRequest) -> Result<DiskAnswer, DiskError> {
         let (verb, path) = self.describe(&request);
+        self.attempt(verb, path, |disk| disk.effect(request))
+    }
+
+    /// Like [`Self::perform`], for a [`FileRequest`].
+    pub fn perform_file(&mut self, request: FileRequest) -> Result<DiskAnswer, DiskError> {
+        let path = request.path(|file| self.path_of(file));
+        self.attempt(request.id(), path, |disk| disk.file_effect(request))
+    }
+
+    fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
+        self.handles.get(&file.0).map(|handle| handle.path.clone())
+    }
+
+    /// Applies `effect` unless an injected failure prevents it.
+    fn attempt(
+        &mut self,
+        verb: &'static str,
+        path: DiskPath,
+        effect: impl FnOnce(&mut Self) -> Outcome,
+    ) -> Result<DiskAnswer, DiskError> {
         let strikes = |failure: &Failure| failure.verb == verb && (failure.strikes)(&path);
         let failure = self.failures.iter().position(strikes);
         let error = |kind| Err(DiskError { kind, operation: verb, path: path.clone() });
         if let Some(at) = failure {
             let Failure { kind, after_effect, .. } = self.failures.remove(at);
             if after_effect {
-                self.effect(request).expect("the effect itself succeeds");
+                effect(self).expect("the effect itself succeeds");
             }
             return error(kind);
         }
-        self.effect(request).or_else(error)
+        effect(self).or_else(error)
     }
 
     /// What an operation does, and to which path.
     pub fn describe(&self, request: &DiskRequest) -> (&'static str, DiskPath) {
-        let opened = |file: FileHandle| self.handles.get(&file.0).map(|(path, _)| path.clone());
         let path = match request {
             DiskRequest::Rename { to, .. } => to.clone(),
-            other => other.path(opened),
+            other => other.path(|file| self.path_of(file)),
         };
         (request.id(), path)
     }
 
     /// Lets go of a handle.
     pub fn close(&mut self, file: FileHandle) {
-        if let Some((path, _)) = self.handles.remove(&file.0) {
+        if let Some(Handle { path, .. }) = self.handles.remove(&file.0) {
             self.locked.remove(&path);
         }
     }
@@ -104,8 +128,7 @@ impl Disk {
                 continue;
             }
             if let Named::File(file) = &named {
-                let mut file = locked(file);
-                file.bytes = file.flushed.clone();
+                locked(file).lose_power();
             }
             self.names.insert(path, named);
         }
@@ -158,42 +181,80 @@ impl Disk {
         self.is_directory(path).then_some(()).ok_or(DiskErrorKind::NotFound)
     }
 
-    fn handle(&mut self, path: DiskPath, named: Named) -> DiskAnswer {
+    fn handle(&mut self, path: DiskPath, target: Named, dsync: bool) -> DiskAnswer {
         self.last_handle += 1;
-        self.handles.insert(self.last_handle, (path, named));
+        self.handles.insert(self.last_handle, Handle { path, target, dsync });
         DiskAnswer::File(FileHandle(self.last_handle))
     }
 
     fn with<T>(&self, file: FileHandle, act: impl FnOnce(&mut Content) -> T) -> Result<T, DiskErrorKind> {
         match self.handles.get(&file.0) {
-            Some((_, Named::File(file))) => Ok(act(&mut locked(file))),
+            Some(Handle { target: Named::File(file), .. }) => Ok(act(&mut locked(file))),
             _ => Err(DiskErrorKind::BadHandle),
         }
     }
 
-    fn effect(&mut self, request: DiskRequest) -> Result<DiskAnswer, DiskErrorKind> {
-        match request {
-            DiskRequest::Create { path } => {
+    fn open_with(&mut self, path: DiskPath, options: OpenOptions) -> Outcome {
+        let file = match self.names.get(&path) {
+            found if options.create_new && (found.is_some() || self.is_directory(&path)) => {
+                return Err(DiskErrorKind::AlreadyExists);
+            }
+            Some(file @ Named::File(content)) => {
+                if options.truncate {
+                    locked(content).set_len(0)?;
+                }
+                file.clone()
+            }
+            _ if self.is_directory(&path) => return Err(DiskErrorKind::WrongKind),
+            _ if !options.may_create() => return Err(DiskErrorKind::NotFound),
+            _ => {
                 self.directory(&path.parent().expect("a file has a directory"))?;
                 let file = Named::file(Bytes::new());
                 self.rename(path.clone(), Some(file.clone()));
-                return Ok(self.handle(path, file));
+                file
+            }
+        };
+        Ok(self.handle(path, file, options.dsync))
+    }
+
+    fn write(&self, file: FileHandle, offset: u64, bytes: Bytes) -> Result<(), DiskErrorKind> {
+        let dsync = self.handles.get(&file.0).is_some_and(|handle| handle.dsync);
+        self.with(file, |content| content.write(offset, bytes, dsync))?
+    }
+
+    fn file_effect(&mut self, request: FileRequest) -> Outcome {
+        match request {
+            FileRequest::OpenWith { path, options } => self.open_with(path, options),
+            FileRequest::Append { file, bytes } => {
+                self.write(file, self.with(file, |content| content.len())?, bytes)?;
+                self.effect(DiskRequest::Length { file })
+            }
+            FileRequest::ReadAt { file, offset, length } => {
+                self.with(file, |content| DiskAnswer::Bytes(content.read_at(offset, length)))
+            }
+            FileRequest::SetLen { file, length } => {
+                self.with(file, |content| content.set_len(length))?.map(|()| DiskAnswer::Done)
+            }
+            FileRequest::FlushData { file } => self.effect(DiskRequest::Flush { file }),
+        }
+    }
+
+    fn effect(&mut self, request: DiskRequest) -> Outcome {
+        match request {
+            DiskRequest::Create { path } => {
+                return self.open_with(path, OpenOptions::new().create(true).truncate(true));
             }
             DiskRequest::Open { path } => match self.names.get(&path).cloned() {
-                Some(file @ Named::File(_)) => return Ok(self.handle(path, file)),
+                Some(file @ Named::File(_)) => return Ok(self.handle(path, file, false)),
                 _ => return Err(DiskErrorKind::NotFound),
             },
-            DiskRequest::Write { file, offset, bytes } => {
-                self.with(file, |content| content.write(offset, bytes))?;
-            }
-            DiskRequest::Flush { file } => {
-                self.with(file, |content| content.flushed = content.bytes.clone())?
-            }
+            DiskRequest::Write { file, offset, bytes } => self.write(file, offset, bytes)?,
+            DiskRequest::Flush { file } => self.with(file, Content::flush)?,
             DiskRequest::Read { file } => {
                 return self.with(file, |content| DiskAnswer::Bytes(content.bytes.clone()));
             }
             DiskRequest::Length { file } => {
-                return self.with(file, |content| DiskAnswer::Length(content.bytes.len() as u64));
+                return self.with(file, |content| DiskAnswer::Length(content.len()));
             }
             DiskRequest::Rename { from, to } => {
                 let named = self.names.get(&from).cloned().ok_or(DiskErrorKind::NotFound)?;
@@ -221,7 +282,7 @@ impl Disk {
                 if !self.locked.insert(path.clone()) {
                     return Err(DiskErrorKind::Locked);
                 }
-                return Ok(self.handle(path, Named::Directory));
+                return Ok(self.handle(path, Named::Directory, false));
             }
             DiskRequest::RemoveDirectory { path } => {
                 self.directory(&path)?;
@@ -233,20 +294,6 @@ impl Disk {
             }
         }
         Ok(DiskAnswer::Done)
-    }
-}
-
-impl Content {
-    fn write(&mut self, offset: u64, bytes: Bytes) {
-        let from = usize::try_from(offset).expect("a file in memory is no larger than memory");
-        if from == 0 && bytes.len() >= self.bytes.len() {
-            self.bytes = bytes;
-            return;
-        }
-        let mut all = self.bytes.to_vec();
-        all.resize(all.len().max(from + bytes.len()), 0);
-        all[from..from + bytes.len()].copy_from_slice(&bytes);
-        self.bytes = all.into();
     }
 }
 

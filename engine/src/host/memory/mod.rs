@@ -3,11 +3,12 @@
 //! Promise: the same calls give the same run. Everything that is due happens in its order, and everything that can go on
 //! without time passing has gone on before time passes.
 
+mod content;
 pub(super) mod disk;
 #[cfg(test)]
 mod tests;
 
-use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle};
+use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle, FileRequest};
 use super::{Host, Machine, Unscheduled};
 use crate::locked;
 use crate::units::{MonotonicNs, WallMs};
@@ -194,6 +195,10 @@ impl Machine for MemoryMachine {
 
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         Box::pin(std::future::ready(locked(&self.state).disk.perform(request)))
+    }
+
+    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
+        Box::pin(std::future::ready(locked(&self.state).disk.perform_file(request)))
     }
 
     fn close(&self, file: FileHandle) {

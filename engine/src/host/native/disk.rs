@@ -2,6 +2,7 @@
 
 use super::super::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
+    FileRequest, OpenOptions,
 };
 use super::lock::{self, LOCK_FILE};
 use crate::locked;
@@ -10,18 +11,20 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// `ENFILE` and `EMFILE`. They have no [`ErrorKind`], and the same numbers on Linux, macOS and the BSDs.
-const TOO_MANY_OPEN_FILES: [i32; 2] = [23, 24];
+/// These errors have no [`ErrorKind`].
+const TOO_MANY_OPEN_FILES: [i32; 2] = [libc::ENFILE, libc::EMFILE];
 
 /// The real disk below one directory, and its open files.
 #[derive(Debug)]
 pub(super) struct Files {
     base: PathBuf,
     open: Mutex<Handles>,
+    /// Serializes appends, striped by inode. `O_APPEND` would also redirect the handle's positional writes on Linux.
+    append_locks: [Mutex<()>; 32],
     /// Whether nothing may be created, not even a lock's file.
     only_looks: bool,
 }
@@ -73,7 +76,7 @@ fn up_to_mount_point(base: &Path, device: impl Fn(&Path) -> io::Result<u64>) -> 
 impl Files {
     /// For whoever `only_looks` a lock is asked for, and its file never made.
     pub(super) fn new(base: &Path, only_looks: bool) -> Self {
-        Self { base: base.to_owned(), open: Mutex::default(), only_looks }
+        Self { base: base.to_owned(), open: Mutex::default(), append_locks: Default::default(), only_looks }
     }
 
     pub(super) fn close(&self, handle: FileHandle) {
@@ -83,8 +86,45 @@ impl Files {
 
     pub(super) fn perform(&self, request: DiskRequest) -> Result<DiskAnswer, DiskError> {
         let operation = request.id();
-        let path = request.path(|file| locked(&self.open).files.get(&file.0).map(|open| open.path.clone()));
+        let path = request.path(|file| self.path_of(file));
         self.answer(request).map_err(|kind| DiskError { kind, operation, path })
+    }
+
+    pub(super) fn perform_file(&self, request: &FileRequest) -> Result<DiskAnswer, DiskError> {
+        let path = request.path(|file| self.path_of(file));
+        self.answer_file(request).map_err(|kind| DiskError { kind, operation: request.id(), path })
+    }
+
+    fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
+        locked(&self.open).files.get(&file.0).map(|open| open.path.clone())
+    }
+
+    fn answer_file(&self, request: &FileRequest) -> Result<DiskAnswer, DiskErrorKind> {
+        let answer = match request {
+            FileRequest::OpenWith { .. } if self.only_looks => return Err(DiskErrorKind::ReadOnly),
+            FileRequest::OpenWith { path, options } => {
+                open_with(&self.real(path), *options).map(|file| self.opened(file, path.clone()))
+            }
+            FileRequest::Append { file, bytes } => {
+                self.append(&*self.file(*file)?, bytes).map(DiskAnswer::Length)
+            }
+            FileRequest::ReadAt { file, offset, length } => {
+                read_at(&*self.file(*file)?, *offset, *length).map(DiskAnswer::Bytes)
+            }
+            FileRequest::SetLen { file, length } => {
+                self.file(*file)?.set_len(*length).map(|()| DiskAnswer::Done)
+            }
+            FileRequest::FlushData { file } => self.file(*file)?.sync_data().map(|()| DiskAnswer::Done),
+        };
+        Ok(answer?)
+    }
+
+    fn append(&self, file: &File, bytes: &[u8]) -> io::Result<u64> {
+        let stripe = file.metadata()?.ino() as usize % self.append_locks.len();
+        let _guard = locked(&self.append_locks[stripe]);
+        let end = file.metadata()?.len();
+        file.write_all_at(bytes, end)?;
+        Ok(end + bytes.len() as u64)
     }
 
     fn answer(&self, request: DiskRequest) -> Result<DiskAnswer, DiskErrorKind> {
@@ -183,6 +223,39 @@ impl Files {
 fn open_file(path: &Path) -> io::Result<File> {
     let kind = fs::metadata(path)?.file_type();
     if kind.is_file() || kind.is_dir() { File::open(path) } else { Err(ErrorKind::IsADirectory.into()) }
+}
+
+fn open_with(path: &Path, options: OpenOptions) -> io::Result<File> {
+    if !options.create_new && fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
+        return Err(ErrorKind::IsADirectory.into());
+    }
+    File::options()
+        .read(true)
+        .write(true)
+        .create(options.create)
+        .create_new(options.create_new)
+        .truncate(options.truncate)
+        .custom_flags(if options.dsync { libc::O_DSYNC } else { 0 })
+        .open(path)
+}
+
+fn read_at(file: &File, offset: u64, length: usize) -> io::Result<Bytes> {
+    let end = file.metadata()?.len();
+    let offset = offset.min(end);
+    let mut bytes = vec![0; (end - offset).min(length as u64) as usize];
+    let mut filled = 0;
+    // Even an empty read goes to the kernel, which checks that the handle is readable.
+    loop {
+        match file.read_at(&mut bytes[filled..], offset + filled as u64) {
+            Ok(count) if count == 0 || filled + count == bytes.len() => {
+                bytes.truncate(filled + count);
+                return Ok(bytes.into());
+            }
+            Ok(count) => filled += count,
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
 }
 
 fn read(mut file: &File) -> io::Result<Bytes> {

@@ -7,7 +7,7 @@
 mod disk;
 mod lock;
 
-use super::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle};
+use super::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle, FileRequest};
 use super::observe::CommitEvent;
 use super::{Host, Machine, Unscheduled};
 use crate::units::{MonotonicNs, WallMs};
@@ -84,6 +84,23 @@ impl NativeMachine {
     pub fn shutdown(&self) {
         self.going_down.store(true, Ordering::SeqCst);
     }
+
+    /// Runs a disk operation on the blocking pool, starting at the first poll.
+    fn blocking<T: Send + 'static>(
+        &self,
+        operation: impl FnOnce(&Files) -> T + Send + 'static,
+    ) -> BoxFuture<'static, T> {
+        let runtime = self.runtime.clone();
+        let files = Arc::clone(&self.files);
+        Box::pin(async move {
+            match runtime.spawn_blocking(move || operation(&files)).await {
+                Ok(answer) => answer,
+                Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+                // The runtime has shut down, so the operation never completes.
+                Err(_) => std::future::pending().await,
+            }
+        })
+    }
 }
 
 impl Machine for NativeMachine {
@@ -111,15 +128,11 @@ impl Machine for NativeMachine {
     }
 
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        let (runtime, files) = (self.runtime.clone(), Arc::clone(&self.files));
-        Box::pin(async move {
-            match runtime.spawn_blocking(move || files.perform(request)).await {
-                Ok(answer) => answer,
-                Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-                // The runtime is gone, and with it this life: its operations have no answer.
-                Err(_) => std::future::pending().await,
-            }
-        })
+        self.blocking(move |files| files.perform(request))
+    }
+
+    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
+        self.blocking(move |files| files.perform_file(&request))
     }
 
     fn close(&self, file: FileHandle) {
