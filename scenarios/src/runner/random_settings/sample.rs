@@ -5,6 +5,7 @@
 
 use crate::support::scenario_file::{Setting, conflict};
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
+use groundhog_sim::protection::Vocabulary;
 
 /// The most sections that one run changes, and the most keys in each.
 const MAX_SECTIONS: u64 = 4;
@@ -34,7 +35,7 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     settings.push(setting("nodes", scenario.nodes));
     settings.push(setting("crypto", "keyed-hash"));
     let budget = work(&generate(&scenario, seed)).saturating_add(MAX_ADDED_WORK);
-    for key in keys(base, &mut dice) {
+    for key in keys(base.protection.vocabulary(), &mut dice) {
         let original: i64 = scenario.roll(key, &mut dice);
         let target = value(key, original, &mut dice);
         let mut accepted = None;
@@ -66,13 +67,15 @@ fn setting(key: &str, value: impl ToString) -> Setting {
 }
 
 /// A few keys from each of a few sections. Keys of one section tend to interact, such as a fault and its duration.
-fn keys(scenario: &Scenario, dice: &mut Dice) -> Vec<&'static Key> {
-    let vocabulary = scenario.protection.vocabulary();
+fn keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
     let mut chosen: Vec<&'static Key> = Vec::new();
     for _ in 0..dice.between(1, MAX_SECTIONS) {
         let Some(section) = dice.pick(&vocabulary.sections) else { break };
+        // `section.keys` lacks the keys of the disk model.
+        let in_section = |key: &&Key| key.path.split('.').next() == Some(section.name);
+        let candidates: Vec<_> = vocabulary.keys().filter(in_section).collect();
         for _ in 0..dice.between(1, MAX_KEYS_PER_SECTION) {
-            let Some(&key) = dice.pick(section.keys) else { break };
+            let Some(&key) = dice.pick(&candidates) else { break };
             let enabling = key.kind.as_ref().and_then(|kind| dice.pick(kind.with));
             let enabling = vocabulary.keys().find(|other| Some(&other.path) == enabling);
             for key in enabling.into_iter().chain([key]) {
@@ -147,6 +150,19 @@ fn work(plan: &Plan) -> u64 {
 mod tests {
     use super::*;
     use groundhog_sim::protection;
+
+    #[test]
+    fn every_key_is_chosen() {
+        let mut dice = Dice::new(0, "test", 0);
+        for protection in protection::all() {
+            let vocabulary = protection.vocabulary();
+            let chosen: Vec<_> =
+                (0..2_000).flat_map(|_| keys(vocabulary, &mut dice)).map(|key| key.path).collect();
+            for key in vocabulary.keys() {
+                assert!(chosen.contains(&key.path), "{}", key.path);
+            }
+        }
+    }
 
     #[test]
     fn every_key_reaches_both_ends_of_its_range_and_never_leaves_it() {
