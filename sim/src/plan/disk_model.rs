@@ -1,4 +1,4 @@
-//! The optional part of a disk's timing: queues, merged flushes, latency percentiles and per-operation costs.
+//! The optional part of the disk model: queues, merged flushes, latencies, garbage in appends and page eviction.
 //!
 //! A zero disables a setting. With all of them zero, timing depends on [`DiskLatency`] alone and the plan omits the model.
 
@@ -24,6 +24,26 @@ pub(crate) struct DiskModel {
     pub flush: Percentiles,
     #[serde(skip_serializing_if = "is_usual")]
     pub flush_directory: Percentiles,
+    #[serde(skip_serializing_if = "is_usual")]
+    pub garbage_appends: bool,
+    #[serde(skip_serializing_if = "is_usual")]
+    pub evict_failed_pages: Eviction,
+}
+
+/// When the pages of a failed flush leave the page cache.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Eviction {
+    #[default]
+    Never,
+    AtRestart,
+    Immediately,
+}
+
+impl Eviction {
+    /// Indexed by the value of the scenario key, like [`Self::NAMES`].
+    pub const ALL: [Self; 3] = [Self::Never, Self::AtRestart, Self::Immediately];
+    pub const NAMES: &[&str] = &["never", "at-restart", "immediately"];
 }
 
 impl DiskModel {

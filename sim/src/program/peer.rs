@@ -118,6 +118,11 @@ impl Peer {
         self.0.host()
     }
 
+    /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back into the node.
+    pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
+        self.0.inspect_disk(inspect)
+    }
+
     /// The configuration of every node, drawn from the program's own keys.
     ///
     /// # Panics

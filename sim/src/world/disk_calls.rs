@@ -6,14 +6,13 @@
 
 use super::World;
 use super::completions::SlotKey;
-use super::disk::{Choice, Disk, PowerLossReport};
+use super::disk::{Choice, Disk, PowerLossReport, Request};
 use super::faults::DiskEffect;
 use super::timeline::Due;
 use crate::draw::{Draws, Identity, Purpose};
 use crate::ledger::event::Event;
 use crate::plan::{DiskFault, DiskOperation, Fault, FaultKind, Phase, Survivors};
 use crate::units::{FaultId, Life, NodeId};
-use groundhog_engine::host::disk::DiskRequest;
 
 /// One operation under way.
 #[derive(Debug)]
@@ -21,7 +20,9 @@ pub struct DiskCallMeta {
     pub(super) node: NodeId,
     pub(super) life: Life,
     pub(super) number: u64,
-    pub(super) request: DiskRequest,
+    pub(super) request: Request,
+    /// It writes through an `O_DSYNC` handle.
+    pub(super) dsync: bool,
     /// The engine no longer waits; the operation happens all the same.
     abandoned: bool,
     /// It waits in a queue, so its completion is not scheduled yet.
@@ -41,7 +42,7 @@ impl DiskCallMeta {
 
 impl World {
     /// Begins an operation; `None` when the life is over.
-    pub(super) fn submit_disk(&mut self, node: NodeId, life: Life, request: DiskRequest) -> Option<SlotKey> {
+    pub(super) fn submit_disk(&mut self, node: NodeId, life: Life, request: Request) -> Option<SlotKey> {
         if !self.is_alive(node, life) {
             return None;
         }
@@ -52,6 +53,7 @@ impl World {
             node,
             life,
             number,
+            dsync: self.disks[node.index()].is_dsync(&request),
             request,
             abandoned: false,
             queued: false,
@@ -109,22 +111,20 @@ impl World {
 
     /// An operation's time has come.
     pub(super) fn complete_disk(&mut self, key: SlotKey) {
-        let Some(&mut DiskCallMeta { node, strike, ref request, .. }) = self.disk_answers.waiting(key) else {
-            return;
-        };
-        let operation = DiskOperation::from(request);
-        self.advance_disk_queue(node, operation, key);
+        let Some(call) = self.disk_answers.waiting(key) else { return };
+        let DiskCallMeta { node, strike, .. } = *call;
+        let operation = call.request.operation();
+        let queued_as = call.queued_as();
+        self.advance_disk_queue(node, queued_as, key);
         if self.is_struck(key, strike, Phase::Partly) {
             return;
         }
         let meta = self.disk_answers.meta(key).expect("the slot is open");
         let (life, number, fault) = (meta.life, meta.number, meta.effect.fault.as_ref());
-        let answer = self.disks[node.index()].apply(&meta.request, fault);
+        let answer = self.disks[node.index()].execute(&meta.request, fault);
         let (abandoned, injected) = (meta.abandoned, fault.is_some());
-        let bytes = match &meta.request {
-            DiskRequest::Write { bytes, .. } => u32::try_from(bytes.len()).expect("a write is below 4 GiB"),
-            _ => 0,
-        };
+        let bytes = meta.request.payload().map_or(0, |(_, bytes)| bytes.len());
+        let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
         let error = answer.as_ref().err().map(|error| error.kind);
         if self.is_struck(key, strike, Phase::After) {
             return;
@@ -168,7 +168,7 @@ impl World {
             let Some(meta) = self.disk_answers.meta(key) else { continue };
             meta.effect.stuck = None;
             if fails {
-                let fault = match DiskOperation::from(&meta.request) {
+                let fault = match meta.queued_as() {
                     DiskOperation::Flush => DiskFault::FailedFlush,
                     DiskOperation::FlushDirectory => DiskFault::FailedDirectoryFlush { read_only: false },
                     _ => DiskFault::Error,
@@ -242,8 +242,8 @@ impl Survival {
     }
 
     /// The operation that the death strikes in its middle.
-    fn cut_short(&mut self, disk: &mut Disk, request: &DiskRequest) {
-        disk.apply_partly(request, &mut self.ask(Purpose::DiskPartly, disk.partly_choices(request)));
+    fn cut_short(&mut self, disk: &mut Disk, request: &Request) {
+        disk.interrupt(request, &mut self.ask(Purpose::DiskPartly, disk.interruption_choices(request)));
     }
 
     /// Another operation, under way when the life ends. Nobody is left to be answered.
@@ -254,7 +254,7 @@ impl Survival {
         match call.identity(self.seed).draw(Purpose::DiskUnderWay).below(3) {
             0 => {}
             1 => self.cut_short(disk, &call.request),
-            _ => drop(disk.apply(&call.request, call.effect.fault.as_ref())),
+            _ => drop(disk.execute(&call.request, call.effect.fault.as_ref())),
         }
     }
 
@@ -289,7 +289,7 @@ mod tests {
     use crate::plan::Crypto;
     use crate::protections::streams::workload::yardstick;
     use crate::world::{DATA_DIRECTORY, new_disk};
-    use groundhog_engine::host::disk::{DiskAnswer, DiskPath};
+    use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
 
     #[test]
     fn a_file_takes_as_long_to_read_as_to_write() {
@@ -312,7 +312,8 @@ mod tests {
                 node,
                 life,
                 number: 0,
-                request,
+                dsync: false,
+                request: Request::Basic(request),
                 abandoned: false,
                 queued: false,
                 effect,

@@ -5,14 +5,14 @@
 
 use super::World;
 use super::completions::SlotKey;
-use super::disk::Disk;
+use super::disk::{Disk, Request};
 use super::disk_calls::DiskCallMeta;
 use super::timeline::Due;
 use crate::draw::Purpose;
 use crate::plan::disk_model::{DiskModel, QUANTILES};
 use crate::plan::{DiskOperation, Plan};
 use crate::units::NodeId;
-use groundhog_engine::host::disk::DiskRequest;
+use groundhog_engine::host::disk::{DiskRequest, FileRequest};
 use std::collections::VecDeque;
 
 /// The queues of one node's disk.
@@ -59,7 +59,7 @@ impl World {
     /// Starts to serve a call, or queues it if the disk is busy.
     pub(super) fn schedule_disk_call(&mut self, key: SlotKey) {
         let call = self.disk_answers.meta(key).expect("the slot is open");
-        let operation = DiskOperation::from(&call.request);
+        let operation = call.queued_as();
         let depth = match self.plan.disk_model() {
             Some(model) if is_flush(operation) => model.concurrent_flushes(),
             Some(model) => model.queue_depth,
@@ -105,33 +105,55 @@ impl World {
 }
 
 impl DiskCallMeta {
+    /// The class that selects the queue and the latency. An `O_DSYNC` write waits like a flush.
+    pub(super) fn queued_as(&self) -> DiskOperation {
+        if self.dsync { DiskOperation::Flush } else { self.request.operation() }
+    }
+
+    /// The number of bytes transferred, if this is a read or a write.
+    fn transferred_bytes(&self, disk: &Disk) -> Option<u64> {
+        let file_length = |file| disk.length(file).unwrap_or(0);
+        match self.request {
+            Request::Basic(DiskRequest::Read { file }) => Some(file_length(file)),
+            Request::File(FileRequest::ReadAt { file, offset, length }) => {
+                Some(file_length(file).saturating_sub(offset).min(length as u64))
+            }
+            _ => self.request.payload().map(|(_, bytes)| bytes.len() as u64),
+        }
+    }
+
     /// The service time, without faults or queueing.
     pub(super) fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
         let latency = &plan.profile.disk_latency;
         let disabled = DiskModel::default();
         let model = plan.disk_model().unwrap_or(&disabled);
-        let transfer_ns = |bytes: u64| latency.transfer_ns * bytes.div_ceil(4096).max(1);
-        let base_ns = match &self.request {
-            DiskRequest::Write { bytes, .. } => transfer_ns(bytes.len() as u64),
-            DiskRequest::Read { file } => transfer_ns(disk.length(*file).unwrap_or(0)),
-            DiskRequest::Flush { .. } => latency.flush_ns,
-            DiskRequest::FlushDirectory { .. } => latency.flush_directory_ns,
-            DiskRequest::Create { .. } if model.create_ns > 0 => model.create_ns,
-            DiskRequest::Rename { to, .. } if model.replace_ns > 0 && disk.inode_at(to).is_some() => {
+        let transfer_ns =
+            self.transferred_bytes(disk).map(|bytes| latency.transfer_ns * bytes.div_ceil(4096).max(1));
+        let operation = self.queued_as();
+        let fixed_ns = match (operation, &self.request) {
+            (DiskOperation::Flush, _) => latency.flush_ns,
+            (DiskOperation::FlushDirectory, _) => latency.flush_directory_ns,
+            (DiskOperation::Create, _) if model.create_ns > 0 => model.create_ns,
+            (_, Request::Basic(DiskRequest::Rename { to, .. }))
+                if model.replace_ns > 0 && disk.inode_at(to).is_some() =>
+            {
                 model.replace_ns
             }
-            DiskRequest::Rename { .. } if model.rename_ns > 0 => model.rename_ns,
+            (DiskOperation::Rename, _) if model.rename_ns > 0 => model.rename_ns,
+            _ if transfer_ns.is_some() => 0,
             _ => latency.metadata_ns,
         };
-        let percentiles = match &self.request {
-            DiskRequest::Flush { .. } => Some(&model.flush),
-            DiskRequest::FlushDirectory { .. } => Some(&model.flush_directory),
+        let transfer_ns = transfer_ns.unwrap_or(0);
+        let percentiles = match operation {
+            DiskOperation::Flush => Some(&model.flush),
+            DiskOperation::FlushDirectory => Some(&model.flush_directory),
             _ => None,
         };
         let draw = self.identity(plan.seed).draw(Purpose::DiskLatency);
         if let Some(percentiles) = percentiles.filter(|percentiles| percentiles.highest_ns().is_some()) {
-            return percentiles.latency_ns(base_ns, draw.between(0, QUANTILES));
+            return transfer_ns + percentiles.latency_ns(fixed_ns, draw.between(0, QUANTILES));
         }
+        let base_ns = fixed_ns + transfer_ns;
         let span = u128::from(base_ns) * u128::from(latency.jitter_per_mille) / 1_000;
         let span = u64::try_from(span).expect("a latency in nanoseconds is below 2^64");
         base_ns + draw.below(span + 1)

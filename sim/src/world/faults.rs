@@ -11,7 +11,7 @@ use super::lifecycle::Status;
 use super::timeline::Due;
 use crate::draw::Purpose;
 use crate::ledger::event::Event;
-use crate::plan::{Death, DiskFault, DiskOperation, Fault, FaultKind, Phase, Plan, Table, When};
+use crate::plan::{Death, DiskFault, Fault, FaultKind, Phase, Plan, Table, When};
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::{Roles, Step};
 use std::collections::{BTreeMap, BTreeSet};
@@ -121,15 +121,13 @@ impl World {
 
     /// The disk's faults strike one operation; those that it uses up end.
     pub(super) fn strike_disk_call(&mut self, call: &mut DiskCallMeta) {
-        let (node, life, operation) = (call.node, call.life, DiskOperation::from(&call.request));
+        let DiskCallMeta { node, life, dsync, .. } = *call;
         let (mut writes_back, mut spent) = (false, Vec::new());
         for on in &mut self.faults.disks[node.index()] {
             let FaultKind::Disk { fault, operations, .. } = &self.plan.faults[on.index].kind else {
                 unreachable!("only a fault of a disk is on there");
             };
-            let strikes =
-                fault.strikes(operation) && (operations.is_empty() || operations.contains(&operation));
-            if !strikes || on.left == Some(0) {
+            if !call.request.is_affected_by(*fault, operations, dsync) || on.left == Some(0) {
                 continue;
             }
             if on.skip > 0 {

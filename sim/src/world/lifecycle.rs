@@ -63,6 +63,11 @@ impl Node {
         &self.host
     }
 
+    /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back into the node.
+    pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
+        self.shared().with(|world| inspect(&world.disks[self.id().index()]))
+    }
+
     /// The world that it lives in.
     pub const fn shared(&self) -> &Shared {
         &self.machine.shared

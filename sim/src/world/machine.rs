@@ -4,6 +4,7 @@
 //! nothing it waits for completes.
 
 use super::completions::SlotKey;
+use super::disk::Request;
 use super::processor::cost_ns;
 use super::tasks::{LifeState, Polled, ReadyTasks};
 use super::{Shared, World};
@@ -12,7 +13,7 @@ use crate::ledger::actor::Task;
 use crate::ledger::event::Event;
 use crate::units::{Life, NodeId};
 use futures_util::future::BoxFuture;
-use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle};
+use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle, FileRequest};
 use groundhog_engine::host::observe::{CommitEvent, Reported};
 use groundhog_engine::host::{Machine, Unscheduled, Work};
 use groundhog_engine::units::{MonotonicNs, WallMs};
@@ -43,6 +44,18 @@ impl SimMachine {
     pub(super) fn alive<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
         self.shared.try_with(|world| world.is_alive(self.node, self.life).then(|| act(world))).flatten()
     }
+
+    fn submit(&self, request: Request) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
+        let (node, life) = (self.node, self.life);
+        // Once begun, the operation happens whether or not anybody waits for it.
+        Box::pin(Wait {
+            shared: self.shared.clone(),
+            begin: Some(move |world: &mut World| world.submit_disk(node, life, request)),
+            key: None,
+            take: |world, key, waker| world.disk_answers.take_or_wait(key, waker),
+            abandon: World::abandon_disk,
+        })
+    }
 }
 
 impl Machine for SimMachine {
@@ -68,15 +81,11 @@ impl Machine for SimMachine {
     }
 
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        let (node, life) = (self.node, self.life);
-        // Once begun, the operation happens whether or not anybody waits for it.
-        Box::pin(Wait {
-            shared: self.shared.clone(),
-            begin: Some(move |world: &mut World| world.submit_disk(node, life, request)),
-            key: None,
-            take: |world, key, waker| world.disk_answers.take_or_wait(key, waker),
-            abandon: World::abandon_disk,
-        })
+        self.submit(Request::Basic(request))
+    }
+
+    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
+        self.submit(Request::File(request))
     }
 
     fn close(&self, file: FileHandle) {

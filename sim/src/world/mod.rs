@@ -357,6 +357,9 @@ fn new_disk(plan: &Plan, store_root: &DiskPath) -> Disk {
         tag: |bytes| frame::check(bytes).ok().map(|header| header.generation.0),
     });
     disk.count_files(store_root.clone(), |name| matches!(FileName::parse(name), FileName::Record(_)));
+    if let Some(model) = plan.disk_model() {
+        disk.set_model(model, plan.seed);
+    }
     if plan.profile.disk_ignores_case {
         disk.ignore_case();
     }

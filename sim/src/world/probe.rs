@@ -5,14 +5,14 @@
 
 use super::World;
 use super::completions::SlotKey;
-use super::disk::{Ends, Images, State, Unread, changes_the_disk};
+use super::disk::{Ends, Images, Request, State, Unread};
 use super::disk_calls::Survival;
 use super::lifecycle::Status;
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
 use crate::plan::{Death, FaultKind, Phase, Survivors, When};
 use crate::units::{FaultId, Life, NodeId, SimTime};
-use groundhog_engine::host::disk::{DiskPath, DiskRequest};
+use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::store::name::FileName;
 use sha2::{Digest, Sha256};
@@ -167,7 +167,7 @@ impl World {
         let Some(prober) = self.prober.as_mut().filter(|prober| prober.life.is_some()) else { return };
         let call = self.disk_answers.meta(key).expect("the slot is open");
         let (node, life, operation) = (call.node, call.life, call.number);
-        if phase == Phase::After && changes_the_disk(&call.request) {
+        if phase == Phase::After && call.request.changes_the_disk() {
             prober.last = None;
         }
         let own = call.strike.map(|(index, _)| index);
@@ -232,7 +232,7 @@ impl World {
     }
 
     fn ends(&mut self, prober: &mut Prober, life: &ProbedLife, at: When) -> Ends {
-        let mut cut: Vec<(u64, DiskRequest)> = Vec::new();
+        let mut cut: Vec<(u64, Request)> = Vec::new();
         for (number, key) in self.disk_calls_under_way(life.node, life.life) {
             let Some(call) = self.disk_answers.waiting(key) else { continue };
             let request = call.request.clone();
@@ -246,15 +246,15 @@ impl World {
                 _ => cut.push((number, request)),
             }
         }
-        cut.retain(|(_, request)| changes_the_disk(request));
-        let (numbers, requests): (Cut, Vec<DiskRequest>) = cut.into_iter().unzip();
+        cut.retain(|(_, request)| request.changes_the_disk());
+        let (numbers, requests): (Cut, Vec<Request>) = cut.into_iter().unzip();
         if let Some((known, ends)) = &prober.last
             && *known == numbers
         {
             return ends.clone();
         }
         let unread: Unread<'_> = &|path| deleted_unread(&self.store_root, path);
-        let ends = self.disks[life.node.index()].ends(&requests, unread, life.most_images);
+        let ends = self.disks[life.node.index()].crash_states(&requests, unread, life.most_images);
         prober.last = Some((numbers, ends.clone()));
         ends
     }

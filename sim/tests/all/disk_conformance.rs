@@ -4,9 +4,12 @@
 //! systems: a directory opened as a file, a file flushed as a directory, a directory renamed. Engines do none of these.
 
 use bytes::Bytes;
-use groundhog_engine::host::Machine;
-use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle};
+use groundhog_engine::host::disk::{
+    DiskAnswer, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle, FileRequest, OpenOptions,
+};
+use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::host::native::NativeMachine;
+use groundhog_engine::host::{Host, Machine};
 use groundhog_sim::plan::DiskProfile;
 use groundhog_sim::world::disk::{Disk, DiskConfig};
 use proptest::prelude::*;
@@ -34,6 +37,53 @@ enum Act {
     FlushDirectory(usize),
     Lock(usize),
     Unlock(usize),
+    /// A request with a placeholder handle, and the index of the handle to use.
+    File(usize, FileRequest),
+}
+
+fn file_request(paths: &'static [&'static str]) -> impl Strategy<Value = FileRequest> {
+    let file = FileHandle(0);
+    let open = (prop::sample::select(paths), any::<[bool; 4]>()).prop_map(
+        |(path, [create, new, truncate, dsync])| {
+            let options = OpenOptions::new().create(create).create_new(new).truncate(truncate).dsync(dsync);
+            FileRequest::OpenWith { path: DiskPath::new(path), options }
+        },
+    );
+    let length = || prop_oneof![1 => Just(0), 1 => Just(512), 4 => 1_usize..2_000];
+    let read = (prop_oneof![9 => 0_u64..1_500, 1 => Just(u64::MAX)], prop_oneof![length(), Just(usize::MAX)]);
+    prop_oneof![
+        4 => open,
+        3 => (any::<u8>(), length()).prop_map(move |(fill, length)| FileRequest::Append { file, bytes: pattern(fill, length) }),
+        3 => read.prop_map(move |(offset, length)| FileRequest::ReadAt { file, offset, length }),
+        2 => length().prop_map(move |length| FileRequest::SetLen { file, length: length as u64 }),
+        1 => Just(FileRequest::FlushData { file }),
+    ]
+}
+
+fn pattern(first: u8, length: usize) -> Bytes {
+    (0..length).map(|at| first.wrapping_add(at as u8)).collect()
+}
+
+fn with_handle(request: &FileRequest, handle: FileHandle) -> FileRequest {
+    let mut request = request.clone();
+    if let FileRequest::Append { file, .. }
+    | FileRequest::ReadAt { file, .. }
+    | FileRequest::SetLen { file, .. }
+    | FileRequest::FlushData { file } = &mut request
+    {
+        *file = handle;
+    }
+    request
+}
+
+/// Runs requests on a host and returns every answer. Both machines number their handles from 1.
+async fn transcript(host: Host, requests: &[(u64, FileRequest)]) -> Vec<Result<DiskAnswer, DiskErrorKind>> {
+    let mut answers = Vec::new();
+    for (handle, request) in requests {
+        let answer = host.file_operation(with_handle(request, FileHandle(*handle))).await;
+        answers.push(answer.map_err(|error| error.kind));
+    }
+    answers
 }
 
 fn act() -> impl Strategy<Value = Act> {
@@ -56,6 +106,7 @@ fn act() -> impl Strategy<Value = Act> {
         3 => path.clone().prop_map(Act::List),
         1 => path.clone().prop_map(Act::FlushDirectory),
         2 => path.prop_map(Act::Lock),
+        30 => (file.clone(), file_request(&PATHS)).prop_map(|(file, request)| Act::File(file, request)),
         1 => file.prop_map(Act::Unlock),
     ]
 }
@@ -79,11 +130,15 @@ impl Both {
         Self { runtime, real, simulated: Disk::new(config), files: Vec::new(), locks: Vec::new() }
     }
 
+    /// The real and the simulated handle at an index, or invalid handles.
+    fn handles(&self, file: Option<usize>) -> (FileHandle, FileHandle) {
+        let index = file.and_then(|file| file.checked_rem(self.files.len()));
+        index.map_or((FileHandle(u64::MAX), FileHandle(u64::MAX)), |index| self.files[index])
+    }
+
     /// The same request to each; `request` gets the handle of the disk that it asks.
     fn ask(&mut self, file: Option<usize>, request: impl Fn(FileHandle) -> DiskRequest) -> Answers {
-        let none = (FileHandle(u64::MAX), FileHandle(u64::MAX));
-        let at = file.filter(|_| !self.files.is_empty()).map(|file| file % self.files.len());
-        let (real, simulated) = at.map_or(none, |file| self.files[file]);
+        let (real, simulated) = self.handles(file);
         let answer = self.runtime.block_on(self.real.disk(request(real)));
         let other = self.simulated.apply(&request(simulated), None);
         (answer.map_err(|error| error.kind), other.map_err(|error| error.kind))
@@ -130,12 +185,18 @@ impl Both {
                 self.ask(None, |_| DiskRequest::Rename { from: path(from), to: path(to) })
             }
             Act::Write(file, offset, length, fill) => {
-                let bytes: Bytes = (0..length).map(|at| fill.wrapping_add(at as u8)).collect();
+                let bytes = pattern(fill, length);
                 self.ask(Some(file), |file| DiskRequest::Write { file, offset, bytes: bytes.clone() })
             }
             Act::Flush(file) => self.ask(Some(file), |file| DiskRequest::Flush { file }),
             Act::Read(file) => self.ask(Some(file), |file| DiskRequest::Read { file }),
             Act::Length(file) => self.ask(Some(file), |file| DiskRequest::Length { file }),
+            Act::File(file, ref request) => {
+                let (real, simulated) = self.handles(Some(file));
+                let real = self.runtime.block_on(self.real.file_operation(with_handle(request, real)));
+                let simulated = self.simulated.apply_file(&with_handle(request, simulated), None);
+                (real.map_err(|error| error.kind), simulated.map_err(|error| error.kind))
+            }
             Act::Close(file) => return self.close(self.files.get(file).copied()),
             Act::Unlock(lock) => return self.close(self.locks.get(lock).copied()),
         };
@@ -194,7 +255,7 @@ proptest! {
     #[test]
     fn the_simulated_disk_answers_as_a_real_one(
         ordered in any::<bool>(),
-        acts in prop::collection::vec(act(), 1..60),
+        acts in prop::collection::vec(act(), 1..100),
     ) {
         let base = tempfile::tempdir().expect("a temporary directory");
         let profile = if ordered { DiskProfile::Ordered } else { DiskProfile::Strict };
@@ -206,4 +267,41 @@ proptest! {
         }
         both.compare(&DiskPath::root())?;
     }
+
+    #[test]
+    fn the_in_memory_disk_answers_as_a_real_one(
+        requests in prop::collection::vec((1_u64..4, file_request(&["", "a", "b", "missing/z"])), 1..60),
+    ) {
+        let base = tempfile::tempdir().expect("a temporary directory");
+        let Both { runtime, real, .. } = Both::new(base.path(), DiskProfile::Strict);
+        let expected = runtime.block_on(transcript(real.host(), &requests));
+        prop_assert_eq!(runtime.block_on(transcript(MemoryMachine::new().host(), &requests)), expected);
+    }
+}
+
+#[tokio::test]
+async fn concurrent_native_appends_do_not_overlap() {
+    let base = tempfile::tempdir().unwrap();
+    let host = NativeMachine::new(base.path()).unwrap().host();
+    let file = host.create(&DiskPath::new("log")).await.unwrap();
+    futures_util::future::try_join_all((0..200).map(|_| host.append(file, pattern(0, 10)))).await.unwrap();
+    assert_eq!(host.length(file).await, Ok(2_000));
+}
+
+#[tokio::test]
+async fn the_in_memory_disk_keeps_only_flushed_and_dsync_writes() {
+    let machine = MemoryMachine::new();
+    let host = machine.host();
+    let path = DiskPath::new("db");
+    machine.put(&path, Some("abcdef".into()));
+    let file = host.open_with(&path, OpenOptions::new()).await.unwrap();
+    let dsync = host.open_with(&path, OpenOptions::new().dsync(true)).await.unwrap();
+    host.set_len(file, 2).await.unwrap();
+    host.write(file, 3, "X".into()).await.unwrap();
+    host.flush_data(file).await.unwrap();
+    host.write(file, 0, "Y".into()).await.unwrap();
+    host.append(dsync, "Z".into()).await.unwrap();
+    host.set_len(file, 1).await.unwrap();
+    machine.lose_power();
+    assert_eq!(machine.content(&path).unwrap(), "ab\0XZ");
 }

@@ -2,7 +2,7 @@
 
 use crate::support::fault;
 use futures_util::future::join_all;
-use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::disk::{DiskPath, OpenOptions};
 use groundhog_sim::plan::{
     Crypto, Death, DiskFault, DiskOperation, DiskProfile, Draw, Fault, FaultKind, Scenario, generate,
 };
@@ -44,13 +44,17 @@ impl Program for Flusher {
 type Keys<'a> = &'a [(&'static str, i64)];
 
 fn plan(files: usize, keys: Keys<'_>) -> (Plan, Receiver<u64>) {
+    let (done_us, receiver) = channel();
+    (plan_for(Flusher { files, done_us }, keys), receiver)
+}
+
+fn plan_for(program: impl Program, keys: Keys<'_>) -> Plan {
     let defaults =
         [("machines.metadata_us", 1), ("machines.flush_us", 1_000), ("machines.disk_jitter_per_mille", 0)];
-    let (done_us, receiver) = channel();
     let scenario = Scenario {
         name: "flushes".to_owned(),
         about: String::new(),
-        protection: protected(Flusher { files, done_us }),
+        protection: protected(program),
         nodes: 2,
         counts_for: 2,
         crypto: vec![(Crypto::KeyedHash, 1)],
@@ -60,7 +64,7 @@ fn plan(files: usize, keys: Keys<'_>) -> (Plan, Receiver<u64>) {
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),
     };
-    (Plan { actions: Vec::new(), ..generate(&scenario, 1) }, receiver)
+    Plan { actions: Vec::new(), ..generate(&scenario, 1) }
 }
 
 fn completions_us((plan, receiver): (Plan, Receiver<u64>)) -> Vec<u64> {
@@ -153,4 +157,43 @@ fn a_slow_disk_delays_its_queue_only_until_faults_end() {
     plan.quiesce_us = 150_000;
     plan.faults = vec![fault(0, 0, plan.quiesce_us, slow)];
     assert_eq!(completions_us((plan, receiver)), [100_001, 151_000, 152_000]);
+}
+
+/// Node 0 appends one byte with `O_DSYNC`. It reports the time taken in microseconds and the byte that it reads back.
+struct Appender(Sender<(u64, u8)>);
+
+impl Program for Appender {
+    const ID: &'static str = "appender";
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        let results = self.0.clone();
+        Box::pin(async move {
+            peer.ready();
+            if peer.id() != NodeId(0) {
+                return;
+            }
+            let host = peer.host();
+            let path = DiskPath::new(DATA_DIRECTORY).join("log");
+            let file = host.open_with(&path, OpenOptions::new().create_new(true).dsync(true)).await.unwrap();
+            let start = host.monotonic_now();
+            host.append(file, vec![7].into()).await.expect_err("the flush fails");
+            let elapsed_us = (host.monotonic_now().0 - start.0) / 1_000;
+            results.send((elapsed_us, host.read_at(file, 0, 1).await.unwrap()[0])).unwrap();
+        })
+    }
+}
+
+#[test]
+fn a_dsync_write_has_the_latency_and_the_faults_of_a_flush() {
+    for (eviction, byte) in [(0, 7), (2, 0)] {
+        let (sender, results) = channel();
+        let mut plan = plan_for(Appender(sender), &[("machines.evict_failed_pages", eviction)]);
+        let operations = vec![DiskOperation::Flush];
+        let failure =
+            FaultKind::Disk { node: NodeId(0), fault: DiskFault::FailedFlush, operations, skip: 0, count: 1 };
+        plan.faults = vec![fault(0, 0, plan.quiesce_us, failure)];
+        let plan = Plan::from_json_of(&plan.to_json(), &[plan.protection]).unwrap();
+        run(&plan, RunOptions::default()).unwrap();
+        assert_eq!(results.try_recv(), Ok((1_008, byte)));
+    }
 }

@@ -1,7 +1,7 @@
 //! The scenario keys of the disk model. They extend `[machines]`, whose public struct cannot gain fields.
 
 use super::Draft;
-use crate::plan::disk_model::{DiskModel, Percentiles};
+use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
 use crate::plan::{Key, is_usual};
 
 crate::section! {
@@ -37,6 +37,10 @@ crate::section! {
         flush_directory_p99_us = 0, 0..=10_000_000;
         /// Longest time to flush a directory, in microseconds; 0 is unset.
         flush_directory_max_us = 0, 0..=10_000_000;
+        /// If 1, a power failure can leave random bytes in an unflushed append, on either disk profile.
+        garbage_appends = 0, 0..=1;
+        /// When the pages of a failed flush leave the cache, so that reads return the old data: never, at-restart or immediately.
+        evict_failed_pages = 0, 0..=2;
     }
 }
 
@@ -65,6 +69,8 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
             p99_ns: ns(&keys.flush_directory_p99_us),
             max_ns: ns(&keys.flush_directory_max_us),
         },
+        garbage_appends: value(&keys.garbage_appends) == 1,
+        evict_failed_pages: Eviction::ALL[value(&keys.evict_failed_pages) as usize],
     };
     if is_usual(&model) { None } else { Some(model) }
 }

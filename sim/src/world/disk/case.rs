@@ -3,8 +3,8 @@
 //! Promise: off unless asked for, at no cost. What leads where is kept in lower case; how a name is written is no change that
 //! waits for a flush.
 
-use super::Disk;
-use groundhog_engine::host::disk::{DiskPath, DiskRequest};
+use super::{Disk, Request};
+use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileRequest};
 use std::collections::BTreeMap;
 
 /// How the names are written that renames gave, by their paths in lower case.
@@ -17,10 +17,16 @@ impl Disk {
     }
 
     /// The same request by names in lower case; `None` where the volume does not ignore case.
-    pub(super) fn folded(&self, request: &DiskRequest) -> Option<DiskRequest> {
+    pub(super) fn folded(&self, request: &Request) -> Option<Request> {
         use DiskRequest as R;
         self.written.as_ref()?;
-        let mut folded = request.clone();
+        let mut folded = match request {
+            Request::Basic(request) => request.clone(),
+            Request::File(FileRequest::OpenWith { path, options }) => {
+                return Some(Request::File(FileRequest::OpenWith { path: lower(path), options: *options }));
+            }
+            Request::File(_) => return None,
+        };
         match &mut folded {
             R::Write { .. } | R::Flush { .. } | R::Read { .. } | R::Length { .. } => {}
             R::Rename { from, to } => (*from, *to) = (lower(from), lower(to)),
@@ -33,7 +39,7 @@ impl Disk {
             | R::LockDirectory { path }
             | R::RemoveDirectory { path } => *path = lower(path),
         }
-        Some(folded)
+        Some(Request::Basic(folded))
     }
 
     /// A request, as it was made, has succeeded.

@@ -9,6 +9,7 @@ use super::names::{NameChange, above};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use smallvec::SmallVec;
+use std::collections::BTreeMap;
 
 impl Disk {
     /// What the path holds, as a record, over all states that a power failure now could leave: each once, in order. What is
@@ -73,6 +74,18 @@ impl Disk {
         self.names_in(directory).map(|(path, inode)| {
             (path, if self.is_directory(inode) { EntryKind::Directory } else { EntryKind::File })
         })
+    }
+
+    /// Everything below a directory as a reader sees it, ignoring bad sectors. Directories map to `None`.
+    pub fn snapshot(&self, directory: &DiskPath) -> BTreeMap<DiskPath, Option<Bytes>> {
+        let mut snapshot = BTreeMap::new();
+        for (path, kind) in self.visible_names(directory) {
+            snapshot.insert(path.clone(), self.visible(path));
+            if kind == EntryKind::Directory {
+                snapshot.extend(self.snapshot(path));
+            }
+        }
+        snapshot
     }
 
     fn visible_file(&self, path: &DiskPath) -> Option<&FileContent> {

@@ -1,16 +1,16 @@
-//! The bytes of one file: what a reader sees, what is on the medium, and every change in between.
+//! The content of one file: the page cache, the medium, and the pending changes between them.
 //!
-//! Promise: a change is pending until it is settled, which makes it durable and overtakes what it overwrites; a reader
-//! always sees all of them. Where nothing is pending, the reader's bytes are the medium's. The one function that decides what a
-//! power failure leaves serves the power failure itself and the invariants' look at every image that it could leave, so that the
-//! two cannot disagree.
+//! Settling a change makes it durable. If nothing is pending, the cache equals the medium. Power failures and the
+//! enumeration of crash images both use [`FileContent::resolve`], so they cannot disagree.
 
+use super::change::{ContentChange, Damage, Part, Parts};
 use super::choice::{Choice, Choose, Found, PowerLossReport};
 use super::operations::OpFault;
-use super::platter::{Platter, SECTOR_BYTES};
+use super::platter::{Platter, SECTOR_BYTES, edit, pad, shorten};
+use crate::draw::Draws;
 use crate::plan::{DiskFault, DiskProfile};
-use bytes::{Bytes, BytesMut};
-use smallvec::{SmallVec, smallvec};
+use bytes::Bytes;
+use std::ops::Range;
 
 /// Tells a record's generation from a whole file; `None` when it is no whole record.
 pub type Tag = fn(&[u8]) -> Option<u64>;
@@ -21,80 +21,8 @@ const PENDING_WRITES_MAX: usize = 1_024;
 /// Beyond this many undecided sizes and sectors of one file, its images are not enumerated: see [`FileContent::images`].
 const ENUMERATED_CHOICES: usize = 10;
 
-/// What happens to a sector on its way to the medium.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Damage {
-    /// It cannot be read.
-    Unreadable,
-    /// It never arrives: the old bytes stay.
-    Lost,
-}
-
-/// One thing that an operation did to the bytes of a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
-    /// Its new size. Zero cuts the file and frees its blocks.
-    Size(usize),
-    /// A whole sector, except the last at the end of the file.
-    Sector(u32),
-}
-
-impl Part {
-    /// Whether nothing is left to decide about an earlier one, or this one itself, once this one is on the medium.
-    fn overtakes(self, earlier: Self) -> bool {
-        match (self, earlier) {
-            (Self::Size(0), _) | (Self::Size(_), Self::Size(_)) => true,
-            _ => self == earlier,
-        }
-    }
-
-    /// What decides it.
-    pub const fn choice(self, inode: u64, operation: u64) -> Choice {
-        match self {
-            Self::Size(_) => Choice::Size { inode, operation },
-            Self::Sector(sector) => Choice::Sector { inode, operation, sector },
-        }
-    }
-}
-
-/// What one operation did to the bytes of a file.
-#[derive(Clone, Debug)]
-pub(super) struct ContentChange {
-    pub operation: u64,
-    /// A flush of it failed: no later flush writes it.
-    pub clean: bool,
-    /// What is undecided of it: neither settled, nor overtaken by a later change that was. The size comes first.
-    pub parts: SmallVec<[Part; 4]>,
-    /// The first sector written.
-    first: u32,
-    data: Bytes,
-    /// A sector that does not come to be on the medium as it was written.
-    damaged: Option<(u32, Damage)>,
-}
-
-impl ContentChange {
-    /// What it wrote to one of its sectors.
-    pub fn sector(&self, sector: u32) -> &[u8] {
-        let start = (sector - self.first) as usize * SECTOR_BYTES;
-        &self.data[start..self.data.len().min(start + SECTOR_BYTES)]
-    }
-
-    /// What happens to one of its sectors on the way to the medium, if anything.
-    pub fn damage(&self, sector: u32) -> Option<Damage> {
-        self.damaged.filter(|(damaged, _)| *damaged == sector).map(|(_, damage)| damage)
-    }
-
-    /// Puts one of its parts on the medium.
-    pub fn put(&self, part: Part, platter: &mut Platter) {
-        match part {
-            Part::Size(size) => platter.set_size(size),
-            Part::Sector(sector) => match self.damage(sector) {
-                Some(Damage::Lost) => {}
-                damage => platter.write_sector(sector, self.sector(sector), damage.is_some()),
-            },
-        }
-    }
-}
+/// Above this size, a small write or its flush must not copy or scan the whole file.
+const LARGE_FILE_BYTES: usize = 256 << 10;
 
 /// The bytes of one file.
 #[derive(Clone, Debug)]
@@ -102,6 +30,8 @@ pub(super) struct FileContent {
     /// The file's number, for the names of its choices.
     pub number: u64,
     pub profile: DiskProfile,
+    /// The source of garbage for torn appends, if that fault is enabled.
+    pub garbage: Option<Draws>,
     tag: Tag,
     /// What a reader sees.
     pub now: Bytes,
@@ -113,17 +43,18 @@ pub(super) struct FileContent {
     pub changes: Vec<ContentChange>,
     /// Pending renames of this file over another one, which write its data first (profile `ordered`), in order.
     pub renamed_over: Vec<u64>,
-    /// A sector that a reader sees will not be on the medium once nothing is pending.
+    /// A misdirected write may have made the medium differ from the cache.
     pub loses: bool,
 }
 
 impl FileContent {
     /// An empty file.
-    pub fn new(number: u64, profile: DiskProfile, tag: Tag) -> Self {
+    pub fn new(number: u64, profile: DiskProfile, garbage: Option<Draws>, tag: Tag) -> Self {
         let base = Platter::default();
         Self {
             number,
             profile,
+            garbage,
             tag,
             now: Bytes::new(),
             base_found: base.found(tag),
@@ -139,14 +70,34 @@ impl FileContent {
         self.now.len().max(self.base.size).next_multiple_of(SECTOR_BYTES)
     }
 
-    /// Cuts the file to nothing.
-    pub fn truncate(&mut self, operation: u64) {
-        if self.now.is_empty() {
-            return;
+    /// Whether data reaches the medium before any later size does.
+    fn orders_data(&self) -> bool {
+        self.profile == DiskProfile::Ordered && self.garbage.is_none()
+    }
+
+    /// Truncates the file or extends it with zeros.
+    pub fn set_len(&mut self, operation: u64, length: usize) {
+        if length != self.now.len() {
+            self.changes.push(ContentChange::resize(operation, self.now.len(), length));
+            shorten(&mut self.now, length);
+            pad(&mut self.now, length);
         }
-        self.now = Bytes::new();
-        let (parts, data) = (smallvec![Part::Size(0)], Bytes::new());
-        self.changes.push(ContentChange { operation, clean: false, parts, first: 0, data, damaged: None });
+    }
+
+    /// Reads up to `length` bytes. Returns `None` if they include a bad sector.
+    pub fn read(&self, offset: u64, length: usize) -> Option<Bytes> {
+        let start = offset.min(self.now.len() as u64) as usize;
+        let range = start..start.saturating_add(length).min(self.now.len());
+        self.can_read(&range).then(|| self.extract(range))
+    }
+
+    /// Copies a part of the cache. A slice would keep the whole buffer alive and force the next write to copy it.
+    fn extract(&self, range: Range<usize>) -> Bytes {
+        if range.len() == self.now.len() {
+            self.now.clone()
+        } else {
+            Bytes::copy_from_slice(&self.now[range])
+        }
     }
 
     /// Writes `bytes` at `offset`. Gives the sector that lands elsewhere, where `fault` has one do that.
@@ -166,19 +117,15 @@ impl FileContent {
         };
         let old = self.now.len();
         let end = offset + bytes.len();
-        self.now = if offset == 0 && end >= old {
-            bytes
+        if offset == 0 && end >= old {
+            self.now = bytes;
         } else {
-            let mut now = BytesMut::with_capacity(end.max(old));
-            now.extend_from_slice(&self.now);
-            now.resize(end.max(old), 0);
-            now[offset..end].copy_from_slice(&bytes);
-            now.freeze()
-        };
+            edit(&mut self.now, end, |now| now[offset..end].copy_from_slice(&bytes));
+        }
         // A disk writes whole sectors: those at the edges carry what the page cache holds around the written bytes.
         let start = offset - offset % SECTOR_BYTES;
         let stop = end.next_multiple_of(SECTOR_BYTES).min(self.now.len());
-        let data = self.now.slice(start..stop);
+        let data = self.extract(start..stop);
         let (first, count) = ((start / SECTOR_BYTES) as u32, (stop - start).div_ceil(SECTOR_BYTES) as u32);
         let damaged = fault.and_then(|fault| match fault.kind {
             DiskFault::BadSector => Some((first + fault.sector % count, Damage::Unreadable)),
@@ -187,7 +134,15 @@ impl FileContent {
         });
         let size = (end > old).then_some(Part::Size(end));
         let parts = size.into_iter().chain((first..first + count).map(Part::Sector)).collect();
-        let change = ContentChange { operation, clean: false, parts, first, data, damaged };
+        let change = ContentChange {
+            operation,
+            clean: false,
+            parts,
+            written: offset..end,
+            old_length: old,
+            data,
+            damaged,
+        };
         let stray = damaged.filter(|(_, damage)| *damage == Damage::Lost);
         let stray = stray.map(|(sector, _)| Bytes::copy_from_slice(change.sector(sector)));
         self.loses |= stray.is_some();
@@ -212,14 +167,55 @@ impl FileContent {
         if self.base.bad.is_empty()
             && self.changes.iter().all(|change| !change.clean && change.damaged.is_none())
         {
-            self.base = Platter { blocks: self.now.clone(), size: self.now.len(), bad: Vec::new() };
+            self.copy_cache_to_medium();
             self.found_anew();
             self.changes = Vec::new();
             return;
         }
         self.settle(|_, change| !change.clean);
         // A file has one size, so that flushing it anew writes the size of a change that had turned clean, too.
-        self.settle_part(self.changes.len() - 1, Part::Size(self.now.len()));
+        self.settle_parts(self.changes.len() - 1, &[Part::Size(self.now.len())]);
+        self.finish();
+    }
+
+    /// The fast path of a flush, for a file without failed or damaged writes.
+    fn copy_cache_to_medium(&mut self) {
+        let size = self.now.len();
+        let has_diverged = std::mem::take(&mut self.loses);
+        let is_rewritten = self.changes.iter().any(|change| change.data.len() >= size);
+        if size <= LARGE_FILE_BYTES || is_rewritten || has_diverged {
+            self.base = Platter { blocks: self.now.clone(), size, bad: Vec::new() };
+        } else {
+            put_all(&self.changes, &mut self.base);
+        }
+    }
+
+    /// Makes the latest write durable, together with the size that is needed to read it (`O_DSYNC`).
+    pub fn flush_last_write(&mut self) {
+        let last = self.changes.len() - 1;
+        self.settle_truncations_before(last);
+        if self.changes[last].written.end > self.base.size {
+            if self.orders_data() {
+                self.settle(|_, change| !change.clean);
+            }
+            self.settle_parts(last, &[Part::Size(self.now.len())]);
+        }
+        self.settle(|index, _| index == last);
+        self.finish();
+    }
+
+    /// Drops the pages of failed flushes from the cache, so that reads return what the medium holds. The length stays.
+    pub fn evict_failed_pages(&mut self) {
+        if !self.changes.iter().any(|change| change.clean) {
+            return;
+        }
+        for change in self.changes.iter_mut().filter(|change| change.clean) {
+            change.parts.retain(|part| part.size().is_some());
+            change.data = Bytes::new();
+        }
+        let mut cache = self.base.clone();
+        put_all(&self.changes, &mut cache);
+        self.now = cache.content();
         self.finish();
     }
 
@@ -241,24 +237,36 @@ impl FileContent {
     pub fn settle(&mut self, is: impl Fn(usize, &ContentChange) -> bool) {
         for index in 0..self.changes.len() {
             if is(index, &self.changes[index]) {
-                while let Some(part) = self.changes[index].parts.first().copied() {
-                    self.settle_part(index, part);
-                }
+                let parts = self.changes[index].parts.clone();
+                self.settle_parts(index, &parts);
             }
         }
     }
 
-    /// Puts one part of a change on the medium, which overtakes what was before it. A cut that is still pending before it goes
-    /// first, lest it free later what is settled now.
-    pub fn settle_part(&mut self, index: usize, part: Part) {
-        let is_cut = |change: &ContentChange| change.parts.first() == Some(&Part::Size(0));
-        if let Some(cut) = self.changes[..index].iter().rposition(is_cut) {
-            self.settle_part(cut, Part::Size(0));
+    /// Makes some parts of a change durable, which supersedes the same parts of earlier changes.
+    fn settle_parts(&mut self, index: usize, parts: &[Part]) {
+        if parts.is_empty() {
+            return;
         }
-        self.changes[index].put(part, &mut self.base);
-        self.changes[..=index]
-            .iter_mut()
-            .for_each(|change| change.parts.retain(|other| !part.overtakes(*other)));
+        self.settle_truncations_before(index);
+        parts.iter().for_each(|part| self.changes[index].put(*part, &mut self.base));
+        self.changes[..=index].iter_mut().for_each(|change| change.supersede(parts));
+    }
+
+    /// A truncation that stayed pending could later free data that was written after it.
+    fn settle_truncations_before(&mut self, index: usize) {
+        let Some(last) = self.changes[..index].iter().rposition(|change| change.truncation().is_some())
+        else {
+            return;
+        };
+        let with_data = self.orders_data();
+        for earlier in 0..=last {
+            let change = &self.changes[earlier];
+            if change.truncation().is_some() || (with_data && !change.clean) {
+                let parts = change.parts.clone();
+                self.settle_parts(earlier, &parts);
+            }
+        }
     }
 
     /// Forgets what is decided, once all is settled that is to be.
@@ -270,8 +278,13 @@ impl FileContent {
             if std::mem::take(&mut self.loses) {
                 self.now = self.base.content();
             }
-            // Nothing is pending, so that reader and medium agree.
-            assert_eq!(self.base.content(), self.now, "a settled file reads as it is");
+            if self.now.len() <= LARGE_FILE_BYTES {
+                assert_eq!(
+                    self.base.content(),
+                    self.now,
+                    "the cache equals the medium if nothing is pending"
+                );
+            }
         }
     }
 
@@ -281,29 +294,33 @@ impl FileContent {
         let start = sector as usize * SECTOR_BYTES;
         let end = self.now.len().min(self.base.blocks.len()).min(start + SECTOR_BYTES);
         if start < end && !self.is_cached(sector) {
-            let mut now = self.now.to_vec();
-            now[start..end].copy_from_slice(&self.base.blocks[start..end]);
-            self.now = now.into();
+            edit(&mut self.now, end, |now| now[start..end].copy_from_slice(&self.base.blocks[start..end]));
         }
     }
 
     /// The medium has changed.
     pub fn found_anew(&mut self) {
+        if self.base.size > LARGE_FILE_BYTES {
+            // Otherwise each look at a sparse file would make a padded copy.
+            pad(&mut self.base.blocks, self.base.size);
+        }
         self.base_found = self.base.found(self.tag);
     }
 
     /// Whether a reader gets all bytes: a bad sector can be read only where the page cache has newer bytes.
     pub fn is_readable(&self) -> bool {
-        let visible = |sector: u32| (sector as usize) * SECTOR_BYTES < self.now.len();
-        self.base.bad.iter().all(|sector| !visible(*sector) || self.is_cached(*sector))
+        self.can_read(&(0..self.now.len()))
+    }
+
+    fn can_read(&self, range: &Range<usize>) -> bool {
+        let sectors = (range.start / SECTOR_BYTES) as u32..range.end.div_ceil(SECTOR_BYTES) as u32;
+        range.is_empty()
+            || self.base.bad.iter().all(|sector| !sectors.contains(sector) || self.is_cached(*sector))
     }
 
     /// Whether the page cache has something newer for this sector than the medium: a write, or a cut.
     pub fn is_cached(&self, sector: u32) -> bool {
-        self.changes.iter().any(|change| {
-            let end = change.first + change.data.len().div_ceil(SECTOR_BYTES) as u32;
-            change.data.is_empty() || (change.first..end).contains(&sector)
-        })
+        self.changes.iter().any(|change| change.covers(sector))
     }
 
     /// The file after a power failure, each undecided size and sector decided by `choose`. What was written up to the operation
@@ -315,12 +332,12 @@ impl FileContent {
         };
         // A size never precedes its data (profile `ordered`): what was written up to the last surviving size is whole.
         let is_whole = |change: &ContentChange| {
-            let size = change.parts.first().filter(|part| matches!(part, Part::Size(_)));
-            !change.clean && size.is_some_and(|size| survives(change, *size))
+            !change.clean && change.size_part().is_some_and(|size| survives(change, size))
         };
-        let ordered = self.profile == DiskProfile::Ordered;
-        let whole = if ordered { self.changes.iter().rposition(is_whole) } else { None };
+        let whole = if self.orders_data() { self.changes.iter().rposition(is_whole) } else { None };
         let mut platter = self.base.clone();
+        // After a lost truncation, an append overwrites existing data instead of new blocks.
+        let mut intact = 0;
         for (index, change) in self.changes.iter().enumerate() {
             let forced = !change.clean && whole.is_some_and(|whole| index <= whole);
             for part in &change.parts {
@@ -329,6 +346,13 @@ impl FileContent {
                     change.put(*part, &mut platter);
                 } else {
                     report.lost += 1;
+                    match (*part, self.garbage) {
+                        (Part::Truncate(_), _) => intact = self.base.size,
+                        (Part::Sector(sector), Some(garbage)) => {
+                            change.put_garbage(sector, intact, garbage, &mut platter)
+                        }
+                        _ => {}
+                    }
                 }
             }
         }
@@ -348,18 +372,17 @@ impl FileContent {
     /// What the kernel writes back when it feels like it: any undecided size or sector that is not clean.
     pub fn write_back(&mut self, choose: Choose<'_>) {
         for index in 0..self.changes.len() {
-            let ContentChange { operation, clean, ref parts, .. } = self.changes[index];
-            for part in parts.clone() {
-                let is_undecided = !clean && self.changes[index].parts.contains(&part);
-                if !is_undecided || !choose(part.choice(self.number, operation)) {
-                    continue;
-                }
-                if self.profile == DiskProfile::Ordered && matches!(part, Part::Size(_)) {
-                    // A size never precedes its data.
-                    self.settle(|place, change| place <= index && !change.clean);
-                } else {
-                    self.settle_part(index, part);
-                }
+            let change = &self.changes[index];
+            if change.clean {
+                continue;
+            }
+            let is_chosen = |part: &Part| choose(part.choice(self.number, change.operation));
+            let mut chosen = change.parts.iter().copied().filter(is_chosen).peekable();
+            if self.orders_data() && chosen.peek().is_some_and(|part| part.size().is_some()) {
+                self.settle(|earlier, change| earlier <= index && !change.clean);
+            } else {
+                let chosen: Parts = chosen.collect();
+                self.settle_parts(index, &chosen);
             }
         }
         self.finish();
@@ -406,6 +429,12 @@ impl FileContent {
             });
         }
         true
+    }
+}
+
+fn put_all(changes: &[ContentChange], platter: &mut Platter) {
+    for change in changes {
+        change.parts.iter().for_each(|part| change.put(*part, platter));
     }
 }
 

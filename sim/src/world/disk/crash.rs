@@ -8,7 +8,7 @@ use super::choice::{Choice, Choose, PowerLossReport};
 use super::content::FileContent;
 use super::names::NameChange;
 use crate::plan::DiskProfile;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl Disk {
     /// The process dies. Its handles and locks are gone; what it wrote stays, still unflushed.
@@ -22,6 +22,7 @@ impl Disk {
     /// profile `ordered` binds them. Survivors apply in the order of issue; one that no longer applies does nothing.
     pub fn power_failure(&mut self, choose: Choose<'_>) -> PowerLossReport {
         self.process_crash();
+        self.lost.clear();
         let mut report = PowerLossReport::default();
         // A directory that is lost while names are decided keeps its own names until all are.
         let is_one_pending = self.changes.values().any(|change| self.is_directory(change.inode));
@@ -29,12 +30,8 @@ impl Disk {
         let directories: Vec<u32> = directories.map(|(id, _)| id).collect();
         directories.iter().for_each(|directory| self.refer(*directory));
         let whole_up_to = self.lose_names(choose, &mut report);
-        for id in self.pending_files() {
-            let content = self.content_mut(id);
-            let whole_up_to = whole_up_to.get(&id).copied().unwrap_or(0);
-            content.adopt(content.resolve(whole_up_to, choose, &mut report));
-            self.recount(id);
-        }
+        self.lose_content(&whole_up_to, choose, &mut report);
+        self.lost.sort_by_key(|lost| lost.number);
         if is_one_pending {
             self.find_names_again();
         }
@@ -78,6 +75,35 @@ impl Disk {
         files.map(|(id, _)| id).collect()
     }
 
+    /// Decides the pending writes and sizes, after the names have been decided.
+    fn lose_content(
+        &mut self,
+        whole_up_to: &BTreeMap<u32, u64>,
+        choose: Choose<'_>,
+        report: &mut PowerLossReport,
+    ) {
+        for id in self.pending_files() {
+            let mut dropped = BTreeSet::new();
+            let mut recording = |choice| {
+                let survives = choose(choice);
+                if !survives {
+                    dropped.insert(choice);
+                }
+                survives
+            };
+            let whole_up_to = whole_up_to.get(&id).copied().unwrap_or(0);
+            let platter = self.content(id).resolve(whole_up_to, &mut recording, report);
+            if !dropped.is_empty() {
+                let entry = self.entries.iter().find(|(_, entry)| entry.base == Some(id));
+                if let Some(path) = entry.map(|(_, entry)| entry.path.clone()) {
+                    self.record_lost_content(id, &path, &dropped, platter.size);
+                }
+            }
+            self.content_mut(id).adopt(platter);
+            self.recount(id);
+        }
+    }
+
     /// Decides the pending name changes. Gives for each file up to which operation a surviving rename wrote it.
     fn lose_names(&mut self, choose: Choose<'_>, report: &mut PowerLossReport) -> BTreeMap<u32, u64> {
         let mut whole_up_to = BTreeMap::new();
@@ -99,6 +125,7 @@ impl Disk {
                 }
             } else {
                 report.names_lost += 1;
+                self.record_lost_name(*operation, change);
             }
         }
         report.kept += report.names_kept;

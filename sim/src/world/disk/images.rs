@@ -7,7 +7,7 @@
 
 use super::names::NameChange;
 use super::state::{Scope, State, Unread, bare_part, directory_part, file_part, platter_content};
-use super::{Choice, Disk, PowerLossReport};
+use super::{Choice, Disk, PowerLossReport, Request};
 use crate::plan::{DiskProfile, Survivors};
 use groundhog_engine::host::disk::DiskRequest;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,10 +86,17 @@ impl Disk {
     /// What an end of the life now could leave; `cut` are the operations that it cuts short, in the order in which a death
     /// asks for them. At most `most` states of each kind of death.
     pub fn ends(&self, cut: &[DiskRequest], unread: Unread<'_>, most: usize) -> Ends {
+        let cut: Vec<_> = cut.iter().cloned().map(Request::Basic).collect();
+        self.crash_states(&cut, unread, most)
+    }
+
+    /// Like [`Disk::ends`], for any kind of request.
+    pub(crate) fn crash_states(&self, cut: &[Request], unread: Unread<'_>, most: usize) -> Ends {
         let mut walk = Cutting { unread, asked: 0, complete: true };
         let mut ways = vec![Way { disk: self.clone(), kept: Vec::new() }];
         // A file that another operation is about to give another name counts though its own name does not.
-        let renames = cut.len() > 1 && cut.iter().any(|one| matches!(one, DiskRequest::Rename { .. }));
+        let renames =
+            cut.len() > 1 && cut.iter().any(|one| matches!(one, Request::Basic(DiskRequest::Rename { .. })));
         for request in cut {
             ways = walk.cut_short(ways, request, renames);
         }
@@ -328,13 +335,13 @@ impl Names {
 impl Cutting<'_> {
     /// Every way to end one operation more. Ways to one state are merged, unless `renames` says that a name may still
     /// change hands.
-    fn cut_short(&mut self, mut ways: Vec<Way>, request: &DiskRequest, renames: bool) -> Vec<Way> {
+    fn cut_short(&mut self, mut ways: Vec<Way>, request: &Request, renames: bool) -> Vec<Way> {
         let Some(Way { disk: first, .. }) = ways.first() else { return ways };
-        let choices = first.partly_choices(request);
+        let choices = first.interruption_choices(request);
         let first_place = self.asked;
         self.asked += choices.len() as u32;
         if !renames && !first.counts(self.unread, request) {
-            ways.iter_mut().for_each(|way| way.disk.apply_partly(request, &mut |_| false));
+            ways.iter_mut().for_each(|way| way.disk.interrupt(request, &mut |_| false));
             return ways;
         }
         let undecided = choices.len().min(MOST_SECTORS);
@@ -349,7 +356,7 @@ impl Cutting<'_> {
             }
             let is_chosen = |place: usize| place < undecided && chosen >> place & 1 == 1;
             let mut disk = way.disk.clone();
-            disk.apply_partly(request, &mut |choice: Choice| {
+            disk.interrupt(request, &mut |choice: Choice| {
                 choices.iter().position(|asked| *asked == choice).is_some_and(is_chosen)
             });
             let new =

@@ -53,6 +53,8 @@ impl Disk {
             if place < sectors {
                 let content = self.content_mut(other);
                 content.base.write_sector(place as u32, bytes, false);
+                // The sector may reach beyond the end of the file, which shows if the file grows.
+                content.loses = true;
                 return content.show(place as u32);
             }
             place -= sectors;

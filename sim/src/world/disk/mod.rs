@@ -11,14 +11,19 @@
 
 mod case;
 mod certain;
+mod change;
 mod choice;
 mod content;
 mod crash;
+mod file_io;
 mod images;
+mod interrupted;
+mod lost;
 mod media;
 mod names;
 mod operations;
 mod platter;
+mod request;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -26,12 +31,16 @@ mod tests;
 pub use choice::{Choice, Choose, Found, PowerLossReport};
 pub use content::Tag;
 pub use images::{Ends, Images};
+pub use lost::{LostKind, LostOperation};
 pub use operations::{OpFault, changes_the_disk};
 pub use platter::SECTOR_BYTES;
+pub(crate) use request::Request;
 pub use state::{State, Unread};
 
 use super::slab::Slab;
+use crate::draw::Draws;
 use crate::plan::DiskProfile;
+use crate::plan::disk_model::{DiskModel, Eviction};
 use content::FileContent;
 use groundhog_engine::host::disk::{DiskPath, FileHandle};
 use indexmap::IndexMap;
@@ -104,6 +113,11 @@ pub struct Disk {
     written: Option<case::Written>,
     /// Which files of which directory are counted, by name.
     counts: Option<(DiskPath, Counts)>,
+    /// The source of garbage for torn appends, if that fault is enabled.
+    garbage: Option<Draws>,
+    eviction: Eviction,
+    /// What the latest power failure undid.
+    lost: Vec<LostOperation>,
 }
 
 impl Disk {
@@ -129,6 +143,9 @@ impl Disk {
             last_handle: 0,
             written: None,
             counts: None,
+            garbage: None,
+            eviction: Eviction::Never,
+            lost: Vec::new(),
         };
         disk.root = disk.new_inode(false);
         disk.place(&DiskPath::root(), disk.root, disk.root);
@@ -146,6 +163,18 @@ impl Disk {
     pub fn start_life(&mut self) {
         self.process_crash();
         self.read_only = false;
+        if self.eviction == Eviction::AtRestart {
+            self.inodes
+                .values_mut()
+                .filter_map(|inode| inode.file.as_mut())
+                .for_each(FileContent::evict_failed_pages);
+        }
+    }
+
+    /// Enables the optional faults of a model. Call this before creating files.
+    pub(crate) fn set_model(&mut self, model: &DiskModel, seed: u64) {
+        self.garbage = model.garbage_appends.then(|| Draws::new(seed));
+        self.eviction = model.evict_failed_pages;
     }
 
     /// Whether the file system has turned read-only, until the next life.
@@ -158,7 +187,7 @@ impl Disk {
         self.inode_numbers += 1;
         self.used_bytes += INODE_BYTES;
         let number = self.inode_numbers;
-        let file = is_file.then(|| FileContent::new(number, self.profile, self.tag));
+        let file = is_file.then(|| FileContent::new(number, self.profile, self.garbage, self.tag));
         self.inodes.insert(Inode { number, references: 0, allocated_bytes: INODE_BYTES, file })
     }
 

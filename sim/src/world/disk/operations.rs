@@ -4,12 +4,12 @@
 //! strikes exactly one operation. A listing shows what a reader sees now, whole and in the order of names; a directory has one
 //! lock. A handle of an earlier life, or one that was closed, is never taken for another.
 
-use super::choice::{Choice, Choose};
-use super::{Disk, FILE_BYTES_MAX, INODE_BYTES, SECTOR_BYTES};
-use crate::plan::{DiskFault, DiskProfile};
-use bytes::Bytes;
+use super::file_io::FlushScope;
+use super::{Disk, INODE_BYTES, Request};
+use crate::plan::{DiskFault, DiskOperation};
 use groundhog_engine::host::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
+    FileRequest, OpenOptions,
 };
 
 /// Whether an operation can change what the next life meets.
@@ -24,7 +24,7 @@ pub const fn changes_the_disk(request: &DiskRequest) -> bool {
     )
 }
 
-type Outcome = Result<DiskAnswer, DiskErrorKind>;
+pub(super) type Outcome = Result<DiskAnswer, DiskErrorKind>;
 
 /// What is done to one operation so that it fails, or lies, or damages what it writes. That an operation is slow or stuck is a
 /// matter of time, and a write-back is asked for by itself: those belong to the caller.
@@ -52,6 +52,7 @@ const OPEN_LIMIT: usize = 65_536;
 pub(super) enum Purpose {
     Writing,
     Reading,
+    ReadingAndWriting,
     Lock,
 }
 
@@ -61,6 +62,8 @@ pub(super) struct OpenFile {
     pub(super) inode: u32,
     pub(super) path: DiskPath,
     pub(super) purpose: Purpose,
+    /// Opened with `O_DSYNC`.
+    pub(super) dsync: bool,
     /// A flush of the file failed through another handle, and this one has not been told yet.
     pub(super) owes_error: bool,
 }
@@ -74,15 +77,46 @@ impl Disk {
     /// # Panics
     /// When the fault cannot strike such an operation: see [`DiskFault::strikes`].
     pub fn apply(&mut self, request: &DiskRequest, fault: Option<&OpFault>) -> Result<DiskAnswer, DiskError> {
-        let (folded, asked) = (self.folded(request), request);
-        let request = folded.as_ref().unwrap_or(request);
-        let strikes = |fault: &OpFault| fault.kind.strikes(request.into());
-        assert!(fault.is_none_or(strikes), "{fault:?} cannot strike {request:?}");
+        self.execute_checked(&Request::Basic(request.clone()), fault)
+    }
+
+    /// Like [`Disk::apply`], for a [`FileRequest`].
+    ///
+    /// # Errors
+    /// The operation's [`DiskError`].
+    ///
+    /// # Panics
+    /// If the fault does not apply to this kind of operation.
+    pub fn apply_file(
+        &mut self,
+        request: &FileRequest,
+        fault: Option<&OpFault>,
+    ) -> Result<DiskAnswer, DiskError> {
+        self.execute_checked(&Request::File(request.clone()), fault)
+    }
+
+    fn execute_checked(
+        &mut self,
+        request: &Request,
+        fault: Option<&OpFault>,
+    ) -> Result<DiskAnswer, DiskError> {
+        let applies = |fault: &OpFault| request.is_affected_by(fault.kind, &[], self.is_dsync(request));
+        assert!(fault.is_none_or(applies), "{fault:?} cannot strike {request:?}");
+        self.execute(request, fault)
+    }
+
+    pub(crate) fn execute(
+        &mut self,
+        original: &Request,
+        fault: Option<&OpFault>,
+    ) -> Result<DiskAnswer, DiskError> {
+        let folded = self.folded(original);
+        let request = folded.as_ref().unwrap_or(original);
         self.operation += 1;
         self.limit_pending_names();
         let outcome = match fault.map(|fault| fault.kind) {
             Some(DiskFault::Error) => Err(DiskErrorKind::Io),
-            Some(DiskFault::NoSpace) if !matches!(request, DiskRequest::Flush { .. }) => {
+            Some(DiskFault::NoSpace) if request.operation() != DiskOperation::Flush => {
                 Err(DiskErrorKind::NoSpace)
             }
             // What else is done takes effect within: there each of these is known, or left to the caller.
@@ -90,69 +124,49 @@ impl Disk {
             | Some(DiskFault::NoSpace | DiskFault::FailedFlush | DiskFault::FailedDirectoryFlush { .. })
             | Some(DiskFault::LyingFlush | DiskFault::BadSector | DiskFault::FlippedBit)
             | Some(DiskFault::MisdirectedWrite | DiskFault::WriteBack)
-            | Some(DiskFault::Slow { .. } | DiskFault::Stuck { .. }) => self.perform(request, fault),
+            | Some(DiskFault::Slow { .. } | DiskFault::Stuck { .. }) => match request {
+                Request::Basic(request) => self.perform(request, fault),
+                Request::File(request) => self.perform_file(request, fault),
+            },
         };
-        if outcome.is_ok() {
-            self.write_names(asked);
+        if let (Ok(_), Request::Basic(original)) = (&outcome, original) {
+            self.write_names(original);
         }
         outcome.map_err(|kind| {
-            let path = request.path(|file| self.handles.get(&file).map(|open| open.path.clone()));
-            DiskError { kind, operation: request.id(), path }
+            let (operation, path) =
+                request.describe(|file| self.handles.get(&file).map(|open| open.path.clone()));
+            DiskError { kind, operation, path }
         })
     }
 
-    /// One operation that a death cuts short: of a write any subset of its sectors, of another all or nothing.
-    pub fn apply_partly(&mut self, request: &DiskRequest, choose: Choose<'_>) {
-        let choices = self.partly_choices(request);
-        let DiskRequest::Write { file, offset, bytes } = request else {
-            if choices.into_iter().any(choose) {
-                let _ = self.apply(request, None);
-            } else {
-                self.operation += 1;
+    fn perform_file(&mut self, request: &FileRequest, fault: Option<&OpFault>) -> Outcome {
+        match request {
+            FileRequest::OpenWith { path, options } => {
+                self.open_with(path, *options, Purpose::ReadingAndWriting)
             }
-            return;
-        };
-        self.operation += 1;
-        let Ok(inode) = self.writable(*file) else { return };
-        let (mut at, end) = (*offset, offset + bytes.len() as u64);
-        for choice in choices {
-            let next = ((at / SECTOR_BYTES as u64 + 1) * SECTOR_BYTES as u64).min(end);
-            let part = bytes.slice((at - offset) as usize..(next - offset) as usize);
-            if choose(choice) {
-                let _ = self.write(inode, at, &part, None);
+            FileRequest::Append { file, bytes } => {
+                self.write_at(*file, self.length(*file)?, bytes, fault)?;
+                self.length(*file).map(DiskAnswer::Length)
             }
-            at = next;
+            FileRequest::ReadAt { file, offset, length } => self.read_at(*file, *offset, *length),
+            FileRequest::SetLen { file, length } => self.set_len(*file, *length),
+            FileRequest::FlushData { file } => {
+                self.flush_file(*file, FlushScope::Data, fault.map(|fault| fault.kind))
+            }
+            other => unreachable!("the simulated disk does not implement {other:?}"),
         }
-    }
-
-    /// Everything that a death that cuts this operation short would ask about it, in order: nothing where it changes nothing.
-    pub fn partly_choices(&self, request: &DiskRequest) -> Vec<Choice> {
-        let operation = self.operation + 1;
-        let DiskRequest::Write { file, offset, bytes } = request else {
-            return if changes_the_disk(request) { vec![Choice::Effect { operation }] } else { Vec::new() };
-        };
-        let Ok(inode) = self.writable(*file) else { return Vec::new() };
-        let (sector_bytes, inode) = (SECTOR_BYTES as u64, self.inodes[inode].number);
-        let end = offset + bytes.len() as u64;
-        let sectors = if bytes.is_empty() { 0..0 } else { offset / sector_bytes..end.div_ceil(sector_bytes) };
-        let sector = |sector| u32::try_from(sector).unwrap_or(u32::MAX);
-        sectors.map(|place| Choice::Sector { inode, operation, sector: sector(place) }).collect()
     }
 
     fn perform(&mut self, request: &DiskRequest, fault: Option<&OpFault>) -> Outcome {
         let kind = fault.map(|fault| fault.kind);
         match request {
-            DiskRequest::Create { path } => self.create(path),
+            DiskRequest::Create { path } => {
+                self.open_with(path, OpenOptions::new().create(true).truncate(true), Purpose::Writing)
+            }
             DiskRequest::Open { path } => self.open(path),
-            // As on a real disk, where nothing is asked of the system then.
-            DiskRequest::Write { file, bytes, .. } if bytes.is_empty() => {
-                self.opened(*file).map(|_| DiskAnswer::Done)
-            }
-            DiskRequest::Write { file, offset, bytes } => {
-                self.write(self.writable(*file)?, *offset, bytes, fault)
-            }
-            DiskRequest::Flush { file } => self.flush(*file, kind),
-            DiskRequest::Read { file } => self.read(*file),
+            DiskRequest::Write { file, offset, bytes } => self.write_at(*file, *offset, bytes, fault),
+            DiskRequest::Flush { file } => self.flush_file(*file, FlushScope::All, kind),
+            DiskRequest::Read { file } => self.read_at(*file, 0, usize::MAX),
             DiskRequest::Length { file } => self.length(*file).map(DiskAnswer::Length),
             DiskRequest::Rename { from, to } => self.rename(from, to),
             DiskRequest::Remove { path } => self.remove(path),
@@ -175,29 +189,32 @@ impl Disk {
         Ok(inode)
     }
 
-    fn create(&mut self, path: &DiskPath) -> Outcome {
+    fn open_with(&mut self, path: &DiskPath, options: OpenOptions, purpose: Purpose) -> Outcome {
         let directory = self.directory_of(path)?;
-        let there = self.inode_at(path);
-        if there.is_some_and(|inode| self.is_directory(inode)) {
-            return Err(DiskErrorKind::WrongKind);
-        }
+        let existing = match self.inode_at(path) {
+            Some(_) if options.create_new => return Err(DiskErrorKind::AlreadyExists),
+            Some(inode) if self.is_directory(inode) => return Err(DiskErrorKind::WrongKind),
+            None if !options.may_create() => return Err(DiskErrorKind::NotFound),
+            existing => existing,
+        };
         self.may_change()?;
         self.may_open()?;
-        let inode = if let Some(inode) = there {
-            let operation = self.operation;
-            self.content_mut(inode).truncate(operation);
-            self.recount(inode);
-            inode
-        } else {
-            self.add(path, directory, true)?
+        let inode = match existing {
+            Some(inode) => inode,
+            None => self.add(path, directory, true)?,
         };
-        Ok(self.handle(inode, path, Purpose::Writing))
+        if options.truncate {
+            let operation = self.operation;
+            self.content_mut(inode).set_len(operation, 0);
+            self.recount(inode);
+        }
+        Ok(self.handle(inode, path, purpose, options.dsync))
     }
 
     fn open(&mut self, path: &DiskPath) -> Outcome {
         let inode = self.file_at(path)?;
         self.may_open()?;
-        Ok(self.handle(inode, path, Purpose::Reading))
+        Ok(self.handle(inode, path, Purpose::Reading, false))
     }
 
     /// The file of this path, or why there is none.
@@ -209,7 +226,7 @@ impl Disk {
         }
     }
 
-    fn writable(&self, file: FileHandle) -> Result<u32, DiskErrorKind> {
+    pub(super) fn writable(&self, file: FileHandle) -> Result<u32, DiskErrorKind> {
         let inode = self.opened_for(file, Purpose::Writing)?;
         self.may_change().map(|()| inode)
     }
@@ -218,11 +235,11 @@ impl Disk {
         if self.handles.len() < OPEN_LIMIT { Ok(()) } else { Err(DiskErrorKind::Io) }
     }
 
-    fn handle(&mut self, inode: u32, path: &DiskPath, purpose: Purpose) -> DiskAnswer {
+    fn handle(&mut self, inode: u32, path: &DiskPath, purpose: Purpose, dsync: bool) -> DiskAnswer {
         self.refer(inode);
         self.last_handle += 1;
         let file = FileHandle(self.last_handle);
-        self.handles.insert(file, OpenFile { inode, path: path.clone(), purpose, owes_error: false });
+        self.handles.insert(file, OpenFile { inode, path: path.clone(), purpose, dsync, owes_error: false });
         DiskAnswer::File(file)
     }
 
@@ -233,7 +250,7 @@ impl Disk {
         }
     }
 
-    fn opened(&self, file: FileHandle) -> Result<u32, DiskErrorKind> {
+    pub(super) fn opened(&self, file: FileHandle) -> Result<u32, DiskErrorKind> {
         let open = self.handles.get(&file).filter(|open| open.purpose != Purpose::Lock);
         open.map(|open| open.inode).ok_or(DiskErrorKind::BadHandle)
     }
@@ -243,81 +260,14 @@ impl Disk {
         Ok(self.content(self.opened(file)?).now.len() as u64)
     }
 
-    fn opened_for(&self, file: FileHandle, purpose: Purpose) -> Result<u32, DiskErrorKind> {
+    pub(super) fn opened_for(&self, file: FileHandle, purpose: Purpose) -> Result<u32, DiskErrorKind> {
         let open = self.handles.get(&file).ok_or(DiskErrorKind::BadHandle)?;
-        if open.purpose == purpose { Ok(open.inode) } else { Err(DiskErrorKind::Io) }
+        let is_allowed = open.purpose == purpose || open.purpose == Purpose::ReadingAndWriting;
+        if is_allowed { Ok(open.inode) } else { Err(DiskErrorKind::Io) }
     }
 
-    /// A flush of the file failed through `told`: every other handle on it is told at its next flush.
-    fn owe_error(&mut self, inode: u32, told: FileHandle) {
-        for (file, open) in &mut self.handles {
-            open.owes_error |= open.inode == inode && *file != told;
-        }
-    }
-
-    /// Whether a flush failed that this handle had not been told of. From here on it has.
-    fn told(&mut self, file: FileHandle) -> bool {
-        self.handles.get_mut(&file).is_some_and(|open| std::mem::take(&mut open.owes_error))
-    }
-
-    fn may_change(&self) -> Result<(), DiskErrorKind> {
+    pub(super) fn may_change(&self) -> Result<(), DiskErrorKind> {
         if self.read_only { Err(DiskErrorKind::ReadOnly) } else { Ok(()) }
-    }
-
-    fn write(&mut self, inode: u32, offset: u64, bytes: &Bytes, fault: Option<&OpFault>) -> Outcome {
-        let operation = self.operation;
-        let fits = self.room_for_write(inode, offset, bytes.len() as u64);
-        if fits > 0 {
-            let part = if fits == bytes.len() as u64 { bytes.clone() } else { bytes.slice(..fits as usize) };
-            let content = self.content_mut(inode);
-            content.limit_pending();
-            let stray = content.write(operation, offset as usize, &part, fault);
-            self.recount(inode);
-            if let (Some(stray), Some(fault)) = (stray, fault) {
-                self.overwrite_elsewhere(inode, fault.place, &stray);
-            }
-        }
-        if fits < bytes.len() as u64 { Err(DiskErrorKind::NoSpace) } else { Ok(DiskAnswer::Done) }
-    }
-
-    /// How many bytes of a write the medium can take.
-    fn room_for_write(&self, inode: u32, offset: u64, length: u64) -> u64 {
-        let sector_bytes = SECTOR_BYTES as u64;
-        let free = self.capacity_bytes.saturating_sub(self.used_bytes) / sector_bytes * sector_bytes;
-        let end = FILE_BYTES_MAX.min(self.inodes[inode].allocated_bytes - INODE_BYTES + free);
-        length.min(end.saturating_sub(offset))
-    }
-
-    fn flush(&mut self, file: FileHandle, fault: Option<DiskFault>) -> Outcome {
-        let inode = self.opened(file)?;
-        self.may_change()?;
-        match fault {
-            Some(DiskFault::FailedFlush | DiskFault::NoSpace) => {
-                self.content_mut(inode).fail_flush();
-                self.owe_error(inode, file);
-                self.told(file);
-                let no_space = fault == Some(DiskFault::NoSpace);
-                return Err(if no_space { DiskErrorKind::NoSpace } else { DiskErrorKind::Io });
-            }
-            Some(DiskFault::LyingFlush) => {}
-            _ => {
-                self.content_mut(inode).flush();
-                self.recount(inode);
-                if self.profile == DiskProfile::Ordered {
-                    self.flush_names(self.root);
-                }
-            }
-        }
-        if self.told(file) { Err(DiskErrorKind::Io) } else { Ok(DiskAnswer::Done) }
-    }
-
-    fn read(&self, file: FileHandle) -> Outcome {
-        let content = self.content(self.opened_for(file, Purpose::Reading)?);
-        if content.is_readable() {
-            Ok(DiskAnswer::Bytes(content.now.clone()))
-        } else {
-            Err(DiskErrorKind::Io)
-        }
     }
 
     fn rename(&mut self, from: &DiskPath, to: &DiskPath) -> Outcome {
@@ -402,6 +352,6 @@ impl Disk {
         if self.handles.values().any(|open| open.inode == directory && open.purpose == Purpose::Lock) {
             return Err(DiskErrorKind::Locked);
         }
-        Ok(self.handle(directory, path, Purpose::Lock))
+        Ok(self.handle(directory, path, Purpose::Lock, false))
     }
 }

@@ -41,12 +41,10 @@ impl Platter {
         generation.map_or(Found::Torn, Found::Generation)
     }
 
-    /// Sets the size; zero frees the blocks.
-    pub fn set_size(&mut self, size: usize) {
-        if size == 0 {
-            self.blocks = Bytes::new();
-            self.bad.clear();
-        }
+    /// Sets the size and frees everything beyond it.
+    pub fn truncate(&mut self, size: usize) {
+        shorten(&mut self.blocks, size);
+        self.bad.retain(|sector| (*sector as usize) * SECTOR_BYTES < size);
         self.size = size;
     }
 
@@ -54,21 +52,40 @@ impl Platter {
     pub fn write_sector(&mut self, sector: u32, bytes: &[u8], bad: bool) {
         debug_assert!(bytes.len() <= SECTOR_BYTES, "one sector at a time");
         let start = sector as usize * SECTOR_BYTES;
-        // Copied where a reader holds them, too.
-        let mut blocks = BytesMut::from(std::mem::take(&mut self.blocks));
-        if blocks.len() < start + bytes.len() {
-            blocks.resize(start + bytes.len(), 0);
-        }
-        let end = blocks.len().min(start + SECTOR_BYTES);
-        blocks[start..start + bytes.len()].copy_from_slice(bytes);
-        blocks[start + bytes.len()..end].fill(0);
-        self.blocks = blocks.freeze();
+        edit(&mut self.blocks, start + bytes.len(), |blocks| {
+            let end = blocks.len().min(start + SECTOR_BYTES);
+            blocks[start..start + bytes.len()].copy_from_slice(bytes);
+            blocks[start + bytes.len()..end].fill(0);
+        });
         self.bad.retain(|other| *other != sector);
         if bad {
             self.bad.push(sector);
             self.bad.sort_unstable();
         }
     }
+}
+
+/// Pads `bytes` with zeros to `min_length` and edits them in place. The buffer is copied only if it is shared.
+pub(super) fn edit(bytes: &mut Bytes, min_length: usize, change: impl FnOnce(&mut [u8])) {
+    let mut buffer = BytesMut::from(std::mem::take(bytes));
+    buffer.resize(buffer.len().max(min_length), 0);
+    change(&mut buffer);
+    *bytes = buffer.freeze();
+}
+
+/// Pads `bytes` with zeros to `min_length`.
+pub(super) fn pad(bytes: &mut Bytes, min_length: usize) {
+    if bytes.len() < min_length {
+        edit(bytes, min_length, |_| {});
+    }
+}
+
+/// Unlike [`Bytes::truncate`], this frees the buffer if nothing is left.
+pub(super) fn shorten(bytes: &mut Bytes, max_length: usize) {
+    if max_length == 0 {
+        *bytes = Bytes::new();
+    }
+    bytes.truncate(max_length);
 }
 
 #[cfg(test)]
@@ -99,8 +116,8 @@ mod tests {
     #[test]
     fn cutting_frees_blocks_so_that_growing_again_reads_zeros() {
         let mut platter = platter(&[7; 600], 600);
-        platter.set_size(0);
-        platter.set_size(4);
+        platter.truncate(0);
+        platter.size = 4;
         assert_eq!(platter.content(), &[0; 4][..]);
     }
 
@@ -112,8 +129,8 @@ mod tests {
         let mut written = bad.clone();
         written.write_sector(1, &[9; 512], false);
         assert!(written.is_readable());
-        bad.set_size(0);
-        bad.set_size(1024);
+        bad.truncate(0);
+        bad.size = 1024;
         assert!(bad.is_readable());
     }
 }

@@ -5,11 +5,12 @@
 //! that is deleted unread counts only where a change could still move its file to a name that is read, and where it is all that a
 //! directory holds: that it is there is seen, what it leads to is not.
 
-use super::Disk;
-use super::content::{ContentChange, FileContent, Part};
+use super::change::{ContentChange, Part};
+use super::content::FileContent;
 use super::names::NameChange;
 use super::operations::changes_the_disk;
 use super::platter::{Platter, SECTOR_BYTES};
+use super::{Disk, Request};
 use groundhog_engine::host::disk::{DiskPath, DiskRequest};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
@@ -185,7 +186,8 @@ impl Disk {
     }
 
     /// Whether it could make a difference for the next life if this operation took effect now.
-    pub(super) fn counts(&self, unread: Unread<'_>, request: &DiskRequest) -> bool {
+    pub(super) fn counts(&self, unread: Unread<'_>, request: &Request) -> bool {
+        let Request::Basic(request) = request else { return request.changes_the_disk() };
         let scope = Scope::of(self, unread);
         let counts = |path: &DiskPath| match self.entry_id(path.as_str()) {
             Some(entry) => scope.counting.contains(&entry),
@@ -312,8 +314,13 @@ impl<'a> Pending<'a> {
     }
 
     fn content_change(&mut self, change: &ContentChange) {
-        let size = if let Some(Part::Size(size)) = change.parts.first() { Some(*size) } else { None };
-        self.bytes.extend([change.clean, size.is_some()].map(u8::from));
+        let size = change.size_part().and_then(Part::size);
+        // A size of zero is always a truncation, so it needs no marker.
+        let size_kind = if change.truncation() > Some(0) { 2 } else { u8::from(size.is_some()) };
+        self.bytes.extend([u8::from(change.clean), size_kind]);
+        if self.disk.garbage.is_some() {
+            self.number(change.old_length as u64);
+        }
         self.number(size.unwrap_or(0) as u64);
         for part in &change.parts {
             let Part::Sector(sector) = *part else { continue };

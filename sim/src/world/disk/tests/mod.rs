@@ -5,6 +5,7 @@ mod deaths;
 mod faults;
 mod flushes;
 mod images;
+mod in_place;
 mod reference;
 mod room;
 
@@ -113,11 +114,6 @@ impl Speak for Disk {
 }
 
 impl Disk {
-    /// Operations so far, over all lives: the number that the last one's choices carry.
-    pub(super) const fn operations(&self) -> u64 {
-        self.operation
-    }
-
     /// Files and directories that take memory, reachable by a reader or not.
     pub(super) fn inode_count(&self) -> usize {
         self.inodes.iter().count()
