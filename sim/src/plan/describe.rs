@@ -2,7 +2,7 @@
 //!
 //! Promise: every number that decides what an action or fault does is in its sentence, exactly.
 
-use super::{Fault, NodePlan, Phase, Plan, Table, When};
+use super::{ClockFault, Fault, FaultKind, NodePlan, Phase, Plan, Table, When};
 use crate::units::NodeId;
 use crate::words::{nth, time};
 
@@ -75,10 +75,11 @@ impl Plan {
     fn sentence(&self, fault: &Fault) -> String {
         let Told { what, more, lasts, .. } = self.told(fault);
         let until = || format!(", until {}", time(fault.until_us.unwrap_or(self.quiesce_us)));
+        let waits_for_boot =
+            matches!(fault.kind, FaultKind::Clock { fault: ClockFault::BehindAtBoot { .. }, .. });
         let when = match fault.at {
             When::Time { us } if lasts => format!("from {}", time(us)),
-            // "... at its first boot after 20 ms".
-            When::Time { us } if what.ends_with(" after") => time(us),
+            When::Time { us } if waits_for_boot => format!("after {}", time(us)),
             When::Time { us } => format!("at {}", time(us)),
             When::Operation { life, operation, phase, .. } => {
                 let phase = match phase {

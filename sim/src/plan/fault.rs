@@ -302,7 +302,7 @@ impl ClockFault {
             Self::Freeze => ("clock-frozen", format!("the wall clock of {node} is frozen")),
             Self::Pause => ("machine-paused", format!("the machine of {node} is paused")),
             Self::BehindAtBoot { by_ms } => {
-                let what = format!("the wall clock of {node} is {by_ms} ms behind at its first boot after");
+                let what = format!("the wall clock of {node} is {by_ms} ms behind at its first boot");
                 ("clock-behind-at-boot", what)
             }
         }
