@@ -6,12 +6,10 @@
 //! equal. Figures are counted from events: where those are equal and a figure is not, the ledger has a defect.
 
 use crate::latency::Latency;
-use crate::outcome::Outcome;
 use crate::units::SimTime;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
@@ -154,37 +152,6 @@ pub fn first_unlike(left: &BTreeMap<String, String>, right: &BTreeMap<String, St
     Some(Unlike { name: name.clone(), left: left.get(name).cloned(), right: right.get(name).cloned() })
 }
 
-impl Outcome {
-    /// What a figure says under a name, over the whole run: a count, the sum of a line or of a column. 0 where it has none.
-    pub fn counted(&self, figure: &str, name: &str) -> u64 {
-        self.counted_in(figure, None, name)
-    }
-
-    /// The same of one row of a table, by what tells the rows apart.
-    pub fn counted_in(&self, figure: &str, row: Option<u64>, name: &str) -> u64 {
-        match self.figures.get(figure).map(|figure| &figure.shape) {
-            Some(Shape::Counts(counts)) => counts.get(name).copied().unwrap_or(0),
-            Some(Shape::Rates(lines)) => lines.get(name).map_or(0, |line| line.iter().sum()),
-            Some(Shape::Table { columns, rows }) => {
-                let column = columns.iter().position(|column| *column == name);
-                let rows = rows.iter().filter(|(key, _)| row.is_none_or(|row| row == **key));
-                rows.filter_map(|(_, row)| row.get(column?)).map(|cell| cell.number()).sum()
-            }
-            _ => 0,
-        }
-    }
-
-    /// Every value by its name, but the fingerprint and its checkpoints, which are digests of the events.
-    ///
-    /// # Panics
-    /// Never: all of an outcome has a form in JSON.
-    pub fn values(&self) -> BTreeMap<String, String> {
-        let mut values = BTreeMap::new();
-        flatten(String::new(), serde_json::to_value(self).expect("it has a form in JSON"), &mut values);
-        values
-    }
-}
-
 /// A row more. One that is known already adds up, cell by cell.
 pub fn add_row(rows: &mut BTreeMap<u64, Vec<Cell>>, key: u64, row: Vec<Cell>) {
     match rows.get_mut(&key) {
@@ -208,26 +175,12 @@ impl Cell {
         }
     }
 
-    const fn number(&self) -> u64 {
+    pub(crate) const fn number(&self) -> u64 {
         match *self {
             Self::Count(number)
             | Self::Limit(LimitUse { most: number, .. })
             | Self::Longest { ns: number } => number,
         }
-    }
-}
-
-fn flatten(name: String, value: Value, values: &mut BTreeMap<String, String>) {
-    let below = |part: &dyn std::fmt::Display| format!("{name} {part}").trim_start().to_owned();
-    match value {
-        Value::Object(fields) if !fields.is_empty() => {
-            fields.into_iter().for_each(|(field, value)| flatten(below(&field), value, values));
-        }
-        Value::Array(items) if !items.is_empty() => {
-            items.into_iter().enumerate().for_each(|(place, item)| flatten(below(&place), item, values));
-        }
-        Value::String(text) => drop(values.insert(name, text)),
-        other => drop(values.insert(name, other.to_string())),
     }
 }
 
@@ -266,14 +219,5 @@ mod tests {
             order.iter().for_each(|seed| add_row(&mut rows, 8, seeds[*seed].clone()));
             assert_eq!(rows, BTreeMap::from([(8, row(13, 5, 10, 9))]));
         }
-    }
-
-    #[test]
-    fn values_are_named_by_where_they_stand_and_what_is_empty_shows() {
-        let value = serde_json::json!({"a": {"b": [1, {"c": "x"}], "d": []}, "e": null});
-        let mut values = BTreeMap::new();
-        flatten(String::new(), value, &mut values);
-        let values: Vec<_> = values.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-        assert_eq!(values, [("a b 0", "1"), ("a b 1 c", "x"), ("a d", "[]"), ("e", "null")]);
     }
 }

@@ -20,7 +20,6 @@ pub mod protection;
 pub mod protections;
 mod recovery;
 pub mod run;
-pub mod traffic;
 pub mod units;
 pub mod words;
 pub mod world;
@@ -30,6 +29,7 @@ pub use crate::compat::modules::ring;
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub use crate::compat::paths::root::*;
+pub use plan::traffic;
 #[cfg(feature = "guard")]
 pub use protections::guard;
 #[cfg(feature = "receipts")]

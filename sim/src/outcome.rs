@@ -2,9 +2,10 @@
 //!
 //! Promise: every figure in it was counted from the ledger's events. Simulated figures are exact.
 
-use crate::figures::{ByName, Figure};
+use crate::figures::{ByName, Figure, Shape};
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// One invariant broken once.
@@ -131,5 +132,62 @@ impl Outcome {
     /// Whether every invariant held and the run was whole.
     pub fn held(&self) -> bool {
         self.violations.is_empty() && self.cut.is_none()
+    }
+
+    /// What a figure says under a name, over the whole run: a count, the sum of a line or of a column. 0 where it has none.
+    pub fn counted(&self, figure: &str, name: &str) -> u64 {
+        self.counted_in(figure, None, name)
+    }
+
+    /// The same of one row of a table, by what tells the rows apart.
+    pub fn counted_in(&self, figure: &str, row: Option<u64>, name: &str) -> u64 {
+        match self.figures.get(figure).map(|figure| &figure.shape) {
+            Some(Shape::Counts(counts)) => counts.get(name).copied().unwrap_or(0),
+            Some(Shape::Rates(lines)) => lines.get(name).map_or(0, |line| line.iter().sum()),
+            Some(Shape::Table { columns, rows }) => {
+                let column = columns.iter().position(|column| *column == name);
+                let rows = rows.iter().filter(|(key, _)| row.is_none_or(|row| row == **key));
+                rows.filter_map(|(_, row)| row.get(column?)).map(|cell| cell.number()).sum()
+            }
+            _ => 0,
+        }
+    }
+
+    /// Every value by its name, but the fingerprint and its checkpoints, which are digests of the events.
+    ///
+    /// # Panics
+    /// Never: all of an outcome has a form in JSON.
+    pub fn values(&self) -> BTreeMap<String, String> {
+        let mut values = BTreeMap::new();
+        flatten(String::new(), serde_json::to_value(self).expect("it has a form in JSON"), &mut values);
+        values
+    }
+}
+
+fn flatten(name: String, value: Value, values: &mut BTreeMap<String, String>) {
+    let below = |part: &dyn std::fmt::Display| format!("{name} {part}").trim_start().to_owned();
+    match value {
+        Value::Object(fields) if !fields.is_empty() => {
+            fields.into_iter().for_each(|(field, value)| flatten(below(&field), value, values));
+        }
+        Value::Array(items) if !items.is_empty() => {
+            items.into_iter().enumerate().for_each(|(place, item)| flatten(below(&place), item, values));
+        }
+        Value::String(text) => drop(values.insert(name, text)),
+        other => drop(values.insert(name, other.to_string())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_named_by_where_they_stand_and_what_is_empty_shows() {
+        let value = serde_json::json!({"a": {"b": [1, {"c": "x"}], "d": []}, "e": null});
+        let mut values = BTreeMap::new();
+        flatten(String::new(), value, &mut values);
+        let values: Vec<_> = values.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        assert_eq!(values, [("a b 0", "1"), ("a b 1 c", "x"), ("a d", "[]"), ("e", "null")]);
     }
 }

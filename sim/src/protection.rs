@@ -1,5 +1,8 @@
 //! What a replay protection is to the world, to plans, scenarios, shrinking and swarm: all that they know of one.
 
+#[doc(hidden)]
+pub use crate::compat::modules::protection::*;
+
 use crate::invariants::{About, Deviation, InvariantSelection, Point};
 use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
@@ -13,10 +16,10 @@ use crate::world::{Node, World};
 use futures_util::future::BoxFuture;
 use groundhog_engine::bugs::{Bug, Bugs};
 use groundhog_engine::host::disk::DiskPath;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Serialize, Serializer};
 use std::any::Any;
 use std::ops::Deref;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::Arc;
 
 /// What a protection brings to one run.
 pub struct Setup {
@@ -209,93 +212,35 @@ impl Vocabulary {
         })
     }
 
+    /// Every invariant that a run checks: the listed ones, and `recovery/ready` even if it is not listed.
+    pub fn all_invariants(&self) -> Vec<About> {
+        let mut all = self.invariants.clone();
+        if !all.contains(&READY) {
+            all.push(READY);
+        }
+        all
+    }
+
+    /// Finds an injected bug by id.
+    pub fn bug(&self, id: &str) -> Option<Bug> {
+        self.bugs.iter().copied().find(|bug| bug.id() == id)
+    }
+
+    /// The invariants that detect `bug`, if it belongs to this protection and they are declared.
+    pub fn detectors(&self, bug: Bug) -> Option<Detectors> {
+        let detected_by = self.detected_by?;
+        self.bugs.contains(&bug).then(|| detected_by(bug))
+    }
+
     /// The injected bugs of these ids.
     ///
     /// # Errors
     /// Says which id none has.
     pub fn bugs(&self, ids: &[String]) -> Result<Bugs, String> {
         ids.iter().try_fold(Bugs::NONE, |bugs, id| {
-            let bug = self.bugs.iter().find(|bug| bug.id() == id);
-            bug.map(|bug| bugs.with(*bug)).ok_or_else(|| format!("no injected bug is called {id:?}"))
+            self.bug(id).map(|bug| bugs.with(bug)).ok_or_else(|| format!("no injected bug is called {id:?}"))
         })
     }
-}
-
-/// What somebody brought.
-static BROUGHT: OnceLock<Vec<Protected>> = OnceLock::new();
-
-/// From now on these are the protections of this process. Called once, before any plan or scenario is read.
-///
-/// # Panics
-/// When it is called again, or too late.
-pub fn bring(protections: Vec<Protected>) {
-    assert!(!protections.is_empty(), "somebody brings at least one protection");
-    assert!(BROUGHT.set(protections).is_ok(), "protections are brought once, before anything is read");
-}
-
-/// Every protection of this process: those that were brought, or else those of this build.
-pub fn all() -> &'static [Protected] {
-    BROUGHT.get_or_init(|| {
-        vec![
-            #[cfg(feature = "streams")]
-            crate::protections::streams::Streams.into(),
-            #[cfg(feature = "guard")]
-            crate::program::protected(crate::protections::guard::Guard),
-            #[cfg(feature = "registry")]
-            crate::program::protected(crate::protections::registry::Registry),
-            #[cfg(feature = "receipts")]
-            crate::program::protected(crate::protections::receipts::Receipts),
-        ]
-    })
-}
-
-/// What the protections of this process say of one thing, in order; what several say stands once.
-fn each<T: PartialEq + Copy + 'static>(of: impl Fn(&'static Vocabulary) -> &'static [T]) -> Vec<T> {
-    let mut found: Vec<T> = Vec::new();
-    for one in all().iter().flat_map(|protection| of(protection.0.vocabulary())) {
-        found.extend((!found.contains(one)).then_some(*one));
-    }
-    found
-}
-
-/// The invariants of every protection.
-pub fn invariants() -> Vec<About> {
-    let mut all = each(|vocabulary| &vocabulary.invariants);
-    // The world checks it even for a protection that does not list it.
-    if !all.contains(&READY) {
-        all.push(READY);
-    }
-    all
-}
-
-/// What the invariants of every protection tolerate.
-pub fn deviations() -> Vec<Deviation> {
-    each(|vocabulary| &vocabulary.deviations)
-}
-
-/// The coverage points of every protection.
-pub fn coverage() -> Vec<Point> {
-    each(|vocabulary| &vocabulary.coverage)
-}
-
-/// What detects an injected bug.
-///
-/// # Panics
-/// When no protection says by what it is detected.
-pub fn detected_by(bug: Bug) -> Detectors {
-    let vocabulary = all().iter().map(|protection| protection.vocabulary()).find(|of| of.bugs.contains(&bug));
-    let detected_by = vocabulary.and_then(|vocabulary| vocabulary.detected_by);
-    detected_by.expect("whoever has injected bugs says by what each is detected")(bug)
-}
-
-/// The injected bugs of every protection.
-pub fn bugs() -> Vec<Bug> {
-    each(|vocabulary| &vocabulary.bugs)
-}
-
-/// The injected bug of this id.
-pub fn bug(id: &str) -> Option<Bug> {
-    bugs().into_iter().find(|bug| bug.id() == id)
 }
 
 /// The protection that the nodes of a plan run. As text it is its id. It lives as long as the process, so that the world may
@@ -334,45 +279,5 @@ impl std::fmt::Debug for Protected {
 impl Serialize for Protected {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.id())
-    }
-}
-
-/// One that this build does not have is read too, so that its plan can be told from a damaged one, and checks no plan.
-impl<'de> Deserialize<'de> for Protected {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let id = String::deserialize(deserializer)?;
-        Ok(all().iter().copied().find(|known| known.id() == id).unwrap_or_else(|| Unknown(id).into()))
-    }
-}
-
-/// A protection of which only the id is known.
-struct Unknown(String);
-
-impl Protection for Unknown {
-    fn id(&self) -> &str {
-        &self.0
-    }
-
-    fn vocabulary(&self) -> &Vocabulary {
-        static NONE: LazyLock<Vocabulary> = LazyLock::new(Vocabulary::default);
-        &NONE
-    }
-
-    fn set_up(&self, plan: &Arc<Plan>, _: &InvariantSelection) -> Result<Setup, PlanError> {
-        Err(self.check(plan).expect_err("no plan of it can be"))
-    }
-
-    fn live(&self, _: Node) -> BoxFuture<'static, ()> {
-        Box::pin(std::future::pending())
-    }
-
-    fn act(&self, _: &mut World, _: u32, _: u32) {}
-
-    fn received(&self, _: &mut World, _: Frame, _: bool) {}
-
-    fn check(&self, _: &Plan) -> Result<(), PlanError> {
-        let known: Vec<String> = all().iter().map(|known| format!("{:?}", known.id())).collect();
-        let what = format!("this build has no protection called {:?}, only {}", self.0, known.join(" and "));
-        Err(PlanError::wrong("plan", what))
     }
 }

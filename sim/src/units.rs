@@ -88,3 +88,12 @@ pub struct FrameNumber(pub u64);
 /// A lane of a connection: which of a protection's kinds of traffic a frame is. What each is called the protection says.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lane(pub u8);
+
+/// The copy of a message that an adversary recorded and sends again, or made up.
+pub const REPLAYED: u32 = u32::MAX;
+
+/// True wall time when a run begins: 2026-01-01 00:00:00 UTC, in milliseconds since the Unix epoch.
+pub const EPOCH_MS: u64 = 1_767_225_600_000;
+
+/// The most that an oscillator is wrong, all causes together, in parts per million.
+pub const MAX_DRIFT_PPM: i64 = 500_000;

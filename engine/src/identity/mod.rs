@@ -9,9 +9,11 @@ pub mod delegation;
 pub mod memo;
 pub mod signing;
 
-use crate::host::observe::Whose;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+
+/// Maps a DID to the number of the node that owns it, for display.
+pub type Whose<'a> = &'a dyn Fn(&Did) -> Option<u16>;
 
 /// The overlay that a node is configured for; bound into every signature through the signing domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -14,6 +14,7 @@ mod determinism;
 mod examination;
 mod explained;
 mod golden;
+mod imports;
 mod interrupted;
 mod judge;
 mod lost_output;

@@ -1,5 +1,6 @@
 //! Compatibility with releases 84f2efc and 90409bd.
 
+pub mod key_notations;
 #[doc(hidden)]
 pub mod modules;
 #[cfg(feature = "streams")]

@@ -28,3 +28,7 @@ pub mod streams_invariants {
         reference_custody as custody_book, stored_records as reading, universal as of_all,
     };
 }
+
+pub mod protection {
+    pub use crate::protections::{all, bring, bug, bugs, coverage, detected_by, deviations, invariants};
+}

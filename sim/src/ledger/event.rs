@@ -10,9 +10,9 @@ use super::actor::Task;
 use super::loss::LossCause;
 use super::names::Names;
 use crate::plan::{Death, DiskOperation};
+use crate::units::REPLAYED;
 use crate::units::{FaultId, FrameNumber, Lane, Life, MessageId, NodeId, SimTime};
 use crate::words::kebab;
-use crate::world::network::REPLAYED;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{
     BatchNumber, CommitEvent, Encode, Reported, Roles, Step, Whose, number,

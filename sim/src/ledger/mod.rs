@@ -11,7 +11,9 @@ pub mod loss;
 pub mod mask;
 pub mod names;
 pub mod observer;
+pub(crate) mod selection;
 pub mod spans;
+pub(crate) mod view;
 
 #[doc(hidden)]
 pub use crate::compat::modules::ledger::*;
@@ -19,7 +21,6 @@ pub use crate::compat::modules::ledger::*;
 #[doc(hidden)]
 pub use crate::compat::paths::ledger::*;
 
-use crate::invariants::View;
 use crate::outcome::{Outcome, Violation};
 use crate::units::SimTime;
 use actor::Doer;
@@ -27,6 +28,7 @@ use event::Event;
 use fingerprint::Fingerprint;
 use names::Names;
 use observer::{Line, Sink, Subjects};
+use view::View;
 
 /// Reads events as they happen, and keeps what it needs of them: invariants, coverage points and figures.
 pub trait Monitor: Send {
@@ -56,7 +58,7 @@ pub struct Readers {
 #[derive(Default)]
 pub struct LedgerOptions {
     /// Which invariants are checked.
-    pub invariants: crate::invariants::InvariantSelection,
+    pub invariants: selection::InvariantSelection,
     /// No fingerprint is taken, and the outcome's is that of no events: to measure what it costs.
     pub unhashed: bool,
     /// Takes every event as a line of the timeline.

@@ -3,7 +3,6 @@
 //! A protection's [`Instrument`] translates its events into calls on [`Metrics`]. The results are added to
 //! [`Outcome::figures`]. Measuring records no events, so it does not affect fingerprints.
 
-mod footprint;
 mod gauge;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
@@ -20,9 +19,7 @@ use crate::ledger::loss::LossCause;
 use crate::outcome::Outcome;
 use crate::plan::{Key, Plan};
 use crate::units::{MessageId, NodeId, SimTime};
-use crate::world::disk::Disk;
 use gauge::Readings;
-use groundhog_engine::host::disk::DiskPath;
 use messages::Messages;
 use std::ops::Range;
 
@@ -174,8 +171,8 @@ impl Meter {
         self.metrics.set(gauge, node, 0);
     }
 
-    /// Adds the metrics to an outcome.
-    pub fn finish(mut self, outcome: &mut Outcome, disks: &[Disk], store_root: &DiskPath) {
+    /// Adds the metrics to an outcome. `footprint` measures the stores, given the bytes of memory per record.
+    pub fn finish(mut self, outcome: &mut Outcome, footprint: impl FnOnce(u64) -> Figure) {
         let Metrics { end, messages, gauges, settings, memory_per_record, .. } = self.metrics;
         if outcome.slice_ns == 0 && !gauges.is_empty() {
             outcome.slice_ns = gauge::slice_ns(end);
@@ -187,7 +184,7 @@ impl Meter {
         }
         figures.extend(gauges.into_iter().map(|(id, readings)| (id, readings.figure(outcome.covered))));
         if let Some(memory_per_record) = memory_per_record {
-            figures.insert(FOOTPRINT, footprint::figure(disks, store_root, memory_per_record));
+            figures.insert(FOOTPRINT, footprint(memory_per_record));
         }
         self.instrument.finish(figures);
         figures.extend(settings);
@@ -195,7 +192,7 @@ impl Meter {
 }
 
 /// A table with one row, whose cells keep their maximum when seeds are combined.
-fn maxima(columns: &'static [&'static str], values: &[u64]) -> Shape {
+pub(crate) fn maxima(columns: &'static [&'static str], values: &[u64]) -> Shape {
     let cells = values.iter().map(|value| Cell::Limit(LimitUse { most: *value, limit: 0 }));
     Shape::Table { columns, rows: [(0, cells.collect())].into() }
 }

@@ -5,10 +5,9 @@
 use super::{
     DiskFault, FORMAT, Fault, FaultKind, LinkFault, LinkPlan, MAX_NODES, NodePlan, Plan, Survivors, When,
 };
-use crate::protection::{self, Protected};
-use crate::recovery::READY;
-use crate::traffic;
-use crate::units::NodeId;
+use crate::plan::traffic;
+use crate::protection::Protected;
+use crate::units::{MAX_DRIFT_PPM, NodeId};
 use std::collections::BTreeSet;
 use std::fmt::{Arguments, Display};
 
@@ -31,9 +30,6 @@ pub(crate) const MAX_RUN_US: u64 = 100 * 86_400 * 1_000_000;
 
 /// The longest that one frame or one disk operation takes without a fault, in microseconds: a minute.
 pub(crate) const MAX_WAIT_US: u64 = 60_000_000;
-
-/// The worst oscillator, in parts per million: a clock at half or one and a half times its speed.
-const MAX_DRIFT_PPM: u64 = 500_000;
 
 /// What is wrong with a share.
 pub(crate) const TOO_MANY: &str = "a value in thousandths is above 1,000";
@@ -63,14 +59,6 @@ pub(crate) fn within(place: impl Display, value: u64, least: u64, most: u64) -> 
 }
 
 impl Plan {
-    /// A plan of one of this build's protections from its text, checked.
-    ///
-    /// # Errors
-    /// [`PlanError`] when the text is no plan of this build's format, or names what does not exist.
-    pub fn from_json(text: &str) -> Result<Self, PlanError> {
-        Self::from_json_of(text, protection::all())
-    }
-
     /// A plan of one of these protections from its text, checked.
     ///
     /// # Errors
@@ -123,7 +111,7 @@ impl Plan {
             ensure(known.any(|known| known.id == kind), "swarm", what)?;
         }
         if let Some(shown) = &self.shows {
-            let is_known = vocabulary.invariants.iter().chain([&READY]).any(|about| about.id == shown);
+            let is_known = vocabulary.all_invariants().iter().any(|about| about.id == shown);
             ensure(is_known, "shows", format_args!("`{shown}` is not an invariant of {protection}"))?;
         }
         for id in self.deviations.keys() {
@@ -163,7 +151,7 @@ impl Plan {
         }
         for NodePlan { id, clock, .. } in &self.nodes {
             let place = format_args!("the clock of {id}");
-            within(place, clock.drift_ppm.unsigned_abs().into(), 0, MAX_DRIFT_PPM)?;
+            within(place, clock.drift_ppm.unsigned_abs().into(), 0, MAX_DRIFT_PPM.unsigned_abs())?;
             within(place, clock.offset_ms.unsigned_abs(), 0, MAX_RUN_US)?;
             within(place, clock.wrong_at_boot_ms.unsigned_abs(), 0, MAX_RUN_US)?;
         }

@@ -18,6 +18,7 @@ mod pace;
 pub(crate) mod scenario;
 pub mod swarm;
 mod text;
+pub mod traffic;
 
 #[cfg(feature = "streams")]
 #[doc(hidden)]

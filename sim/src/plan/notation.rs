@@ -1,9 +1,7 @@
 //! How the integer value of a key is written in scenario files and settings.
 
 use super::Key;
-use super::disk_model::Eviction;
-use super::draw::disk_model::DISK_MODEL;
-use crate::traffic::{ARRIVALS, TRAFFIC};
+use crate::compat::key_notations::NOTATIONS;
 
 /// How a key's value is written. [`Key::range`], [`Key::default`] and [`Draw`](super::Draw) always hold integers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,15 +19,6 @@ impl Notation {
     /// The stored value of a [`Decimal`](Self::Decimal) 1.
     pub const ONE: i64 = 1_000_000;
 }
-
-static NOTATIONS: &[(&Key, Notation)] = &[
-    (&TRAFFIC.rate_per_s, Notation::Decimal),
-    (&TRAFFIC.sender_rate_per_s, Notation::Decimal),
-    (&TRAFFIC.arrivals, Notation::Words(ARRIVALS)),
-    (&DISK_MODEL.evict_failed_pages, Notation::Words(Eviction::NAMES)),
-    #[cfg(feature = "streams")]
-    (&crate::protections::streams::workload::lost_mail::LOST_MAIL.lost_per_day, Notation::Decimal),
-];
 
 impl Key {
     /// How this key's value is written.

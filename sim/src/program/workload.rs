@@ -4,10 +4,10 @@
 use crate::plan::check::ensure;
 use crate::plan::draw::adjust::{Dependency, LONGER_CHAOS};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
+use crate::plan::traffic::Sender;
 use crate::plan::{
     Action, Death, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_usual,
 };
-use crate::traffic::Sender;
 use crate::units::{ActionId, NodeId};
 use crate::words::{apart, counted, nth, time};
 use serde::{Deserialize, Serialize};

@@ -1,10 +1,33 @@
-//! The built-in protections, each behind the Cargo feature of the same name.
+//! The built-in protections, each behind the Cargo feature of the same name, and the list that resolves their ids.
+//!
+//! A scenario or plan holds its protection as a value, and a run uses only that value. Tests can therefore run different
+//! protections in parallel without registering them. The process-wide list is for commands, which read ids from files.
 
 #[cfg(feature = "guard")]
 pub mod guard;
 #[cfg(feature = "receipts")]
 pub mod receipts;
+mod registered;
 #[cfg(feature = "registry")]
 pub mod registry;
+mod resolve;
 #[cfg(feature = "streams")]
 pub mod streams;
+
+pub use registered::{all, bring, bug, bugs, coverage, detected_by, deviations, invariants, register};
+
+use crate::protection::Protected;
+
+/// The protections enabled in this build.
+pub fn built_in() -> Vec<Protected> {
+    vec![
+        #[cfg(feature = "streams")]
+        streams::Streams.into(),
+        #[cfg(feature = "guard")]
+        crate::program::protected(guard::Guard),
+        #[cfg(feature = "registry")]
+        crate::program::protected(registry::Registry),
+        #[cfg(feature = "receipts")]
+        crate::program::protected(receipts::Receipts),
+    ]
+}

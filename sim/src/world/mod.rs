@@ -11,10 +11,14 @@ mod disk_timing;
 mod drain;
 mod driver;
 mod faults;
+mod footprint;
 mod lifecycle;
 mod links;
 mod machine;
 pub mod network;
+pub(crate) mod options;
+mod pacer;
+pub(crate) mod panics;
 pub mod plants;
 pub mod probe;
 pub mod processor;
@@ -42,6 +46,8 @@ use self::drain::Drain;
 use self::faults::ActiveFaults;
 use self::lifecycle::NodeState;
 use self::network::{Frame, Network, Unnoticed};
+use self::options::RunOptions;
+use self::pacer::Pacer;
 use self::plants::Planted;
 use self::probe::{Probe, Prober};
 use self::tasks::ReadyTasks;
@@ -57,8 +63,6 @@ use crate::outcome::{Cut, Outcome};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::{Protected, Setup};
 use crate::recovery::{READY, Recovery};
-use crate::run::RunOptions;
-use crate::traffic::Pacer;
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskPath};
 use groundhog_engine::store::frame;
@@ -319,7 +323,9 @@ impl World {
             planted.at_the_end(&mut outcome);
         }
         if let Some(meter) = self.meter.take() {
-            meter.finish(&mut outcome, &self.disks, &self.store_root);
+            meter.finish(&mut outcome, |per_record| {
+                footprint::figure(&self.disks, &self.store_root, per_record)
+            });
         }
         outcome
     }

@@ -1,69 +1,53 @@
-//! A slab: values under small numbers that are used again.
-//!
-//! Promise: the same insertions and removals give the same numbers, and a removed value's memory is used again.
+//! [`slab::Slab`] with 32-bit keys, which keep handles and timeline entries small.
 
 use std::ops::{Index, IndexMut};
 
-/// Values under small numbers.
 #[derive(Clone, Debug)]
-pub struct Slab<T> {
-    slots: Vec<Option<T>>,
-    free: Vec<u32>,
-}
+pub struct Slab<T>(slab::Slab<T>);
 
 impl<T> Slab<T> {
     pub const fn new() -> Self {
-        Self { slots: Vec::new(), free: Vec::new() }
+        Self(slab::Slab::new())
     }
 
     #[inline]
     pub fn insert(&mut self, value: T) -> u32 {
-        if let Some(id) = self.free.pop() {
-            self.slots[id as usize] = Some(value);
-            return id;
-        }
-        let id = u32::try_from(self.slots.len()).expect("it holds fewer than 2^32 things at once");
-        self.slots.push(Some(value));
-        id
+        u32::try_from(self.0.insert(value)).expect("a slab holds fewer than 2^32 values")
     }
 
-    /// # Panics
-    /// When the number stands for nothing.
     #[inline]
-    pub fn remove(&mut self, id: u32) -> T {
-        let value = self.slots[id as usize].take().expect("removed twice");
-        self.free.push(id);
-        value
+    pub fn remove(&mut self, key: u32) -> T {
+        self.0.remove(key as usize)
     }
 
-    pub fn get(&self, id: u32) -> Option<&T> {
-        self.slots.get(id as usize).and_then(Option::as_ref)
+    pub fn get(&self, key: u32) -> Option<&T> {
+        self.0.get(key as usize)
     }
 
-    pub fn get_mut(&mut self, id: u32) -> Option<&mut T> {
-        self.slots.get_mut(id as usize).and_then(Option::as_mut)
+    pub fn get_mut(&mut self, key: u32) -> Option<&mut T> {
+        self.0.get_mut(key as usize)
     }
 
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.slots.iter_mut().flatten()
+        self.0.iter_mut().map(|(_, value)| value)
     }
 
-    /// Every value with its number, by number.
     pub fn iter(&self) -> impl Iterator<Item = (u32, &T)> {
-        self.slots.iter().enumerate().filter_map(|(id, slot)| slot.as_ref().map(|value| (id as u32, value)))
+        self.0.iter().map(|(key, value)| (key as u32, value))
     }
 }
 
 impl<T> Index<u32> for Slab<T> {
     type Output = T;
-    fn index(&self, id: u32) -> &T {
-        self.slots[id as usize].as_ref().expect("the number stands for a value")
+
+    fn index(&self, key: u32) -> &T {
+        &self.0[key as usize]
     }
 }
 
 impl<T> IndexMut<u32> for Slab<T> {
-    fn index_mut(&mut self, id: u32) -> &mut T {
-        self.slots[id as usize].as_mut().expect("the number stands for a value")
+    fn index_mut(&mut self, key: u32) -> &mut T {
+        &mut self.0[key as usize]
     }
 }
 
@@ -71,13 +55,12 @@ impl<T> IndexMut<u32> for Slab<T> {
 mod tests {
     use super::*;
 
+    /// Keys decide iteration order, so a library version that assigned them differently could change fingerprints.
     #[test]
-    fn a_removed_number_is_used_again() {
+    fn the_most_recently_freed_key_is_reused_first() {
         let mut slab = Slab::new();
-        let (a, b) = (slab.insert('a'), slab.insert('b'));
-        assert_eq!(slab.remove(a), 'a');
-        assert_eq!((slab.iter().count(), slab.get(a)), (1, None));
-        assert_eq!(slab.insert('c'), a);
-        assert_eq!(slab.iter().collect::<Vec<_>>(), [(a, &'c'), (b, &'b')]);
+        assert_eq!(['a', 'b', 'c'].map(|value| slab.insert(value)), [0, 1, 2]);
+        assert_eq!([1, 0, 2].map(|key| slab.remove(key)), ['b', 'a', 'c']);
+        assert_eq!(['d', 'e', 'f', 'g'].map(|value| slab.insert(value)), [2, 0, 1, 3]);
     }
 }

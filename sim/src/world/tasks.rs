@@ -5,9 +5,9 @@
 
 use super::Shared;
 use super::machine::SimMachine;
+use super::panics::caught;
 use crate::ledger::actor::{Doer, Task};
 use crate::outcome::{Cut, LastPoll};
-use crate::run::caught;
 use crate::units::{Life, NodeId};
 use futures_util::future::BoxFuture;
 use futures_util::task::AtomicWaker;

@@ -11,13 +11,10 @@ pub use crate::compat::observe::*;
 pub use commit::{CommitEvent, CommitKind};
 pub use encode::{Encode, Event, number};
 
-use crate::identity::Did;
+pub use crate::identity::Whose;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::fmt;
-
-/// Whose account a DID is: the node's number, for one that is a node's.
-pub type Whose<'a> = &'a dyn Fn(&Did) -> Option<u16>;
 
 /// One thing that a protection reports, whatever it is: enough to tell it apart, to hash it and to read it. Whoever knows the
 /// protection finds the event itself behind it.

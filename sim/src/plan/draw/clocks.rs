@@ -5,8 +5,7 @@ use super::machines::MACHINES;
 use super::{Draft, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::{ClockFault, ClockPlan, Death, Dice, FaultKind, Key, NodePlan, When};
-use crate::units::NodeId;
-use crate::world::clock::{EPOCH_MS, MAX_DRIFT_PPM};
+use crate::units::{EPOCH_MS, MAX_DRIFT_PPM, NodeId};
 use std::ops::RangeInclusive;
 
 /// The largest error that a key can request: the time from 1970 to the start of a run.

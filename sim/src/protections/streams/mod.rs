@@ -65,7 +65,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         workload::mail::Mail::SECTION,
         workload::lost_mail::LostMailKeys::SECTION,
         workload::store_acts::Store::SECTION,
-        crate::traffic::SECTION,
+        crate::plan::traffic::SECTION,
         workload::steady::RelayKeys::SECTION,
     ]),
     nodes: &["node", "to", "via", "origin", "destination", "peer", "of", "outside"],

@@ -12,18 +12,14 @@ mod tolerance;
 pub use tolerance::spread;
 
 use crate::plan::{ClockFault, ClockPlan, Death};
+pub use crate::units::EPOCH_MS;
+pub use crate::units::MAX_DRIFT_PPM;
 use crate::units::{FaultId, SimTime};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use smallvec::SmallVec;
 
-/// True wall time when a run begins: 2026-01-01 00:00:00 UTC, in milliseconds since the Unix epoch.
-pub const EPOCH_MS: u64 = 1_767_225_600_000;
-
 /// The most that a clock is wrong, and the longest sleep: 100 years of 365.25 days.
 pub const CENTURY_MS: u64 = 3_155_760_000_000;
-
-/// The most that an oscillator is wrong, all causes together, in parts per million.
-pub const MAX_DRIFT_PPM: i64 = 500_000;
 
 /// How fast a wall clock that is ahead at quiescence runs until true time has caught up: half speed.
 pub const SLEW_PPM: i64 = -500_000;

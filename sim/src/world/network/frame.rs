@@ -4,6 +4,7 @@
 //! frame that has left, or that was scheduled anew, finds nothing.
 
 use crate::draw::Identity;
+pub use crate::units::REPLAYED;
 use crate::units::{FrameNumber, Lane, MessageId, NodeId, SimTime};
 use crate::world::slab::Slab;
 use bytes::Bytes;
@@ -51,9 +52,6 @@ pub struct Outgoing {
     /// The bytes on the wire.
     pub bytes: Bytes,
 }
-
-/// The copy of a message that an adversary recorded and sends again, or made up.
-pub const REPLAYED: u32 = u32::MAX;
 
 /// A frame on its way.
 #[derive(Clone, Debug)]

@@ -112,8 +112,8 @@ invariants! {
         "A record that is incomplete, unreadable, misfiled, invalid or missing makes only its own stream unavailable, and is kept as it \
          is. Other streams are not affected, and the store is read only once, when it is opened.",
         detects BadRecordFailsTheStore LostRecordBeginsAnew UndecodableRecordDiscarded MisfiledRecordServed VanishedRootRecreated;
-    of_all::OfAll<NoPanic>;
-    of_all::OfAll<NoThread>;
+    universal::OfAll<NoPanic>;
+    universal::OfAll<NoThread>;
     link_local::LinkLocal, Outcome, "streams/link-local",
         "A window that one connection keeps in memory judges only what came over that connection, and lets each transaction through at \
          most once.",

@@ -6,8 +6,8 @@ use self::prelude::*;
 use super::lost_mail::LostMail;
 use super::{adversaries, fault, flooders, link_features, load, mail, overtaking, ring, steady, store_acts};
 use crate::plan::Entry;
+use crate::plan::traffic::Traffic;
 use crate::protections::streams::{Config, Own, RingPlan, config};
-use crate::traffic::Traffic;
 use crate::units::ActionId;
 use std::ops::{Deref, DerefMut};
 

@@ -2,7 +2,7 @@
 
 use super::adversaries::retire;
 use super::draft::prelude::*;
-use crate::traffic::{Sender, Traffic};
+use crate::plan::traffic::{Sender, Traffic};
 
 section! {
     /// How steady traffic reaches its receiver.

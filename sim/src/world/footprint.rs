@@ -1,7 +1,7 @@
 //! The disk space and memory that the fullest store needs.
 
-use super::maxima;
 use crate::figures::Figure;
+use crate::metrics::maxima;
 use crate::world::disk::Disk;
 use groundhog_engine::host::disk::DiskPath;
 

@@ -7,13 +7,13 @@
 //! [`Protection`](crate::protection::Protection) lists [`SECTION`] in its vocabulary, provides an
 //! [`Instrument`](crate::metrics::Instrument), and turns each [`Sender`] of [`Traffic`] into an action.
 
+mod check;
 mod generate;
-mod pacer;
-mod schedule;
+pub(crate) mod schedule;
 
+pub(crate) use check::{check, extra_nodes, schedule_of};
 pub use generate::{Sender, Traffic, conflict, is_used};
 pub(crate) use keys::TRAFFIC;
-pub(crate) use pacer::{Pacer, check, extra_nodes};
 
 use crate::plan::Section;
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// The arrival process of one sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Arrivals {
+pub(crate) enum Arrivals {
     Constant,
     Poisson,
     /// The action's `count` is the number of messages in flight, not the total.
@@ -16,7 +16,7 @@ pub(super) enum Arrivals {
 /// The `options` of a send action. Times are relative to the action's `at_us`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     pub arrivals: Arrivals,
     /// Mean time between two messages.
     pub interval_ns: u64,
@@ -47,7 +47,7 @@ impl Schedule {
 }
 
 /// The send times of an open loop in nanoseconds, ascending and endless.
-pub(super) struct SendTimes {
+pub(crate) struct SendTimes {
     schedule: Schedule,
     draws: Draws,
     ordinal: u64,

@@ -1,0 +1,189 @@
+//! Imports between the top-level modules of a crate run one way. Test code and `compat` are exempt.
+
+use proc_macro2::{Delimiter, TokenStream, TokenTree};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::path::{Path, PathBuf};
+
+/// The callbacks from the simulator into a protection: the importing module and the item.
+const CALLBACKS: &[(&str, &str)] =
+    &[("plan", "protection::Protected"), ("world", "protection::Protected"), ("world", "protection::Setup")];
+
+/// A path that a module mentions. Both are relative to the crate root.
+struct Import {
+    module: Vec<String>,
+    item: Vec<String>,
+}
+
+/// For each top-level module, those that it imports, each with one example.
+type Graph = BTreeMap<String, BTreeMap<String, String>>;
+
+fn is_punct(token: &TokenTree, expected: char) -> bool {
+    matches!(token, TokenTree::Punct(punct) if punct.as_char() == expected)
+}
+
+fn ends_item(token: &TokenTree) -> bool {
+    is_punct(token, ';') || matches!(token, TokenTree::Group(group) if group.delimiter() == Delimiter::Brace)
+}
+
+fn is_test_attribute(attribute: &TokenTree) -> bool {
+    let text = attribute.to_string().replace(' ', "");
+    text == "[cfg(test)]" || text.starts_with("[cfg(all(test,")
+}
+
+/// Resolves the path or use tree at the start of `tokens` against `base`.
+fn resolve(tokens: &[TokenTree], mut base: Vec<String>) -> Vec<Vec<String>> {
+    match tokens.first() {
+        Some(TokenTree::Group(group)) => {
+            let branches = Vec::from_iter(group.stream());
+            let branches = branches.split(|token| is_punct(token, ',')).filter(|branch| !branch.is_empty());
+            return branches.flat_map(|branch| resolve(branch, base.clone())).collect();
+        }
+        Some(TokenTree::Ident(name)) if name == "crate" => base.clear(),
+        Some(TokenTree::Ident(name)) if name == "super" => _ = base.pop(),
+        Some(TokenTree::Ident(name)) if name != "self" => base.push(name.to_string()),
+        _ => {}
+    }
+    match tokens {
+        [_, first, second, rest @ ..] if is_punct(first, ':') && is_punct(second, ':') => resolve(rest, base),
+        _ => vec![base],
+    }
+}
+
+fn tokenize(file: &Path) -> TokenStream {
+    let text = std::fs::read_to_string(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+    text.parse().expect("valid Rust")
+}
+
+/// Collects the imports of a module and its children. Unlike a syntax tree, tokens include the contents of macros.
+fn scan(src: &Path, module: &[String], tokens: TokenStream, imports: &mut Vec<Import>) {
+    let tokens = Vec::from_iter(tokens);
+    let mut index = 0;
+    while index < tokens.len() {
+        let rest = &tokens[index..];
+        let mut items = Vec::new();
+        match rest {
+            [hash, attribute, ..] if is_punct(hash, '#') && is_test_attribute(attribute) => {
+                index += rest.iter().position(ends_item).unwrap_or(0);
+            }
+            [TokenTree::Ident(keyword), TokenTree::Ident(name), body, ..] if keyword == "mod" => {
+                let child = [module, &[name.to_string()]].concat();
+                if name != "compat" {
+                    scan(src, &child, module_body(src, &child, body), imports);
+                }
+                index += 2;
+            }
+            [TokenTree::Ident(keyword), tree @ ..] if module.is_empty() && keyword == "use" => {
+                items = resolve(tree, Vec::new());
+            }
+            [TokenTree::Ident(start), ..] if !module.is_empty() && (start == "crate" || start == "super") => {
+                items = resolve(rest, module.to_vec());
+            }
+            [TokenTree::Group(group), ..] => scan(src, module, group.stream(), imports),
+            _ => {}
+        }
+        items.retain(|item| !item.is_empty());
+        imports.extend(items.into_iter().map(|item| Import { module: module.to_vec(), item }));
+        index += 1;
+    }
+}
+
+fn module_body(src: &Path, module: &[String], body: &TokenTree) -> TokenStream {
+    if let TokenTree::Group(inline) = body {
+        return inline.stream();
+    }
+    let folder = src.join(PathBuf::from_iter(module));
+    let file = folder.with_extension("rs");
+    tokenize(&if file.exists() { file } else { folder.join("mod.rs") })
+}
+
+fn graph(src: &Path, root: TokenStream) -> Graph {
+    let mut imports = Vec::new();
+    scan(src, &[], root, &mut imports);
+    let (reexports, imports): (Vec<_>, Vec<_>) = imports.iter().partition(|import| import.module.is_empty());
+    let mut graph = Graph::new();
+    for Import { module, item } in imports {
+        let reexport = reexports.iter().find(|reexport| reexport.item.last() == item.first());
+        let from = &module[0];
+        let to = reexport.map_or(&item[0], |reexport| &reexport.item[0]);
+        let item = item.join("::");
+        if from != to && !CALLBACKS.contains(&(from, &item)) {
+            let example = format!("{} imports {item}", module.join("::"));
+            graph.entry(from.clone()).or_default().insert(to.clone(), example);
+        }
+    }
+    graph
+}
+
+fn graph_of(name: &str) -> Graph {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).join("src");
+    let graph = graph(&src, tokenize(&src.join("lib.rs")));
+    assert!(!graph.is_empty(), "found no imports in {name}");
+    graph
+}
+
+/// The shortest chain of imports from one module to another.
+fn chain<'a>(graph: &'a Graph, from: &'a str, to: &str) -> Option<Vec<&'a str>> {
+    let mut visited = BTreeSet::new();
+    let mut queue = VecDeque::from([(from, Vec::new())]);
+    while let Some((module, chain)) = queue.pop_front() {
+        for (next, example) in graph.get(module).into_iter().flatten() {
+            let longer = [&chain[..], &[example.as_str()]].concat();
+            if next == to {
+                return Some(longer);
+            }
+            if visited.insert(next) {
+                queue.push_back((next, longer));
+            }
+        }
+    }
+    None
+}
+
+fn shortest_cycle(graph: &Graph) -> Option<Vec<&str>> {
+    graph.keys().filter_map(|module| chain(graph, module, module)).min_by_key(Vec::len)
+}
+
+#[test]
+fn no_crate_has_an_import_cycle() {
+    let mut cycles = Vec::new();
+    for name in ["engine", "sim", "reports", "scenarios"] {
+        if let Some(cycle) = shortest_cycle(&graph_of(name)) {
+            cycles.push(format!("{name}: {}", cycle.join(", ")));
+        }
+    }
+    assert!(cycles.is_empty(), "import cycles:\n{}", cycles.join("\n"));
+}
+
+#[test]
+fn the_core_of_the_simulator_imports_no_built_in_protection() {
+    let graph = graph_of("sim");
+    assert!(chain(&graph, "protections", "world").is_some());
+    for module in ["plan", "ledger", "world", "explore", "program"] {
+        assert_eq!(chain(&graph, module, "protections"), None);
+    }
+}
+
+#[test]
+fn every_form_of_import_can_close_a_cycle() {
+    let has_cycle = |code: &str| {
+        let root = format!("pub use a::Exported; mod a {{ use crate::b::B; }} mod b {{ {code} }}");
+        shortest_cycle(&graph(Path::new(""), root.parse().expect("valid Rust"))).is_some()
+    };
+    for code in [
+        "use crate::a;",
+        "use crate::{c::C, a::{self, A}};",
+        "mod inner { use super::super::a::*; }",
+        "fn f() { dbg!(crate::a::f()); }",
+        "use crate::Exported;",
+        "#[cfg(test)] mod tests; use crate::a;",
+    ] {
+        assert!(has_cycle(code), "{code}");
+    }
+    for code in [
+        "/** [`crate::a`] */ struct B;",
+        "#[cfg(test)] mod tests { use crate::a; }",
+        "mod inner { use super::a; }",
+    ] {
+        assert!(!has_cycle(code), "{code}");
+    }
+}

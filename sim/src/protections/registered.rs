@@ -1,0 +1,86 @@
+//! The process-wide list that maps ids to protections.
+
+use super::built_in;
+use crate::invariants::{About, Deviation, Point};
+use crate::protection::{Detectors, Protected, Vocabulary};
+use groundhog_engine::bugs::Bug;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+
+static REGISTERED: OnceLock<Mutex<&'static [Protected]>> = OnceLock::new();
+
+fn registered() -> MutexGuard<'static, &'static [Protected]> {
+    let list = REGISTERED.get_or_init(|| Mutex::new(built_in().leak()));
+    list.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Starts the list with these protections instead of the built-in ones.
+///
+/// # Panics
+/// If `protections` is empty, or the list has already been used. [`register`] works at any time.
+pub fn bring(protections: Vec<Protected>) {
+    assert!(!protections.is_empty(), "`bring` needs at least one protection");
+    let is_first = REGISTERED.set(Mutex::new(protections.leak())).is_ok();
+    assert!(is_first, "call `bring` once, before reading any plan or scenario");
+}
+
+/// Appends a protection to the list, or replaces the one with the same id. Existing plans and scenarios keep theirs.
+pub fn register(protection: Protected) {
+    let mut current = registered();
+    let mut list = current.to_vec();
+    match list.iter_mut().find(|known| **known == protection) {
+        Some(known) => *known = protection,
+        None => list.push(protection),
+    }
+    // Callers of `all` may still hold the previous list.
+    *current = list.leak();
+}
+
+/// The registered protections. By default these are the [built-in](built_in) ones.
+pub fn all() -> &'static [Protected] {
+    *registered()
+}
+
+/// Concatenates one list from every vocabulary, without duplicates.
+fn union<T: PartialEq>(list: impl Fn(&Vocabulary) -> Vec<T>) -> Vec<T> {
+    let mut items = Vec::new();
+    for item in all().iter().flat_map(|protection| list(protection.vocabulary())) {
+        if !items.contains(&item) {
+            items.push(item);
+        }
+    }
+    items
+}
+
+/// The invariants of all registered protections.
+pub fn invariants() -> Vec<About> {
+    union(Vocabulary::all_invariants)
+}
+
+/// The tolerated deviations of all registered protections.
+pub fn deviations() -> Vec<Deviation> {
+    union(|vocabulary| vocabulary.deviations.clone())
+}
+
+/// The coverage points of all registered protections.
+pub fn coverage() -> Vec<Point> {
+    union(|vocabulary| vocabulary.coverage.clone())
+}
+
+/// The injected bugs of all registered protections.
+pub fn bugs() -> Vec<Bug> {
+    union(|vocabulary| vocabulary.bugs.clone())
+}
+
+/// Finds an injected bug by id.
+pub fn bug(id: &str) -> Option<Bug> {
+    all().iter().find_map(|protection| protection.vocabulary().bug(id))
+}
+
+/// The invariants that detect an injected bug.
+///
+/// # Panics
+/// If no registered protection declares them.
+pub fn detected_by(bug: Bug) -> Detectors {
+    let detectors = all().iter().find_map(|protection| protection.vocabulary().detectors(bug));
+    detectors.expect("a protection with injected bugs must set `Vocabulary::detected_by`")
+}

@@ -1,0 +1,61 @@
+//! Resolves the protection id in a stored plan.
+
+use super::all;
+use crate::invariants::InvariantSelection;
+use crate::plan::{Plan, PlanError};
+use crate::protection::{Protected, Protection, Setup, Vocabulary};
+use crate::world::network::Frame;
+use crate::world::{Node, World};
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Deserializer};
+use std::sync::{Arc, LazyLock};
+
+impl Plan {
+    /// Parses and validates a plan of a [registered](all) protection.
+    ///
+    /// # Errors
+    /// If the text is not a plan in a supported format, or the plan is invalid.
+    pub fn from_json(text: &str) -> Result<Self, PlanError> {
+        Self::from_json_of(text, all())
+    }
+}
+
+/// An unknown id is accepted here and rejected by [`Plan::check`], so that it is not reported as a damaged file.
+impl<'de> Deserialize<'de> for Protected {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let id = String::deserialize(deserializer)?;
+        Ok(all().iter().copied().find(|known| known.id() == id).unwrap_or_else(|| Unknown(id).into()))
+    }
+}
+
+/// Stands in for a protection that is not registered. It rejects every plan.
+struct Unknown(String);
+
+impl Protection for Unknown {
+    fn id(&self) -> &str {
+        &self.0
+    }
+
+    fn vocabulary(&self) -> &Vocabulary {
+        static NONE: LazyLock<Vocabulary> = LazyLock::new(Vocabulary::default);
+        &NONE
+    }
+
+    fn set_up(&self, plan: &Arc<Plan>, _: &InvariantSelection) -> Result<Setup, PlanError> {
+        Err(self.check(plan).expect_err("it rejects every plan"))
+    }
+
+    fn live(&self, _: Node) -> BoxFuture<'static, ()> {
+        Box::pin(std::future::pending())
+    }
+
+    fn act(&self, _: &mut World, _: u32, _: u32) {}
+
+    fn received(&self, _: &mut World, _: Frame, _: bool) {}
+
+    fn check(&self, _: &Plan) -> Result<(), PlanError> {
+        let known: Vec<String> = all().iter().map(|known| format!("{:?}", known.id())).collect();
+        let what = format!("this build has no protection called {:?}, only {}", self.0, known.join(" and "));
+        Err(PlanError::wrong("plan", what))
+    }
+}
