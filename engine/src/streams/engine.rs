@@ -101,7 +101,7 @@ pub struct Arrival<'a> {
 #[derive(Clone, Debug)]
 pub struct Streams {
     pub(super) host: Host,
-    config: StreamsConfig,
+    pub(super) config: StreamsConfig,
     namespaces: Arc<Namespaces>,
     occupancy: Occupancy,
     commit: Option<GroupCommit<Tables>>,

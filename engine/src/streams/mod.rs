@@ -16,6 +16,7 @@ pub mod key;
 pub mod lanes;
 pub mod link_local;
 pub mod message;
+pub mod node;
 pub mod payload;
 pub mod quota;
 pub mod record;

@@ -6,10 +6,12 @@
 //! and a namespace that delegates its replay must act on a payload at most once by a key of its own. [`ReferenceNamespace`]
 //! does.
 
+mod incarnation;
 mod reference_namespace;
 #[cfg(test)]
 mod tests;
 
+pub use incarnation::next_incarnation;
 pub use reference_namespace::{Epoch, NotActed, ReferenceNamespace, ReferenceSender};
 
 use super::key::{Class, StreamKey};

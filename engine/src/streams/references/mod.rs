@@ -20,12 +20,14 @@
 
 mod frame;
 mod received;
+mod resolver;
 mod sent;
 #[cfg(test)]
 mod tests;
 
 pub use frame::FrameError;
 pub use received::{Miss, ReceivedReferences, ReceiverCounters};
+pub use resolver::{Resolution, Resolver};
 pub use sent::{SenderCounters, SentReferences};
 
 use super::transaction::{DELEGATION_MAX_BYTES, put_delegation};

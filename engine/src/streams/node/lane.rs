@@ -1,0 +1,240 @@
+//! The receive pipeline of one lane: decode, verify, admit, dispatch, release.
+//!
+//! The pipeline has two stages. The first submits frames for admission without waiting for the disk, so one group
+//! commit covers many frames. The second waits for each verdict in turn and dispatches the message.
+
+use super::{Application, Frame, Node, ReceiveError, Route, Step, Transport};
+use crate::bugs::Bug;
+use crate::identity::Did;
+use crate::locked;
+use crate::streams::chunks::{Envelope, Reassembled};
+use crate::streams::message::MessageKind;
+use crate::streams::payload::Payload;
+use crate::streams::record::Introducer;
+use crate::streams::verify::{Verified, VerifyError};
+use crate::streams::window::VerdictKind;
+use crate::streams::{AdmitError, Admitting, Arrival, StreamsConfig};
+use bytes::Bytes;
+use futures_util::future::{Either, join, select};
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::sync::Mutex;
+use std::task::Poll;
+
+impl Node {
+    /// Processes frames from `peer` until the transport closes and every frame has been released.
+    ///
+    /// Messages are admitted and dispatched in arrival order. Run one lane per peer and traffic class, so that a
+    /// slow handler delays only its own class.
+    ///
+    /// Dropping the future loses the messages that are admitted but not yet dispatched, as a crash does. Their tags
+    /// are dropped without being released.
+    pub async fn run_lane<T: Transport>(
+        &self,
+        peer: Did,
+        transport: &T,
+        application: &impl Application<T::Tag>,
+    ) {
+        let backlog = Mutex::new(Backlog { submitted: VecDeque::new(), closed: false });
+        let lane = Lane { node: self, peer, transport, application, backlog };
+        // `join` always polls the second stage right after the first, so the backlog needs no waker.
+        join(lane.submit_frames(), lane.dispatch_messages()).await;
+    }
+}
+
+struct Lane<'a, T: Transport, A> {
+    node: &'a Node,
+    peer: Did,
+    transport: &'a T,
+    application: &'a A,
+    backlog: Mutex<Backlog<T::Tag>>,
+}
+
+/// The queue between the two stages.
+struct Backlog<Tag> {
+    /// Boxed, so that an idle lane does not keep a large buffer.
+    submitted: VecDeque<Box<Submitted<Tag>>>,
+    closed: bool,
+}
+
+/// A complete, verified message whose route ends at this node.
+struct Candidate {
+    message: Verified,
+    /// Only an injected bug sets this.
+    skips_admission: bool,
+}
+
+/// A message that waits for its verdict.
+struct Submitted<Tag> {
+    tag: Tag,
+    route: Route,
+    message: Verified,
+    /// `None` if an injected bug skipped admission.
+    admission: Option<Admitting>,
+}
+
+impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
+    async fn submit_frames(&self) {
+        while let Some(Frame { bytes, route, mut tag }) = self.transport.receive().await {
+            match self.unpack(bytes, route, &mut tag).await {
+                Ok(Some(candidate)) => self.submit(candidate, route, tag),
+                Ok(None) => self.transport.release(tag),
+                Err(error) => {
+                    self.application.observe(&mut tag, Step::Rejected(&error));
+                    self.transport.release(tag);
+                }
+            }
+        }
+        locked(&self.backlog).closed = true;
+    }
+
+    /// Decodes, verifies and routes a frame. Returns `None` if it was forwarded or is a chunk that completes no message.
+    async fn unpack(
+        &self,
+        bytes: Bytes,
+        route: Route,
+        tag: &mut T::Tag,
+    ) -> Result<Option<Candidate>, ReceiveError> {
+        let message = self.verify(Payload::decode(bytes)?).await?;
+        let kind = message.transaction().kind();
+        let destination = message.transaction().destination;
+        let is_signed_for_us = destination == self.node.streams.config.account;
+        let ends_here = match route {
+            Route::Hold => true,
+            // A lookup is signed for its first hop, so only the header can say where it ends.
+            _ if kind.finds_its_end() => route == Route::Local,
+            _ => is_signed_for_us,
+        };
+        if !ends_here {
+            if route == Route::Forward {
+                self.forward(&message, tag).await;
+                return Ok(None);
+            }
+            if self.node.has(Bug::RelayHeaderTrusted) {
+                return Ok(Some(Candidate { message, skips_admission: true }));
+            }
+            return Err(ReceiveError::OtherDestination(destination));
+        }
+        if kind == MessageKind::Chunk {
+            return self.unpack_chunk(&message, tag).await;
+        }
+        let bug = if route == Route::Hold { Bug::MailHeldUnadmitted } else { Bug::RequestRunsUnadmitted };
+        let skips_admission = !is_signed_for_us && self.node.has(bug);
+        Ok(Some(Candidate { message, skips_admission }))
+    }
+
+    /// Returns the verified message that a chunk completes, if any.
+    async fn unpack_chunk(
+        &self,
+        chunk: &Verified,
+        tag: &mut T::Tag,
+    ) -> Result<Option<Candidate>, ReceiveError> {
+        let node = self.node;
+        if node.has(Bug::ChunkEnvelopesAdmitted) {
+            let arrival = Arrival { introducer: Introducer::Inbox, link: None, witness: &(node.signer)() };
+            // An admission takes effect even if it is not awaited.
+            drop(node.streams.admit(chunk, arrival));
+        }
+        let Some(payload) = self.reassemble(chunk, tag)? else { return Ok(None) };
+        let message = self.verify(payload).await?;
+        let destination = message.transaction().destination;
+        if destination != node.streams.config.account {
+            return Err(ReceiveError::OtherDestination(destination));
+        }
+        Ok(Some(Candidate { message, skips_admission: node.has(Bug::TombstonesInsteadOfWindow) }))
+    }
+
+    fn reassemble(&self, chunk: &Verified, tag: &mut T::Tag) -> Result<Option<Payload>, ReceiveError> {
+        let envelope = Envelope::of(chunk)?;
+        let now = self.node.streams.host.wall_now();
+        let mut reassembly = locked(&self.node.reassembly);
+        let before = *reassembly.counters();
+        let result = reassembly.take(self.peer, &envelope, now);
+        self.application
+            .observe(tag, Step::Chunk { result: &result, before: &before, reassembly: &reassembly });
+        match result? {
+            Reassembled::Complete(bytes) => Ok(Some(envelope.open(bytes)?)),
+            Reassembled::Waits | Reassembled::Duplicate | Reassembled::AlreadyComplete => Ok(None),
+        }
+    }
+
+    async fn verify(&self, payload: Payload) -> Result<Verified, VerifyError> {
+        let now = self.node.streams.host.wall_now();
+        self.node.with_verifier(payload.decoding_work(), |verifier| verifier.verify(payload, now)).await
+    }
+
+    /// Signs a message as its latest hop and passes it on. A relay's tables do not change.
+    async fn forward(&self, message: &Verified, tag: &T::Tag) {
+        let node = self.node;
+        let signer = (node.signer)();
+        if node.has(Bug::HopAdmits) {
+            let source = self.transport.source(tag);
+            let link = node.open_link(self.peer, &source);
+            let arrival = Arrival { introducer: source.introducer, link: link.as_deref(), witness: &signer };
+            drop(node.streams.admit_here(message, arrival));
+        }
+        let StreamsConfig { network_id, crypto, .. } = node.streams.config;
+        let payload = Payload::sign(message.transaction().clone(), &signer, network_id, crypto);
+        node.streams.host.charge(payload.signing_work()).await;
+        self.transport.forward(tag, payload);
+    }
+
+    /// Stages an admission and queues the message for the second stage.
+    fn submit(&self, candidate: Candidate, route: Route, mut tag: T::Tag) {
+        let Candidate { message, skips_admission } = candidate;
+        let source = self.transport.source(&tag);
+        let introducer = source.introducer;
+        let link = self.node.open_link(self.peer, &source);
+        let step = Step::Admitting { message: &message, introducer, connected: link.is_some() };
+        self.application.observe(&mut tag, step);
+        let arrival = Arrival { introducer, link: link.as_deref(), witness: &(self.node.signer)() };
+        let admission =
+            if skips_admission { None } else { Some(self.node.streams.admit_here(&message, arrival)) };
+        locked(&self.backlog).submitted.push_back(Box::new(Submitted { tag, route, message, admission }));
+    }
+
+    async fn dispatch_messages(&self) {
+        while let Some(mut submitted) = poll_fn(|_| self.poll_backlog()).await {
+            self.dispatch_if_admitted(&mut submitted).await;
+            self.transport.release(submitted.tag);
+        }
+    }
+
+    fn poll_backlog(&self) -> Poll<Option<Box<Submitted<T::Tag>>>> {
+        let mut backlog = locked(&self.backlog);
+        match backlog.submitted.pop_front() {
+            None if !backlog.closed => Poll::Pending,
+            next => Poll::Ready(next),
+        }
+    }
+
+    async fn dispatch_if_admitted(&self, submitted: &mut Submitted<T::Tag>) {
+        let Submitted { tag, route, message, admission } = submitted;
+        let record = admission.as_ref().and_then(Admitting::record);
+        let Some(result) = self.wait_for_verdict(admission.as_mut(), tag).await else {
+            self.application.observe(tag, Step::TimedOut);
+            return;
+        };
+        self.application.observe(tag, Step::Answered { message, record, result: &result });
+        let Ok(verdict) = result else { return };
+        if *route == Route::Hold {
+            self.transport.hold(tag, message);
+        } else {
+            self.application.dispatch(tag, message, verdict).await;
+        }
+    }
+
+    /// Returns `None` if the application's timeout expires first.
+    async fn wait_for_verdict(
+        &self,
+        admission: Option<&mut Admitting>,
+        tag: &T::Tag,
+    ) -> Option<Result<VerdictKind, AdmitError>> {
+        let Some(admission) = admission else { return Some(Ok(VerdictKind::First)) };
+        let Some(timeout) = self.application.admission_timeout(tag) else { return Some(admission.await) };
+        match select(admission, self.node.streams.host.sleep(timeout)).await {
+            Either::Left((result, _)) => Some(result),
+            Either::Right(_) => None,
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Delivery of the mail that carriers held while this node was absent.
+
+use super::{Application, Node, ReceiveError, Step};
+use crate::commit::CommitError;
+use crate::locked;
+use crate::streams::inbox::{HeldMail, WitnessError};
+use crate::streams::key::StreamKey;
+use crate::streams::record::Introducer;
+use crate::streams::verify::Verified;
+use crate::streams::window::Digest;
+use crate::streams::{AdmitError, Arrival, Refusal, TakeError};
+use crate::units::Sequence;
+use bytes::Bytes;
+
+/// One mail, as read from a carrier. Its contents are untrusted.
+#[derive(Debug)]
+pub struct Mail<Tag> {
+    digest: Digest,
+    bytes: Bytes,
+    tag: Tag,
+}
+
+impl<Tag> Mail<Tag> {
+    /// Creates a mail from an encoded [`HeldMail`] and the digest that the carrier stores it under.
+    pub const fn new(digest: Digest, bytes: Bytes, tag: Tag) -> Self {
+        Self { digest, bytes, tag }
+    }
+}
+
+/// What a drain pass does after trying to deliver a mail.
+enum Disposition {
+    /// Leaves it with its carriers, until it is taken or for another attempt.
+    Keep,
+    /// Deletes it, because it can never be delivered.
+    Discard,
+    /// Leaves it and ends the pass, because later mail would be refused too.
+    Stop,
+}
+
+impl Node {
+    /// Verifies, admits and dispatches mail in order. Stops early if custody is full.
+    ///
+    /// Dispatched mail stays in custody and is dispatched again after a restart. The application must therefore act
+    /// on it only after [`Node::take_mail`] has succeeded.
+    ///
+    /// `discard` is called for mail that can never be delivered, which the carriers can delete.
+    pub async fn drain_inbox<Tag>(
+        &self,
+        inbox: Vec<Mail<Tag>>,
+        application: &impl Application<Tag>,
+        mut discard: impl FnMut(Tag),
+    ) {
+        if inbox.is_empty() {
+            // Has no effect unless `Bug::CustodyDroppedOnAbsentCarrier` is injected.
+            self.streams.drained(&[]);
+        }
+        for Mail { digest, bytes, mut tag } in inbox {
+            if locked(&self.untaken_mail).contains(&digest) {
+                continue;
+            }
+            match self.deliver_mail(bytes, &mut tag, application).await {
+                Disposition::Keep => {}
+                Disposition::Discard => discard(tag),
+                Disposition::Stop => return,
+            }
+        }
+    }
+
+    /// Durably removes dispatched mail from custody. This succeeds at most once per mail. Afterwards the application
+    /// can act on the mail, and the carriers can delete it.
+    ///
+    /// # Errors
+    /// [`TakeError`]. If the mail is still in custody, the next drain pass dispatches it again.
+    pub async fn take_mail(
+        &self,
+        stream: &StreamKey,
+        sequence: Sequence,
+        digest: &Digest,
+    ) -> Result<(), TakeError> {
+        let result = self.streams.taken(stream, sequence, digest).await;
+        locked(&self.untaken_mail).remove(digest);
+        result
+    }
+
+    async fn deliver_mail<Tag>(
+        &self,
+        bytes: Bytes,
+        tag: &mut Tag,
+        application: &impl Application<Tag>,
+    ) -> Disposition {
+        let message = match self.verify_mail(bytes).await {
+            Ok(message) => message,
+            // The holder's clock is ahead of ours, so a later pass may succeed.
+            Err(ReceiveError::Mail(WitnessError::HeldAhead { .. })) => return Disposition::Keep,
+            Err(error) => {
+                application.observe(tag, Step::Rejected(&error));
+                return Disposition::Discard;
+            }
+        };
+        let introducer = Introducer::Inbox;
+        application.observe(tag, Step::Admitting { message: &message, introducer, connected: false });
+        let admission =
+            self.streams.admit(&message, Arrival { introducer, link: None, witness: &(self.signer)() });
+        let record = admission.record();
+        let result = admission.await;
+        application.observe(tag, Step::Answered { message: &message, record, result: &result });
+        match result {
+            Ok(verdict) => {
+                // Checked again with the verified digest, because the carrier's may be wrong.
+                let is_new = locked(&self.untaken_mail).insert(*message.digest());
+                if is_new {
+                    application.dispatch(tag, &message, verdict).await;
+                }
+                Disposition::Keep
+            }
+            Err(AdmitError::Replay { .. } | AdmitError::Fork { .. } | AdmitError::Stale { .. }) => {
+                Disposition::Discard
+            }
+            Err(AdmitError::Refused(
+                Refusal::RelayCustodyFull { .. }
+                | Refusal::Unscheduled(_)
+                | Refusal::Commit(CommitError::Unscheduled),
+            )) => Disposition::Stop,
+            Err(_) => Disposition::Keep,
+        }
+    }
+
+    async fn verify_mail(&self, bytes: Bytes) -> Result<Verified, ReceiveError> {
+        let held = HeldMail::decode(bytes)?;
+        let account = self.streams.config.account;
+        let now = self.streams.host.wall_now();
+        Ok(self.with_verifier(held.work(0), |verifier| held.witness(account, now, verifier)).await?)
+    }
+}

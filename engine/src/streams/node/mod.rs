@@ -1,0 +1,116 @@
+//! A complete streams node, without the network.
+//!
+//! [`Node`] reserves sequence numbers for outgoing messages and signs them. It decodes, verifies, admits and
+//! dispatches incoming ones. The caller supplies a [`Transport`] that moves frames and an [`Application`] that
+//! handles messages. The simulator implements the same two traits, so it tests the code that a real node runs.
+//!
+//! `examples/tcp_node` in this crate is a node that runs over TCP.
+
+mod application;
+mod connection;
+mod lane;
+mod mail;
+mod send;
+#[cfg(test)]
+mod tests;
+mod transport;
+
+pub use application::{Application, ReceiveError, Step};
+pub use connection::{Connection, Source};
+pub use mail::Mail;
+pub use send::{SignError, Signed};
+pub use transport::{Frame, Route, Transport};
+
+use super::chunks::{Reassembly, ReassemblyLimits};
+use super::link_local::Link;
+use super::verify::Verifier;
+use super::window::Digest;
+use super::{Streams, StreamsConfig};
+use crate::bugs::Bug;
+use crate::host::Work;
+use crate::identity::Did;
+use crate::identity::delegation::Signer;
+use crate::locked;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::{Arc, Mutex};
+
+/// One incarnation of a streams node. Wrap it in an [`Arc`] to share it between tasks.
+pub struct Node {
+    streams: Streams,
+    signer: Box<dyn Fn() -> Arc<Signer> + Send + Sync>,
+    verifier: Mutex<Verifier>,
+    chunk_bytes: Option<usize>,
+    reassembly: Mutex<Reassembly>,
+    /// Mail that this incarnation has dispatched and the application has not taken yet.
+    untaken_mail: Mutex<BTreeSet<Digest>>,
+    /// Each peer's first connection. Only [`Bug::VolatileWindowOutlivesLink`] uses this.
+    first_links: Mutex<BTreeMap<Did, Arc<Link>>>,
+}
+
+impl Node {
+    /// Creates a node on top of opened streams.
+    ///
+    /// `signer` returns the current delegated key of the account that `streams` was opened with. It is called
+    /// whenever the node needs the key, so the key can be rotated while the node runs.
+    pub fn new(streams: Streams, signer: impl Fn() -> Arc<Signer> + Send + Sync + 'static) -> Self {
+        let StreamsConfig { network_id, crypto, bugs, .. } = streams.config;
+        Self {
+            streams,
+            signer: Box::new(signer),
+            verifier: Mutex::new(Verifier::new(network_id, crypto, bugs)),
+            chunk_bytes: None,
+            reassembly: Mutex::default(),
+            untaken_mail: Mutex::default(),
+            first_links: Mutex::default(),
+        }
+    }
+
+    /// Splits outgoing payloads that are longer than `chunk_bytes`. By default, every message is one frame.
+    ///
+    /// If [`cut`](super::chunks::cut) does not allow this size, [`Node::sign`] fails for those payloads.
+    #[must_use]
+    pub fn with_chunk_bytes(self, chunk_bytes: usize) -> Self {
+        Self { chunk_bytes: Some(chunk_bytes), ..self }
+    }
+
+    /// Limits the memory used for incomplete incoming messages. The default is [`ReassemblyLimits::SEED`].
+    #[must_use]
+    pub fn with_reassembly_limits(self, limits: ReassemblyLimits) -> Self {
+        Self { reassembly: Mutex::new(Reassembly::new(limits)), ..self }
+    }
+
+    /// The node's stream tables, for reading their counters.
+    pub const fn streams(&self) -> &Streams {
+        &self.streams
+    }
+
+    const fn has(&self, bug: Bug) -> bool {
+        self.streams.config.bugs.has(bug)
+    }
+
+    /// Runs `check` and charges the host for its work, in addition to `work`.
+    async fn with_verifier<T>(&self, mut work: Work, check: impl FnOnce(&mut Verifier) -> T) -> T {
+        let result = {
+            let mut verifier = locked(&self.verifier);
+            let result = check(&mut verifier);
+            add_work(&mut work, verifier.take_work());
+            result
+        };
+        self.streams.host.charge(work).await;
+        result
+    }
+}
+
+impl fmt::Debug for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Node").field("account", &self.streams.config.account).finish_non_exhaustive()
+    }
+}
+
+const fn add_work(total: &mut Work, work: Work) {
+    total.signatures += work.signatures;
+    total.verifications += work.verifications;
+    total.hashed_bytes += work.hashed_bytes;
+    total.coded_bytes += work.coded_bytes;
+}

@@ -1,0 +1,199 @@
+//! Resolves the delegation references in the frames that a node receives, with one table per connection.
+
+use super::{Answer, FrameError, ReceivedReferences, Slot};
+use crate::bugs::{Bug, Bugs};
+use crate::identity::delegation::Delegation;
+use crate::streams::payload::LINK_FRAME_MARKER;
+use crate::units::MonotonicNs;
+use bytes::Bytes;
+use smallvec::SmallVec;
+use std::collections::BTreeMap;
+
+/// The reference tables of one node. A transport passes each frame through this before queueing it in a lane.
+///
+/// `Peer` identifies a peer. `Tag` identifies a frame that an injected bug holds back; a real node uses `()`.
+#[derive(Debug)]
+pub struct Resolver<Peer, Tag = ()> {
+    capacity: usize,
+    bugs: Bugs,
+    connections: BTreeMap<Peer, ConnectionTable<Tag>>,
+}
+
+/// The state of a peer's newest connection.
+#[derive(Debug)]
+struct ConnectionTable<Tag> {
+    generation: u64,
+    table: ReceivedReferences,
+    /// Only [`Bug::MissedFrameHeld`] uses this.
+    held: Vec<(Bytes, Tag)>,
+}
+
+/// The result of resolving one frame.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Resolution {
+    /// The bytes to queue in the lane. If `None`, a reference missed: drop the frame and return its credit.
+    pub payload: Option<Bytes>,
+    /// Answers to send back over the same connection.
+    pub answers: SmallVec<[Answer; 2]>,
+    /// The number of references that were replaced in `payload`.
+    pub references: u8,
+    /// The number of entries in the connection's table, if the table was consulted.
+    pub entries: Option<usize>,
+    /// With [`Bug::MissedFrameHeld`]: a request for the missing delegation.
+    #[doc(hidden)]
+    pub request: Option<Answer>,
+    /// With [`Bug::MissedFrameHeld`]: the frame keeps its credit.
+    #[doc(hidden)]
+    pub is_held: bool,
+}
+
+impl Resolution {
+    fn unchanged(frame: &Bytes) -> Self {
+        Self { payload: Some(frame.clone()), ..Self::default() }
+    }
+}
+
+impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
+    /// Creates a resolver that stores up to `capacity` delegations per connection.
+    pub const fn new(capacity: usize, bugs: Bugs) -> Self {
+        Self { capacity, bugs, connections: BTreeMap::new() }
+    }
+
+    /// Resolves a frame that has just arrived.
+    ///
+    /// `generation` must increase with each connection to `peer`. A newer connection replaces the peer's table,
+    /// and link frames from older connections are dropped from then on.
+    pub fn on_arrival(
+        &mut self,
+        peer: Peer,
+        generation: u64,
+        frame: &Bytes,
+        now: MonotonicNs,
+        tag: impl FnOnce() -> Tag,
+    ) -> Resolution {
+        if self.bugs.has(Bug::ReferencesResolvedAtDequeue) {
+            return Resolution::unchanged(frame);
+        }
+        let mut resolution = self.resolve(peer, generation, frame, now);
+        if resolution.payload.is_none() && self.bugs.has(Bug::MissedFrameHeld) {
+            resolution.is_held = true;
+            if let Some(connection) = self.connection(peer, generation) {
+                connection.held.push((frame.clone(), tag()));
+            }
+        }
+        resolution
+    }
+
+    /// Frees the table of a peer that has disconnected.
+    pub fn remove(&mut self, peer: Peer) {
+        self.connections.remove(&peer);
+    }
+
+    /// The hook for [`Bug::ReferencesResolvedAtDequeue`]. Without that bug, it returns the frame unchanged.
+    #[doc(hidden)]
+    pub fn on_dequeue(&mut self, peer: Peer, generation: u64, frame: &Bytes, now: MonotonicNs) -> Resolution {
+        if self.bugs.has(Bug::ReferencesResolvedAtDequeue) {
+            return self.resolve(peer, generation, frame, now);
+        }
+        Resolution::unchanged(frame)
+    }
+
+    /// The hook for [`Bug::MissedFrameHeld`]: resolves the held frames with delegations that the peer has resent.
+    #[doc(hidden)]
+    pub fn release_held<'a>(
+        &mut self,
+        peer: Peer,
+        resent: impl IntoIterator<Item = &'a Delegation>,
+        now: MonotonicNs,
+    ) -> Vec<(Bytes, Tag)> {
+        let held = match self.connections.get_mut(&peer) {
+            Some(connection) if !connection.held.is_empty() => std::mem::take(&mut connection.held),
+            _ => return Vec::new(),
+        };
+        let mut table = ReceivedReferences::new(usize::MAX, Bugs::NONE);
+        for &delegation in resent {
+            table.resolve(&Slot::Inline { delegation, stamp: now }, now).expect("only a reference can miss");
+        }
+        let mut released = Vec::new();
+        for (frame, tag) in held {
+            if let (Ok(payload), _) = table.receive(frame, now) {
+                released.push((payload.encoded().clone(), tag));
+            }
+        }
+        released
+    }
+
+    fn resolve(&mut self, peer: Peer, generation: u64, frame: &Bytes, now: MonotonicNs) -> Resolution {
+        if !frame.starts_with(LINK_FRAME_MARKER) {
+            return Resolution::unchanged(frame);
+        }
+        let Some(ConnectionTable { table, .. }) = self.connection(peer, generation) else {
+            return Resolution::default();
+        };
+        let resolved_before = table.counters().resolved;
+        let (result, answers) = table.receive(frame.clone(), now);
+        let references = table.counters().resolved - resolved_before;
+        let mut resolution = Resolution { answers, entries: Some(table.entries()), ..Resolution::default() };
+        match result {
+            Ok(payload) => {
+                resolution.payload = Some(payload.encoded().clone());
+                resolution.references = u8::try_from(references).expect("a frame has two delegations");
+            }
+            // The lane rejects and reports it, like any other malformed frame.
+            Err(FrameError::Undecodable(_)) => resolution.payload = Some(frame.clone()),
+            Err(FrameError::ReferenceMiss { miss, .. }) => {
+                if self.bugs.has(Bug::MissedFrameHeld) {
+                    resolution.request = Some(Answer::Disclaimed { digest: miss.digest });
+                }
+            }
+        }
+        resolution
+    }
+
+    /// Returns `None` if a newer connection has replaced this one.
+    fn connection(&mut self, peer: Peer, generation: u64) -> Option<&mut ConnectionTable<Tag>> {
+        let empty = || ConnectionTable {
+            generation,
+            table: ReceivedReferences::new(self.capacity, self.bugs),
+            held: Vec::new(),
+        };
+        let connection = self.connections.entry(peer).or_insert_with(empty);
+        if connection.generation < generation {
+            *connection = empty();
+        }
+        (connection.generation == generation).then_some(connection)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::streams::fixtures::{CRYPTO, NETWORK, signer, transaction};
+    use crate::streams::payload::Payload;
+    use crate::streams::references::SentReferences;
+
+    #[test]
+    fn references_resolve_only_on_the_connection_that_sent_the_delegation() {
+        let now = MonotonicNs(0);
+        let origin = signer(1, 2);
+        let payload = Payload::sign(transaction(&origin, 0, 0), &origin, NETWORK, CRYPTO);
+        let mut sender = SentReferences::new(4);
+        let mut resolver = Resolver::new(4, Bugs::NONE);
+        let inline = sender.frame(&payload, now);
+        for answer in resolver.on_arrival('a', 1, &inline, now, || ()).answers {
+            sender.answered(&answer, now);
+        }
+        let referring = sender.frame(&payload, now);
+        let mut resolve =
+            |peer, generation, frame| resolver.on_arrival(peer, generation, frame, now, || ()).payload;
+        assert_eq!(resolve('a', 1, &referring).as_ref(), Some(payload.encoded()));
+        assert_eq!(resolve('b', 1, &referring), None);
+        assert_eq!(resolve('a', 2, &referring), None);
+        assert_eq!(resolve('a', 1, &inline), None);
+        assert!(resolve('a', 2, &inline).is_some());
+        assert!(resolve('a', 2, &referring).is_some());
+        resolver.remove('a');
+        assert_eq!(resolver.on_arrival('a', 2, &referring, now, || ()).payload, None);
+    }
+}
