@@ -224,8 +224,8 @@ impl World {
         self.timeline.at(until, due);
     }
 
-    /// A fault's time is over.
-    pub(crate) fn end_fault(&mut self, index: usize) {
+    /// Ends the fault at `index` in the plan, if it is active.
+    pub fn end_fault(&mut self, index: usize) {
         if !std::mem::replace(&mut self.faults.on[index], false) {
             return;
         }

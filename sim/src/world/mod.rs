@@ -3,6 +3,7 @@
 //! Promise: nothing happens in it but by the plan, by keyed draws of the plan's seed, and by the order in which the
 //! executor, seeded by the plan, picks ready tasks.
 
+mod access;
 pub mod clock;
 pub(crate) mod completions;
 pub mod disk;

@@ -166,7 +166,7 @@ impl Network {
     }
 
     /// Why a message is lost if there is no connection from one node to another.
-    pub(crate) fn disconnection_cause(&self, from: NodeId, to: NodeId) -> LossCause {
+    pub fn disconnection_cause(&self, from: NodeId, to: NodeId) -> LossCause {
         let mut directions = self.between(from, to).flat_map(|(_, link)| &link.directions);
         if !self.ready[from.index()] {
             LossCause::NOT_READY

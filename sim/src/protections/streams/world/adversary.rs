@@ -1,9 +1,7 @@
-//! Adversaries: one records the frames that a plan will send again, others mint accounts, so that each transaction is of one
-//! that nobody has seen, whether it comes over a connection, as mail or as connection signalling out of band.
+//! Adversaries, which replay recorded frames or flood a node from newly generated accounts.
 //!
-//! Promise: what is replayed is exactly what was on the wire; only frames that some act of the plan names are kept, and
-//! never more than the limit; the accounts come from the plan's seed, the party and a number alone; an adversary keeps no
-//! lane and waits for no credit; it signs in no time, since its machine is none of the plan's.
+//! Only frames that the plan replays are recorded, byte for byte. Accounts are derived from the plan's seed. An
+//! adversary ignores flow control and spends no simulated time on signing.
 
 use super::node::SET_UP_BEFORE_MS;
 use super::prelude::*;
@@ -16,19 +14,19 @@ use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::collections::BTreeMap;
 
-/// Frames of floods are named by numbers that no sequence of the workload reaches.
+/// Flood frames are numbered above any sequence number of the workload.
 const FRAMES_FROM: u64 = 1 << 48;
 
-/// Accounts of mail floods are those of parties beyond these.
+/// The first party number used for mail floods.
 const MAILERS_FROM: u32 = 1 << 20;
 
-/// Signals have no frame on any link: their numbers are beyond those of the network's.
+/// Out-of-band signals do not cross a link, so their frame numbers start above those of the network.
 const SIGNALS_FROM: u64 = 1 << 62;
 
-/// The most bytes that are kept; a frame beyond is not recorded.
+/// The recorder's capacity. Frames that do not fit are not recorded.
 pub const MAX_RECORDED_BYTES: usize = 64 << 20;
 
-/// What an adversary records and has recorded.
+/// The frames that adversaries will replay.
 #[derive(Clone, Debug)]
 pub struct Recorder {
     wanted: BTreeMap<FrameName, Option<Bytes>>,
@@ -45,8 +43,7 @@ impl Recorder {
         Self { wanted: wanted.collect(), recorded_bytes: 0 }
     }
 
-    /// A frame is on the wire: kept if it is wanted, and was not seen before. Of a frame that is relayed, or sent again
-    /// over a later connection, the first sight is kept.
+    /// Records the first transmission of a frame, if an action will replay it.
     pub fn see(&mut self, name: &FrameName, bytes: &Bytes) {
         let Some(place @ None) = self.wanted.get_mut(name) else { return };
         if bytes.len() > MAX_RECORDED_BYTES - self.recorded_bytes {
@@ -63,7 +60,7 @@ impl Recorder {
     }
 }
 
-/// What one account of a party signs.
+/// One transaction from a generated account.
 struct Minted<'a> {
     flood: &'a Flood,
     /// Which of the party's accounts.
@@ -72,17 +69,18 @@ struct Minted<'a> {
 }
 
 impl Minted<'_> {
-    /// The payload as it goes over the first hop. The account lends its name to the party's delegatee.
+    /// Builds the payload. All accounts of a party delegate to the same key.
     fn payload(&self, plan: &Plan, destination: Did, delegatee: &KeyPair) -> Payload {
         let crypto = plan.crypto;
         let &Flood { keys, class, sequence, bytes, forgery, .. } = self.flood;
-        // A statement of another network is another statement: its signature proves nothing here.
+        // Signing for another network produces a well-formed but invalid signature.
         let network_of = |forged| NetworkId(plan.config.network_id ^ u32::from(forgery == Some(forged)));
         let words = [plan.seed, keys.into(), self.number.into()].map(u64::to_le_bytes);
         let account = sha256(&[b"groundhog minted key", b"account", &words[0], &words[1], &words[2]]);
         let issued = WallMs(EPOCH_MS - SET_UP_BEFORE_MS);
         let span = (issued, issued.plus_ms(plan.config.delegation_lifetime_ms.max(2 * SET_UP_BEFORE_MS)));
-        let (account, network_id) = (KeyPair::from_seed(&account), network_of(Forgery::Delegation));
+        let account = KeyPair::from_seed(&account);
+        let network_id = network_of(Forgery::Delegation);
         let delegation = Delegation::sign(&account, *delegatee.public(), span, network_id, crypto);
         let signer = Signer::new(delegatee.clone(), delegation);
         let mut data = vec![0; (bytes as usize).max(1)];
@@ -106,21 +104,23 @@ impl Minted<'_> {
     }
 }
 
-impl World {
-    /// One account of a flood sends.
+impl StreamsWorld<'_> {
+    /// Sends one transaction of a flood.
     pub(super) fn flood(&mut self, action: &Action, ordinal: u32, flood: &Flood) {
-        let (node, bytes) = (action.node, self.mint(action.node, flood, ordinal));
+        let node = action.node;
+        let bytes = self.mint(node, flood, ordinal);
         let &Flood { to, via, class, .. } = flood;
         let sequence = FRAMES_FROM + u64::from(flood.sequence);
         let name = FrameName { origin: node, destination: to, class, sequence, copy: ordinal };
         self.send_as_adversary(action, (via.unwrap_or(to), class), name, Some(bytes));
     }
 
-    /// One account's mail for a node is handed over to be held, whether the node is away or not: no holder can tell.
+    /// Hands one mail of a flood to a carrier, which cannot tell whether the destination is absent.
     pub(super) fn flood_with_mail(&mut self, action: &Action, ordinal: u32) {
-        let (to, class) = (action.node, Class::Application);
+        let to = action.node;
+        let class = Class::Application;
         let bytes = self.mint(to, &Flood::one(to, class, MAILERS_FROM + action.id.0), ordinal);
-        // It knows who is up, as no node need.
+        // Unlike a node, the adversary knows which nodes are up.
         let by = self.streams().order.after(to).find(|node| self.is_ready(*node)).unwrap_or(to);
         let name = FrameName { origin: to, destination: to, class, sequence: 0, copy: ordinal };
         self.hand_over(by, &Queued { message: None, bytes, tag: Tag::alone(name, self.now()) });
@@ -128,7 +128,8 @@ impl World {
 
     /// One signal reaches a node over no connection, charged to the node itself.
     pub(super) fn signalled(&mut self, action: &Action, ordinal: u32, keys: u32) {
-        let (node, class) = (action.node, Class::Control);
+        let node = action.node;
+        let class = Class::Control;
         if !self.is_ready(node) {
             return self.record(&Event::ReplayMissed { node });
         }
@@ -139,14 +140,14 @@ impl World {
         self.hand_to_lane(node, node, Box::new(Inbound::alone(frame, payload, tag)));
     }
 
-    /// What one account of a flood signs by the clock of an adversary's node, encoded.
+    /// Signs and encodes one transaction of a flood, using the clock of `node`.
     pub(super) fn mint(&mut self, node: NodeId, flood: &Flood, ordinal: u32) -> Bytes {
         let issued = WallMs(self.wall_now(node).0.saturating_add_signed(flood.stamp_ms));
         let key = || KeyPair::from_seed(&sha256(&[b"groundhog minted delegatee", &flood.keys.to_le_bytes()]));
         let delegatee = self.streams_mut().minted_delegatees.entry(flood.keys).or_insert_with(key).clone();
-        let (destination, streams) = (self.did(flood.to), self.streams());
+        let destination = self.did(flood.to);
         let minted = Minted { flood, number: flood.first_key + ordinal, issued };
-        minted.payload(&streams.plan, destination, &delegatee).encoded().clone()
+        minted.payload(&self.streams().plan, destination, &delegatee).encoded().clone()
     }
 }
 

@@ -1,15 +1,13 @@
-//! What streams have the world do later.
+//! Events that streams schedules on the world's timeline.
 
 use super::prelude::*;
-use crate::ledger::actor::Doer;
 use crate::plan::Death;
 use crate::world::network::Signal;
 use groundhog_engine::streams::lanes::TransferId;
 
-/// See the module.
 #[derive(Clone, Debug)]
 pub(super) enum Due {
-    /// The sender's transport gives a lost frame up; `ends` where it was the last of its transfer.
+    /// The sender gives up on a lost frame. `ends` is set if it was the last frame of its transfer.
     FrameGivenUp { direction: Direction, generation: LinkGeneration, transfer: TransferId, ends: bool },
     /// A credit, a delivery notice or an answer about references reaches the sender.
     Signal(Signal, Notice),
@@ -17,16 +15,16 @@ pub(super) enum Due {
     Copy { message: MessageId, copy: u32 },
     /// A caller gives up waiting: its sending task is woken to notice.
     GiveUp { node: NodeId, life: Life, class: Class },
-    /// A member of the ring looks after its view.
+    /// A ring member runs a maintenance pass.
     Maintain { node: NodeId, life: Life },
-    /// A member that said that it leaves is gone.
+    /// A member that announced its departure stops.
     Gone { node: NodeId, life: Life },
-    /// What a member answered for has come to another.
+    /// One member hands its part of the ring to another.
     HandOff { from: NodeId, to: NodeId },
 }
 
 impl Due {
-    const fn word(&self) -> &'static str {
+    const fn description(&self) -> &'static str {
         match self {
             Self::FrameGivenUp { .. } => "a lost frame is abandoned",
             Self::Signal(..) => "a sender learns that a frame arrived or was handled",
@@ -39,27 +37,27 @@ impl Due {
     }
 }
 
-impl World {
-    /// Has it happen at that time, at the machine of `node` where one does it.
-    pub(super) fn later(&mut self, at: SimTime, node: Option<NodeId>, due: Due) {
+impl StreamsWorld<'_> {
+    /// Schedules an event. If `node` is given, the event is delayed while that node is paused.
+    pub(super) fn schedule_event(&mut self, at: SimTime, node: Option<NodeId>, due: Due) {
         let number = self.streams_mut().due.insert(due);
         self.due_at(at, node, number);
     }
 
-    /// Its time has come.
-    pub(super) fn streams_due(&mut self, number: u32) {
+    /// Runs a scheduled event.
+    pub(super) fn run_scheduled(&mut self, number: u32) {
         let due = self.streams_mut().due.remove(number);
-        self.doer = Doer::World(due.word());
+        self.describe_step(due.description());
         match due {
-            // What a life waited for ends with it.
+            // An incarnation's timers end with it.
             Due::GiveUp { node, life, .. } | Due::Maintain { node, life } | Due::Gone { node, life }
                 if !self.is_alive(node, life) => {}
             Due::FrameGivenUp { direction, generation, transfer, ends } => {
-                self.lane_moves(direction, generation, ends.then_some(transfer), Some(transfer.class));
+                self.advance_lane(direction, generation, ends.then_some(transfer), Some(transfer.class));
             }
             Due::Signal(signal, notice) => self.signal_arrives(signal, notice),
             Due::Copy { message, copy } => self.push_copy(message, copy),
-            Due::GiveUp { node, class, .. } => self.of_life(node).jobs[class.index()].wake(),
+            Due::GiveUp { node, class, .. } => self.volatile(node).jobs[class.index()].wake(),
             Due::Maintain { node, life } => self.maintain(node, life),
             Due::Gone { node, .. } => {
                 self.lose_all_peers(node);

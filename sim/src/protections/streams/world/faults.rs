@@ -1,15 +1,11 @@
-//! What is done to nodes from outside that only streams know: stalls of a class's handlers, acts on a node's store, between
-//! two of its lives or while it runs, and copies of its disk: backups that are put back, and second runtimes, started beside
-//! a node under the same account.
+//! Faults specific to streams: stalled handlers, tampering with a store, restored backups and second runtimes.
 //!
-//! Promise: what is done to a store is durable at once, as by somebody who flushes what he did; the engine is told nothing.
-//! A second runtime has what was durable at its time and nothing else; neither runtime knows of the other, and each has a
-//! clock, a processor and connections of its own.
+//! Changes to a store are durable immediately, and the engine is not notified. A second runtime shares a node's
+//! account and starts from a copy of its durable data, with its own clock, processor and connections.
 
 use super::prelude::*;
 use crate::plan::Death;
 use crate::protections::streams::{OwnFault, RecordOf, StoreAct};
-use crate::world::completions::SlotKey;
 use crate::world::disk::Disk;
 use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
 use groundhog_engine::host::observe::{BatchNumber, RecordName};
@@ -17,9 +13,8 @@ use groundhog_engine::store::name::{marker_path, record_name, record_path};
 use groundhog_engine::store::{Record, frame};
 use groundhog_engine::streams::record::{RecordError, SHARED_SNAPSHOT_KEY, decode, storage_key};
 
-impl World {
-    /// A fault takes effect, and is told; whether the world is to end it. For an act on a store the node is stopped first
-    /// where the plan says so.
+impl StreamsWorld<'_> {
+    /// Starts a fault, stopping the node first if the plan says so. Returns whether the world must schedule its end.
     pub(super) fn begin_own_fault(&mut self, index: usize) -> bool {
         let plan = Arc::clone(&self.streams().plan);
         let fault = &plan.faults[index];
@@ -27,7 +22,7 @@ impl World {
         let (node, act, stopped_us) = match plan.own(fault).expect("the plan was checked") {
             OwnFault::Store { node, act, stopped_us } => (*node, act, *stopped_us),
             OwnFault::StallHandler { node, class } => {
-                self.of_node(*node).stalls[class.index()] += 1;
+                self.node_state(*node).stalls[class.index()] += 1;
                 return true;
             }
         };
@@ -35,32 +30,30 @@ impl World {
         let stops = stopped_us > 0 && self.is_up(node);
         if stops {
             if !lasts {
-                self.node(node).down_for = Some(index);
+                self.end_fault_at_boot(node, Some(index));
             }
-            let survival = self.survival(index, node);
-            self.end_life(Death::Process, stopped_us, survival);
+            self.crash_for_fault(index, node, Death::Process, stopped_us);
         }
-        self.do_to_store(node, act);
+        self.tamper_with_store(node, act);
         if !stops && !lasts {
             self.end_fault(index);
         }
         lasts
     }
 
-    /// A fault's time is over. What is left of an act on a store that lasts is undone: a budget holds from open to end of a
-    /// life, and who raises it starts the node again.
+    /// Ends a fault. A store's budget is fixed at boot, so restoring it restarts the node.
     pub(super) fn end_own_fault(&mut self, index: usize) {
         let plan = Arc::clone(&self.streams().plan);
         match plan.own(&plan.faults[index]).expect("the plan was checked") {
             OwnFault::Store { node, act: StoreAct::LowerBudget { .. }, .. } => {
-                self.of_node(*node).budget_bytes = None;
-                if self.is_up(*node) && self.of_node(*node).has_low_budget {
+                self.node_state(*node).budget_bytes = None;
+                if self.is_up(*node) && self.node_state(*node).has_low_budget {
                     self.die(*node, Death::Process, 0);
                 }
             }
-            OwnFault::Store { node, .. } => self.node(*node).down_for = None,
+            OwnFault::Store { node, .. } => self.end_fault_at_boot(*node, None),
             OwnFault::StallHandler { node, class } => {
-                let stalls = &mut self.of_node(*node).stalls[class.index()];
+                let stalls = &mut self.node_state(*node).stalls[class.index()];
                 *stalls -= 1;
                 if *stalls == 0 {
                     self.release(*node, *class as u8);
@@ -69,44 +62,37 @@ impl World {
         }
     }
 
-    /// Waits until no stall of the class's handler is on.
-    pub(super) fn start_stall(&mut self, node: NodeId, life: Life, class: Class) -> Option<SlotKey> {
-        if self.is_alive(node, life) && self.of_node(node).stalls[class.index()] == 0 {
-            return self.start_busy(node, life, 0);
-        }
-        self.wait_for_release(node, life, class as u8)
-    }
-
     /// A node boots as a second runtime of another.
     pub(super) fn begin_second_runtime(&mut self, node: NodeId, of: NodeId) {
-        let mut copy = self.disks[of.index()].clone();
+        let mut copy = self.disk(of).clone();
         copy.power_failure(&mut |_| false);
         copy.heal();
-        self.disks[node.index()] = copy;
-        self.disk_changed_unasked();
-        let first = self.of_node(of);
-        let (identity, budget_bytes) = (first.identity.clone(), first.budget_bytes);
-        let second = self.of_node(node);
-        (second.identity, second.budget_bytes) = (identity, budget_bytes);
+        *self.disk_mut(node) = copy;
+        let first = self.node_state(of);
+        let identity = first.identity.clone();
+        let budget_bytes = first.budget_bytes;
+        let second = self.node_state(node);
+        second.identity = identity;
+        second.budget_bytes = budget_bytes;
         second.belongs = true;
         self.see(&Seen::SecondRuntime { node, of });
         let now = self.now();
         self.boot_at(now, node);
     }
 
-    /// It ends.
+    /// Stops a second runtime permanently.
     pub(super) fn end_second_runtime(&mut self, node: NodeId) {
-        self.of_node(node).belongs = false;
+        self.node_state(node).belongs = false;
         if self.is_up(node) {
             self.die(node, Death::Process, 0);
         }
     }
 
-    /// A copy of a node's disk is taken, and then put back.
+    /// Takes a backup at ordinal 0 and restores it at ordinal 1.
     pub(super) fn put_back(&mut self, action: &Action, index: u32, ordinal: u32, down_us: u64) {
         let node = action.node;
         if ordinal == 0 {
-            let copy = self.disks[node.index()].clone();
+            let copy = self.disk(node).clone();
             self.streams_mut().backups.insert(action.id, Box::new(copy));
             self.act_again(SimTime::from_us(action.at_us), index, 1);
         } else if let Some(copy) = self.streams_mut().backups.remove(&action.id) {
@@ -114,10 +100,12 @@ impl World {
         }
     }
 
-    fn do_to_store(&mut self, node: NodeId, act: &StoreAct) {
-        let (root, network_id) = (self.store_root.clone(), NetworkId(self.streams().plan.config.network_id));
+    fn tamper_with_store(&mut self, node: NodeId, act: &StoreAct) {
+        let root = super::node::store_root();
+        let network_id = NetworkId(self.streams().plan.config.network_id);
         let name = |of: &RecordOf| {
-            let (origin, destination) = (self.did(of.origin), self.did(of.destination));
+            let origin = self.did(of.origin);
+            let destination = self.did(of.destination);
             let stream = StreamKey { network_id, origin, destination, class: of.class };
             record_name(&storage_key(of.table, &stream))
         };
@@ -126,12 +114,11 @@ impl World {
         let markers: Vec<DiskPath> = names.iter().map(|name| marker_path(&root, *name)).collect();
         if !self.is_up(node) {
             // The operator remounts a file system that has turned read-only.
-            self.disks[node.index()].start_life();
+            self.disk_mut(node).start_life();
         }
-        let mut store = Hands { disk: &mut self.disks[node.index()], root };
+        let mut store = StoreEditor { disk: self.disk_mut(node), root };
         match act {
-            // A record that is not marked yet leaves nothing behind that could tell of it: to take it away is to clear its
-            // stream, which is another act.
+            // Removing a record without a marker is undetectable. That is what `StoreAct::Clear` is for.
             StoreAct::RemoveRecord { .. } | StoreAct::Rename { .. } | StoreAct::UpperCase { .. }
                 if store.disk.visible(&markers[0]).is_none() => {}
             StoreAct::RemoveRecord { .. } => store.remove(&paths[0]),
@@ -157,7 +144,7 @@ impl World {
             StoreAct::FlipBit { bit, .. } => drop(store.disk.flip_bit(&paths[0], u64::from(*bit))),
             StoreAct::Unreadable { sector, .. } => drop(store.disk.break_sector(&paths[0], *sector)),
             StoreAct::RemoveStore => store.remove_all(),
-            StoreAct::LowerBudget { to_bytes } => self.of_node(node).budget_bytes = Some(*to_bytes),
+            StoreAct::LowerBudget { to_bytes } => self.node_state(node).budget_bytes = Some(*to_bytes),
             StoreAct::Clear { .. } => {
                 store.remove(&markers[0]);
                 store.remove(&paths[0]);
@@ -175,11 +162,10 @@ impl World {
                 store.write(&path, frame::encode(BatchNumber(1), BatchNumber(0), &record));
             }
         }
-        self.disk_changed_unasked();
     }
 }
 
-/// The record of a build before streams were charged ends where the charge begins.
+/// Converts a record to the older format, which ends before the charge.
 fn without_charge(frame::Frame { header, record }: frame::Frame) -> Option<Bytes> {
     let Record { storage_key, value } = record;
     let is_older = |end: &usize| decode(&value[..*end]) == Err(RecordError::WithoutCharge);
@@ -188,14 +174,14 @@ fn without_charge(frame::Frame { header, record }: frame::Frame) -> Option<Bytes
     Some(frame::encode(header.generation, header.durable, &older))
 }
 
-/// Somebody at a disk who is no engine.
-struct Hands<'a> {
+/// Modifies a store directly, as an operator would.
+struct StoreEditor<'a> {
     disk: &'a mut Disk,
     root: DiskPath,
 }
 
-impl Hands<'_> {
-    /// One that fails has done nothing: what it was to be done to is not there.
+impl StoreEditor<'_> {
+    /// Ignores errors, because the target may not exist.
     fn apply(&mut self, request: DiskRequest) -> Option<DiskAnswer> {
         self.disk.apply(&request, None).ok()
     }
@@ -214,7 +200,7 @@ impl Hands<'_> {
         self.flush();
     }
 
-    /// A whole new content, in a file that is there.
+    /// Creates or overwrites a file.
     fn write(&mut self, path: &DiskPath, bytes: Bytes) {
         let created = self.apply(DiskRequest::Create { path: path.clone() });
         let Some(DiskAnswer::File(file)) = created else { return };

@@ -1,21 +1,18 @@
-//! Mail of the world: carriers that hold it for nodes that are away, and the applications that take it.
+//! The carriers that hold mail for absent nodes.
 //!
-//! Promise: a carrier's mail is on its node's durable storage apart from the engines' disk: it survives the node's death and
-//! is reached while the node is up. To hand mail over and to read it takes no simulated time; what its holder and its
-//! destination do with it does. The world keeps a book of all mail, so that it is told when no carrier keeps one any more.
-//! What an application has not taken when its process dies is forgotten, as memory is; a policy of the plan outlives the
-//! process.
+//! A carrier's storage is separate from the simulated disk. It survives crashes and is reachable while its node is
+//! up. Storing and fetching mail take no simulated time; verifying and admitting it do.
 
 use super::prelude::*;
 use super::traffic::Queued;
 use crate::protections::streams::MailAct;
-use crate::protections::streams::event::transaction::{Answer, MailGone, MailStep, Transaction};
+use crate::protections::streams::event::transaction::{MailGone, MailStep, Transaction};
 use groundhog_engine::streams::inbox::{Fetched, HeldMail, PushedOut, copies};
 use groundhog_engine::streams::window::Digest;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-/// Mail that is handed over has no frame on any link: its numbers are beyond those of the network's.
+/// Mail does not cross a link, so its frame numbers start above those of the network.
 const FRAMES_FROM: u64 = 1 << 61;
 
 /// One mail.
@@ -27,8 +24,8 @@ pub(super) struct Letter {
     pub transaction: Transaction,
 }
 
-impl World {
-    /// Whether a message that finds no connection is mail: of an application, to a node that is away, straight or by the ring.
+impl StreamsWorld<'_> {
+    /// Whether a message without a route can be held: an application message for an absent node.
     pub(super) fn is_mail(&self, message: MessageId) -> bool {
         let plan = &self.streams().plan;
         let burst = burst_of(plan, message);
@@ -39,13 +36,13 @@ impl World {
             && !self.can_be_reached(burst.to)
     }
 
-    /// Whether messages find the node: a ready one, and on a ring a member that has not said that it leaves.
+    /// Whether the node is ready and, on a ring, has not announced its departure.
     pub(super) fn can_be_reached(&self, node: NodeId) -> bool {
-        let Kept { plan, nodes, .. } = self.streams();
+        let RunState { plan, nodes, .. } = self.streams();
         if plan.ring.is_some() { nodes[node.index()].member.present } else { self.is_ready(node) }
     }
 
-    /// The first carrier that `by` knows gets a mail, to admit it and then to hold it (decision 16); whether there is one.
+    /// Gives mail to the first carrier that `by` knows, which admits and holds it. Returns `false` if there is none.
     pub(super) fn hand_over(&mut self, by: NodeId, queued: &Queued) -> bool {
         let &Queued { message, ref bytes, tag: Tag { name, .. } } = queued;
         let holder = self.carriers(by, name.destination, |node| self.is_ready(node)).next();
@@ -60,55 +57,49 @@ impl World {
         true
     }
 
-    /// Its holder has judged a mail, and holds it where it admitted it.
-    pub(super) fn mail_judged(
-        &mut self,
-        holder: NodeId,
-        inbound: &Inbound,
-        transaction: Transaction,
-        answer: Answer,
-    ) {
-        let (message, to) = (inbound.message, inbound.tag.name.destination);
-        let letter = Letter { message, transaction };
-        let (step, pushed_out) = match answer {
-            Answer::Verdict(verdict) if verdict.dispatches() => {
-                self.expire_mail();
-                self.held_by(holder, inbound, &transaction.digest)
-            }
-            Answer::Refused(reason) => (MailStep::HoldRefused { reason }, Vec::new()),
-            // It is held already, or nobody knows whether it is admitted.
-            _ => return,
-        };
+    /// Stores mail that its holder has admitted.
+    pub(super) fn hold_mail(&mut self, holder: NodeId, inbound: &Inbound, letter: Letter, payload: &Payload) {
+        let Letter { message, transaction } = letter;
+        let to = inbound.tag.name.destination;
+        self.expire_mail();
+        let (step, pushed_out) = self.replicate_mail(holder, to, payload, &transaction.digest);
         if let MailStep::Held { .. } = step {
             let known = self.streams_mut().letters.insert((to, transaction.digest), (letter, true));
             if !known.is_some_and(|(_, is_kept)| is_kept) {
-                self.of_node(to).mails_waiting += 1;
+                self.node_state(to).mails_waiting += 1;
             }
         }
-        self.tell_of_mail(to, letter, step);
-        if answer.dispatches() && matches!(step, MailStep::HoldRefused { .. }) {
+        self.record_mail(to, letter, step);
+        if matches!(step, MailStep::HoldRefused { .. }) {
             self.not_sent(message, inbound.copy, holder, LossCause::HOLD_REFUSED);
         }
-        // After it is told that this one is held.
-        self.tell_of_gone(to, pushed_out, MailGone::PushedOut);
+        // The ledger must see the new mail before the evictions that it caused.
+        self.record_mail_gone(to, pushed_out, MailGone::PushedOut);
     }
 
-    /// The holder signs that it holds a mail, and replicates it along its chain, unless it has no room itself. With what that
-    /// pushed out.
-    fn held_by(&mut self, holder: NodeId, inbound: &Inbound, digest: &Digest) -> (MailStep, Vec<Digest>) {
-        let to = inbound.tag.name.destination;
+    /// Signs mail and stores it on the holder and its successors, unless the holder is full.
+    /// Returns the result and the digests of any evicted mail.
+    fn replicate_mail(
+        &mut self,
+        holder: NodeId,
+        to: NodeId,
+        payload: &Payload,
+        digest: &Digest,
+    ) -> (MailStep, Vec<Digest>) {
         let others = self.carriers(holder, to, |node| node != holder && self.is_ready(node));
         let chain = std::iter::once(holder).chain(others).take(copies(self.streams().bugs));
         let chain: Vec<NodeId> = chain.collect();
-        let payload = Payload::decode(inbound.payload.clone()).expect("its holder has verified it");
         let network_id = NetworkId(self.streams().plan.config.network_id);
-        let (now, signer, crypto) = (self.wall_now(holder), self.signer(holder), self.streams().plan.crypto);
-        let held = HeldMail::sign(payload, now, &signer, network_id, crypto);
-        let (did, asked) = (self.did(to), chain.len() as u8);
-        let (mut copies, mut pushed_out) = (0, Vec::new());
+        let crypto = self.streams().plan.crypto;
+        let signer = self.signer(holder);
+        let held = HeldMail::sign(payload.clone(), self.wall_now(holder), &signer, network_id, crypto);
+        let did = self.did(to);
+        let asked = chain.len() as u8;
+        let mut copies = 0;
+        let mut pushed_out = Vec::new();
         for node in chain {
             let now = self.wall_now(node);
-            match self.of_node(node).carrier.hold(did, *digest, held.encoded(), now) {
+            match self.node_state(node).carrier.hold(did, *digest, held.encoded(), now) {
                 Ok(others) => {
                     copies += 1;
                     self.sample_carrier(node);
@@ -122,10 +113,9 @@ impl World {
         (MailStep::Held { owner: holder, copies, asked }, pushed_out)
     }
 
-    /// A member looks around: it reads its inbox, too, if something waits there. A pass that would read nothing, after one
-    /// that read nothing, is not begun.
+    /// Starts a drain pass if mail is waiting, or was waiting at the previous maintenance pass.
     pub(super) fn drain_at_maintenance(&mut self, node: NodeId) {
-        let OfNode { life, mails_waiting, .. } = self.of_node(node);
+        let NodeState { life, mails_waiting, .. } = self.node_state(node);
         let waits = *mails_waiting > 0;
         let is_due = std::mem::replace(&mut life.drained, waits) || waits;
         if is_due && life.drain.waiting.is_empty() {
@@ -133,14 +123,14 @@ impl World {
         }
     }
 
-    /// What is held for a node, as its drain pass reads it: from the carriers of its place that it reaches.
+    /// Reads a node's mail from the carriers that it can reach.
     pub(super) fn read_inbox(&mut self, node: NodeId) -> Vec<(Letter, Bytes)> {
         self.expire_mail();
         let did = self.did(node);
         let mut found: IndexMap<Digest, Bytes, FxBuildHasher> = IndexMap::default();
         let carriers = self.carriers(node, node, |carrier| self.reaches(node, carrier));
         for carrier in carriers.take(copies(self.streams().bugs)).collect::<Vec<_>>() {
-            for Fetched { digest, mail, .. } in self.of_node(carrier).carrier.read(did) {
+            for Fetched { digest, mail, .. } in self.node_state(carrier).carrier.read(did) {
                 found.entry(digest).or_insert(mail);
             }
         }
@@ -148,16 +138,16 @@ impl World {
         found.into_iter().filter_map(|(digest, mail)| Some((letters.get(&(node, digest))?.0, mail))).collect()
     }
 
-    /// Whether the carrier is up, and no act of the plan keeps the node from it.
+    /// Whether the carrier is up and no action has made it unreachable for the node.
     fn reaches(&self, node: NodeId, carrier: NodeId) -> bool {
         let (until, unreachable) = &self.streams().nodes[node.index()].unreachable;
         self.is_ready(carrier) && !(self.now() < *until && unreachable.contains(&carrier))
     }
 
-    /// The carriers of the mail for `of`, as far as `by` knows: the owner of its place first, of those that are `up`; never
-    /// the node itself. Where the plan has no ring all nodes are members all the time.
+    /// The carriers for `of` that are `up`, in ring order according to the view of `by`. Never includes `of`.
+    /// Without a ring, every node is a carrier.
     fn carriers(&self, by: NodeId, of: NodeId, up: impl Fn(NodeId) -> bool) -> impl Iterator<Item = NodeId> {
-        let Kept { plan, order, nodes, .. } = self.streams();
+        let RunState { plan, order, nodes, .. } = self.streams();
         let members: Box<dyn Iterator<Item = NodeId>> = if plan.ring.is_some() {
             Box::new(nodes[by.index()].member.view.holders_of(order, by, order.position(of)))
         } else {
@@ -166,23 +156,23 @@ impl World {
         members.filter(move |node| *node != of && up(*node))
     }
 
-    /// The destination has done with a mail: every carrier that it reaches lets it go.
-    pub(super) fn fetched(&mut self, node: NodeId, digest: &Digest) {
+    /// Deletes a mail from every carrier that its destination can reach.
+    pub(super) fn delete_mail(&mut self, node: NodeId, digest: &Digest) {
         let did = self.did(node);
-        for carrier in (0..self.nodes.len()).map(|index| NodeId(index as u16)) {
+        for carrier in (0..self.streams().nodes.len()).map(|index| NodeId(index as u16)) {
             if self.reaches(node, carrier) {
-                self.of_node(carrier).carrier.remove(did, digest);
+                self.node_state(carrier).carrier.remove(did, digest);
             }
         }
-        self.tell_of_gone(node, [*digest], MailGone::Fetched);
+        self.record_mail_gone(node, [*digest], MailGone::Fetched);
     }
 
     /// The next mail that a node's application takes, or how long until then, in nanoseconds.
     pub(super) fn next_to_take(&mut self, node: NodeId, waker: &Waker) -> Poll<Result<Letter, u64>> {
         let now = self.now();
-        let OfNode { life, takes_after_us, .. } = self.of_node(node);
+        let NodeState { life, takes_after_us, .. } = self.node_state(node);
         let (Some(after_us), Some((since, _))) = (*takes_after_us, life.untaken.waiting.front()) else {
-            return life.untaken.wakes_later(waker);
+            return life.untaken.park(waker);
         };
         let due = since.plus_ns(after_us.saturating_mul(1_000));
         if due > now {
@@ -191,29 +181,30 @@ impl World {
         life.untaken.pop(waker).map(|(_, letter)| Ok(letter))
     }
 
-    /// An act of the plan on a node's mail.
+    /// Runs an action on a node's mail.
     pub(super) fn mail_act(&mut self, action: &Action, ordinal: u32, act: &MailAct) {
-        let (node, did) = (action.node, self.did(action.node));
+        let node = action.node;
+        let did = self.did(node);
         match *act {
             MailAct::Lose {} => {
                 let nodes = self.streams_mut().nodes.iter_mut();
                 let lost: Vec<Digest> = nodes.flat_map(|node| node.carrier.lose(did)).collect();
-                self.tell_of_gone(node, lost, MailGone::LostEverywhere);
+                self.record_mail_gone(node, lost, MailGone::LostEverywhere);
             }
             MailAct::LoseOne {} => {
                 if let Some(carrier) = self.keeping_for(node).first() {
-                    let lost = self.of_node(*carrier).carrier.lose(did);
-                    self.tell_of_gone(node, lost, MailGone::CarrierLost);
+                    let lost = self.node_state(*carrier).carrier.lose(did);
+                    self.record_mail_gone(node, lost, MailGone::CarrierLost);
                 }
             }
             MailAct::Unreachable { for_us } => {
                 let until = self.now().plus_ns(for_us.saturating_mul(1_000));
-                self.of_node(node).unreachable = (until, self.keeping_for(node));
+                self.node_state(node).unreachable = (until, self.keeping_for(node));
             }
             MailAct::Taking { after_us } => {
-                let of_node = self.of_node(node);
-                of_node.takes_after_us = after_us;
-                of_node.life.untaken.wake();
+                let state = self.node_state(node);
+                state.takes_after_us = after_us;
+                state.life.untaken.wake();
             }
             MailAct::Flood { .. } => self.flood_with_mail(action, ordinal),
         }
@@ -221,7 +212,8 @@ impl World {
 
     /// Every carrier that keeps something for a node, in ring order.
     fn keeping_for(&self, node: NodeId) -> Vec<NodeId> {
-        let (did, Kept { order, nodes, .. }) = (self.did(node), self.streams());
+        let did = self.did(node);
+        let RunState { order, nodes, .. } = self.streams();
         let keeps = |carrier: &NodeId| nodes[carrier.index()].carrier.read(did).next().is_some();
         order.after(node).filter(keeps).collect()
     }
@@ -230,14 +222,13 @@ impl World {
         for PushedOut { destination, digest } in self.take_expired_mail() {
             let node = self.streams().nodes.iter().position(|node| node.identity.did == destination);
             if let Some(node) = node {
-                self.tell_of_gone(NodeId(node as u16), [digest], MailGone::Expired);
+                self.record_mail_gone(NodeId(node as u16), [digest], MailGone::Expired);
             }
         }
     }
 
-    /// Tells of those of a node's mails that no carrier keeps any more. What a carrier let go without a word is told by
-    /// nobody.
-    fn tell_of_gone(&mut self, node: NodeId, mails: impl IntoIterator<Item = Digest>, why: MailGone) {
+    /// Records which of these mails are no longer on any carrier.
+    fn record_mail_gone(&mut self, node: NodeId, mails: impl IntoIterator<Item = Digest>, why: MailGone) {
         for digest in mails {
             if self.is_kept((node, digest)) {
                 continue;
@@ -245,14 +236,14 @@ impl World {
             if let Some((letter, is_kept @ true)) = self.streams_mut().letters.get_mut(&(node, digest)) {
                 *is_kept = false;
                 let letter = *letter;
-                self.of_node(node).mails_waiting -= 1;
-                self.tell_of_mail(node, letter, MailStep::Gone { why });
+                self.node_state(node).mails_waiting -= 1;
+                self.record_mail(node, letter, MailStep::Gone { why });
             }
         }
     }
 
     fn sample_carrier(&mut self, node: NodeId) {
-        let used = self.of_node(node).carrier.used_bytes();
+        let used = self.node_state(node).carrier.used_bytes();
         self.sample(buffer_gauges::CARRIER_BYTES, node, used);
     }
 
@@ -261,24 +252,24 @@ impl World {
         self.streams().nodes.iter().any(|node| node.carrier.keeps(did, &digest))
     }
 
-    /// The run is over: what carriers still keep.
-    pub(super) fn tell_of_stored_mail(&mut self) {
+    /// Records the mail that carriers still hold at the end of the run.
+    pub(super) fn record_stored_mail(&mut self) {
         let letters = self.streams().letters.iter().map(|(key, (letter, _))| (*key, *letter));
         for (key, letter) in letters.collect::<Vec<_>>() {
             if self.is_kept(key) {
-                self.tell_of_mail(key.0, letter, MailStep::Stored);
+                self.record_mail(key.0, letter, MailStep::Stored);
             }
         }
     }
 
-    pub(super) fn tell_of_mail(&mut self, node: NodeId, letter: Letter, step: MailStep) {
-        let (Letter { message, transaction }, life) = (letter, self.nodes[node.index()].life);
+    pub(super) fn record_mail(&mut self, node: NodeId, letter: Letter, step: MailStep) {
+        let Letter { message, transaction } = letter;
+        let life = self.life(node);
         self.see(&Seen::Mail { message, node, life, transaction, step });
     }
 
-    /// What `from` keeps of what `to` answers for by its own view goes over; how many mails `to` took. They are kept no longer
-    /// than their first carrier would have kept them. A giver that is still a member keeps its copy, as the next of the chain
-    /// does; one that has left lets go of what was taken.
+    /// Copies the mail that `to` is responsible for from `from`, keeping its expiry. Returns the number of new mails.
+    /// If `from` has left the ring, it deletes the mail that was copied.
     pub(super) fn hand_mail_over(&mut self, from: NodeId, to: NodeId) -> u32 {
         if self.streams().plan.config.mail.is_none() {
             return 0;
@@ -286,25 +277,30 @@ impl World {
         self.expire_mail();
         let giver_stays = self.can_be_reached(from);
         let mut taken = 0;
-        for of in (0..self.nodes.len()).map(|index| NodeId(index as u16)) {
-            let (did, Kept { order, nodes, .. }) = (self.did(of), self.streams());
+        for of in (0..self.streams().nodes.len()).map(|index| NodeId(index as u16)) {
+            let did = self.did(of);
+            let RunState { order, nodes, .. } = self.streams();
             if of == to || !nodes[to.index()].member.view.answers_for(order, to, order.position(of)) {
                 continue;
             }
             let kept: Vec<Fetched> = nodes[from.index()].carrier.read(did).collect();
             for Fetched { digest, mail, .. } in kept {
-                let Some(until) = self.of_node(from).carrier.keeps_until(did, &digest) else { continue };
-                let taker = &mut self.of_node(to).carrier;
+                let Some(until) = self.node_state(from).carrier.keeps_until(did, &digest) else { continue };
+                let taker = &mut self.node_state(to).carrier;
                 let had_it = taker.keeps(did, &digest);
                 // Where there is no room for it, the giver keeps it.
                 let Ok(pushed_out) = taker.hold_until(did, digest, &mail, until) else { continue };
                 self.streams_mut().mail_expiry.invalidate(to);
                 self.sample_carrier(to);
                 if !giver_stays {
-                    self.of_node(from).carrier.remove(did, &digest);
+                    self.node_state(from).carrier.remove(did, &digest);
                 }
                 taken += u32::from(!had_it);
-                self.tell_of_gone(of, pushed_out.into_iter().map(|other| other.digest), MailGone::PushedOut);
+                self.record_mail_gone(
+                    of,
+                    pushed_out.into_iter().map(|other| other.digest),
+                    MailGone::PushedOut,
+                );
             }
         }
         taken

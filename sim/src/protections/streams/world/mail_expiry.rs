@@ -44,20 +44,20 @@ impl ExpiryIndex {
     }
 }
 
-impl World {
+impl StreamsWorld<'_> {
     /// Removes expired mail from all carriers, and returns it in the order of the carriers.
     pub(super) fn take_expired_mail(&mut self) -> Vec<PushedOut> {
         let now = self.now();
-        let clock_changes = self.clock_changes;
+        let clock_changes = self.clock_changes();
         let mut expired = Vec::new();
         for node in self.streams_mut().mail_expiry.take_due(now, clock_changes) {
             let wall = self.wall_now(node);
-            let carrier = &mut self.of_node(node).carrier;
+            let carrier = &mut self.node_state(node).carrier;
             expired.append(&mut carrier.expire(wall));
             let Some(until) = carrier.earliest_expiry() else { continue };
             let mut wait_ns = (until.0 - wall.0).saturating_mul(1_000_000);
             // A fast clock gets there sooner.
-            while self.nodes[node.index()].clock.wall_now(now.plus_ns(wait_ns)) > until {
+            while self.clock(node).wall_now(now.plus_ns(wait_ns)) > until {
                 wait_ns /= 2;
             }
             self.streams_mut().mail_expiry.schedule(node, now.plus_ns(wait_ns));

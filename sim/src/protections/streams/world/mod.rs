@@ -1,7 +1,6 @@
-//! What the world keeps for streams, and what its nodes do: lanes, mail, ring, adversaries, acts on stores.
+//! The simulated environment of streams nodes: transport, workload, mail carriers, ring, adversaries and faults.
 //!
-//! Promise: all of it happens by the plan, by keyed draws of its seed, and by what nodes do; the world itself knows none of
-//! it.
+//! It uses only the public interface of [`World`], like a third-party [`Protection`].
 
 mod adversary;
 mod due;
@@ -25,7 +24,7 @@ use self::mail::Letter;
 use self::node::Identity;
 use self::prelude::*;
 use self::queue::Queue;
-use self::references::Received;
+use self::references::FrameResolver;
 use self::ring::Member;
 use self::traffic::{ConnectionChange, Sending};
 use self::workload::{Job, SignedMessage};
@@ -55,15 +54,16 @@ use groundhog_engine::streams::window::Digest;
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
 
-/// What most of the files below need.
+/// Imports that most submodules need.
 mod prelude {
     pub(super) use super::due::Due;
     pub(super) use super::receiving::Inbound;
     pub(super) use super::tag::Tag;
     pub(super) use super::traffic::Notice;
     pub(super) use super::workload::burst_of;
-    pub(super) use super::{Kept, OfNode};
+    pub(super) use super::{NodeState, RunState, StreamsWorld};
     pub(super) use crate::ledger::event::Event;
     pub(super) use crate::ledger::loss::LossCause;
     pub(super) use crate::protections::streams::event::Seen;
@@ -85,7 +85,7 @@ mod prelude {
     pub(super) use std::task::{Poll, Waker};
 }
 
-/// What a life of a node gives out, which binds the node from then on.
+/// Events that expose a node's state to others, which the node must honour after a crash.
 const GIVES_OUT: EventMask = kinds![
     Seen::ReserveAnswered,
     Seen::Exposed,
@@ -101,86 +101,84 @@ const GIVES_OUT: EventMask = kinds![
     Commit::BatchDurable
 ];
 
-/// What the world keeps for streams in one run.
-pub struct Kept {
+/// The state of streams in one run.
+pub struct RunState {
     plan: Arc<Plan>,
     bugs: Bugs,
-    nodes: Vec<OfNode>,
-    /// Who comes after whom on the ring.
+    nodes: Vec<NodeState>,
+    /// The order of nodes on the ring.
     order: Order,
-    /// Counts changes of which members can reach which: a pass that has seen the last one has nothing to do.
-    changes_of_ring: u64,
+    /// Counts reachability changes. A maintenance pass that has seen the latest one has nothing to do.
+    ring_changes: u64,
     sending: IndexMap<Direction, Sending, FxBuildHasher>,
-    /// Delegations that were sent, which only a receiver with an injected bug knows.
+    /// Delegations that were sent. Only a receiver with an injected bug asks for them again.
     announced: IndexSet<Delegation, FxBuildHasher>,
     /// Messages that may be sent again, or have not left yet.
     signed: IndexMap<MessageId, SignedMessage, FxBuildHasher>,
     recorder: Recorder,
-    /// Pairs of messages that a plant has told apart.
+    /// Message pairs that injected nondeterminism has already ordered.
     released: BTreeSet<MessageId>,
-    /// The book of all mail, by its destination, and whether a carrier kept each when that was last told.
+    /// All mail by destination and digest, and whether the ledger last saw it on a carrier.
     letters: IndexMap<(NodeId, Digest), (Letter, bool), FxBuildHasher>,
     /// Mails that were handed over to be held.
     mails_handed_over: u64,
     mail_expiry: mail_expiry::ExpiryIndex,
-    /// Copies of disks that are to be put back, by the act that does.
+    /// Disk backups, by the action that will restore them.
     backups: BTreeMap<ActionId, Box<Disk>>,
     due: Slab<Due>,
     /// The key that signs for all accounts of an adversary's party.
     minted_delegatees: BTreeMap<u32, KeyPair>,
 }
 
-/// What it keeps of one node.
-struct OfNode {
+/// The state of one node. All fields except `life` survive a crash.
+struct NodeState {
     identity: Identity,
-    /// Whether it is up whenever nothing is wrong with it.
+    /// Whether the node should run. False before it joins and after it leaves.
     belongs: bool,
-    /// The budget that its store is opened with, where that was lowered.
+    /// The store budget, if a fault has lowered it.
     budget_bytes: Option<u64>,
-    /// Whether this life opens, or opened, its store with less than the plan's budget.
+    /// Whether the current incarnation booted with a lowered budget.
     has_low_budget: bool,
-    /// How many stalls of each class's handler are on.
+    /// The number of active handler stalls per class.
     stalls: [u32; 4],
-    /// The epoch of the namespace's newest life, as its senders know it.
+    /// The namespace's latest epoch, which senders address their payloads to.
     epoch: Option<Epoch>,
     member: Member,
     /// The mail that it holds for others.
     carrier: Carrier,
     /// The carriers that it does not reach, and until when.
     unreachable: (SimTime, Vec<NodeId>),
-    /// Mails for it that a carrier keeps.
+    /// The number of mails that carriers hold for this node.
     mails_waiting: u32,
-    /// How long its application has mail before it takes it; `None` while it takes none.
+    /// The delay before the application takes dispatched mail. `None` while it takes none.
     takes_after_us: Option<u64>,
-    life: OfLife,
+    life: VolatileState,
 }
 
-/// What a life of a node holds, and loses when it ends.
+/// The state that a node loses when it crashes.
 #[derive(Default)]
-struct OfLife {
-    /// What happened to its connections, until it takes that in.
+struct VolatileState {
+    /// Connection changes that the node has not applied yet.
     changes: Queue<ConnectionChange>,
-    /// Boxed: a frame passes through many hands before its credit goes back.
+    /// Received frames by peer and class. They are boxed because each is moved many times.
     lanes: IndexMap<(NodeId, Class), Queue<Box<Inbound>>, FxBuildHasher>,
-    /// Lanes that have their first frame, for the life to start their tasks.
+    /// Lanes that have received their first frame and need a task.
     opened: Queue<(NodeId, Class)>,
-    /// What it keeps of each peer's newest connection.
-    references: BTreeMap<NodeId, Received>,
-    /// Frames that lanes have taken and not answered.
-    frames_in_hand: IndexMap<FrameNumber, Option<MessageId>, FxBuildHasher>,
-    /// What is to be signed and sent in each class.
+    /// The reference tables, created on first use.
+    references: Option<FrameResolver>,
+    /// Frames that the engine has received and not released.
+    unreleased_frames: IndexMap<FrameNumber, Option<MessageId>, FxBuildHasher>,
+    /// Messages to sign and send, per class.
     jobs: [Queue<Job>; 4],
     /// Messages that the sending tasks have taken and not sent.
-    in_hand: IndexSet<MessageId, FxBuildHasher>,
+    unsent_messages: IndexSet<MessageId, FxBuildHasher>,
     /// Messages of each class that were dispatched and not handled.
     in_mailbox: [u32; 4],
     /// Mail that was dispatched and is not taken, and since when.
     untaken: Queue<(SimTime, Letter)>,
-    /// The same, what is being taken included.
-    mail_in_hand: BTreeSet<Digest>,
-    /// The drain pass that is due at a member of a ring, if one is.
+    /// Signals a ring member to drain its inbox.
     drain: Queue<()>,
-    /// Whether something waited at the maintenance pass before.
+    /// Whether mail was waiting at the previous maintenance pass.
     drained: bool,
 }
 
@@ -231,14 +229,15 @@ impl Protection for Streams {
     fn set_up(&self, plan: &Arc<plan::Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
         let plan = Arc::new(Plan::of(plan)?);
         let bugs = VOCABULARY.bugs(&plan.bugs).map_err(|what| PlanError::wrong("plan", what))?;
-        let (owners, mail) = (plan.accounts(), plan.config.mail);
+        let owners = plan.accounts();
+        let mail = plan.config.mail;
         let config = CarrierConfig {
             lifetime_ms: mail.map_or(1, |mail| mail.lifetime_ms),
             budget_bytes: mail.map_or(0, |mail| mail.carrier_bytes),
             bugs,
         };
         let is_outside = |node| plan.ring.as_ref().is_some_and(|ring| ring.outside.contains(&node));
-        let nodes = plan.nodes.iter().map(|node| OfNode {
+        let nodes = plan.nodes.iter().map(|node| NodeState {
             identity: Identity::new(&plan, owners.of(node.id)),
             belongs: owners.of(node.id) == node.id && !is_outside(node.id),
             budget_bytes: None,
@@ -250,9 +249,9 @@ impl Protection for Streams {
             unreachable: (SimTime(0), Vec::new()),
             mails_waiting: 0,
             takes_after_us: mail.map(|mail| mail.take_after_us),
-            life: OfLife::default(),
+            life: VolatileState::default(),
         });
-        let nodes: Vec<OfNode> = nodes.collect();
+        let nodes: Vec<NodeState> = nodes.collect();
         let dids = nodes.iter().map(|node| node.identity.did);
         // A second runtime is called by the node whose account it has.
         let accounts = plan.nodes.iter().map(|node| node.id).zip(dids.clone());
@@ -262,10 +261,10 @@ impl Protection for Streams {
             names: ledger::names::Names::new(Box::new(move |did| names.node(did)), LANES, &plan),
             subjects: Box::new(Subjects::new(&plan)),
         };
-        let kept = Kept {
+        let kept = RunState {
             bugs,
             order: Order::new(dids),
-            changes_of_ring: 1,
+            ring_changes: 1,
             nodes,
             sending: IndexMap::default(),
             announced: IndexSet::default(),
@@ -295,129 +294,155 @@ impl Protection for Streams {
         Box::pin(node::live(node))
     }
 
-    /// Of a backup, when the copy is taken.
+    /// A restore action first runs when its backup is taken.
     fn first_due_us(&self, world: &World, index: u32) -> u64 {
-        let action = &world.streams().plan.actions[index as usize];
+        let action = &world.kept::<RunState>().plan.actions[index as usize];
         if let Act::PutBack { taken_us, .. } = action.act { taken_us } else { action.at_us }
     }
 
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
-        world.do_act(index, ordinal);
+        StreamsWorld(world).run_action(index, ordinal);
     }
 
     fn due(&self, world: &mut World, number: u32) {
-        world.streams_due(number);
+        StreamsWorld(world).run_scheduled(number);
     }
 
     fn boots(&self, world: &World, node: NodeId) -> bool {
-        world.streams().nodes[node.index()].belongs
+        world.kept::<RunState>().nodes[node.index()].belongs
     }
 
     fn ready(&self, world: &mut World, node: NodeId) {
-        world.enter_ring(node);
+        StreamsWorld(world).enter_ring(node);
     }
 
-    /// What the life held is lost, and told once.
+    /// Records the loss of every frame and message that the incarnation held.
     fn died(&self, world: &mut World, node: NodeId) {
-        let mut life = std::mem::take(world.of_life(node));
-        life.frames_in_hand.sort_unstable_keys();
+        let mut world = StreamsWorld(world);
+        let mut life = std::mem::take(world.volatile(node));
+        life.unreleased_frames.sort_unstable_keys();
         let waiting = life.lanes.values().flat_map(|lane| &lane.waiting).filter(|inbound| !inbound.duplicate);
         let waiting = waiting.map(|inbound| (inbound.frame, inbound.message));
         let cause = LossCause::RECEIVER_CRASH;
-        for (frame, message) in waiting.chain(life.frames_in_hand) {
+        for (frame, message) in waiting.chain(life.unreleased_frames) {
             world.record(&Event::FrameLost { frame, message, cause });
         }
-        world.fall_off_ring(node);
-        // The bytes of what it signed and showed to nobody are lost, too: no later life has them to send again.
+        world.remove_from_ring(node);
+        // A later incarnation cannot resend a message that never left this one.
         world.streams_mut().signed.retain(|_, signed| signed.from != node || signed.exposed);
-        life.in_hand.sort_unstable();
+        life.unsent_messages.sort_unstable();
         let waiting = life.jobs.iter().flat_map(|queue| &queue.waiting).map(|job| job.message);
-        for message in waiting.chain(life.in_hand) {
+        for message in waiting.chain(life.unsent_messages) {
             world.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });
         }
     }
 
     fn connected(&self, world: &mut World, node: NodeId, connection: Connection) {
-        world.open_lanes(node, connection);
+        StreamsWorld(world).open_lanes(node, connection);
     }
 
     fn disconnected(&self, world: &mut World, node: NodeId, connection: Connection, under_way: [u32; 2]) {
+        let mut world = StreamsWorld(world);
         let Connection { peer, generation, .. } = connection;
         for ((from, to), on_the_link) in [(node, peer), (peer, node)].into_iter().zip(under_way) {
-            let cause = world.network.disconnection_cause(from, to);
+            let cause = world.network().disconnection_cause(from, to);
             let in_lanes = world.close_lanes(Direction { from, to }, cause);
             let retired = Some(on_the_link + in_lanes);
-            world.of_life(from).changes.push(ConnectionChange { peer: to, generation, retired });
+            world.volatile(from).changes.push(ConnectionChange { peer: to, generation, retired });
         }
         world.members_disconnected(node, peer);
     }
 
     fn peer_died(&self, world: &mut World, node: NodeId, connection: Connection) {
+        let mut world = StreamsWorld(world);
         let Connection { peer, generation, .. } = connection;
         world.close_lanes(Direction { from: node, to: peer }, LossCause::SENDER_CRASH);
         world.close_lanes(Direction { from: peer, to: node }, LossCause::RECEIVER_CRASH);
-        world.of_life(peer).changes.push(ConnectionChange { peer: node, generation, retired: Some(0) });
+        world.volatile(peer).changes.push(ConnectionChange { peer: node, generation, retired: Some(0) });
     }
 
-    /// Its sender is told, and its references are resolved before it waits.
+    /// Notifies the sender and resolves the frame's references before it is queued.
     fn arrives(&self, world: &mut World, frame: Frame, duplicate: bool) {
+        let mut world = StreamsWorld(world);
         let Tag { transfer, ends, .. } = *Tag::of(&frame.sent);
-        if let Some(transfer) = transfer.filter(|_| ends && !duplicate) {
+        if let Some(transfer) = transfer
+            && ends
+            && !duplicate
+        {
             world.signal(&frame.return_path(), Notice::Arrived(transfer));
         }
-        if let Some(frame) = world.resolved(frame, duplicate) {
+        if let Some(frame) = world.resolve_on_arrival(frame, duplicate) {
             world.hand_on(frame, duplicate);
         }
     }
 
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
-        world.hand_to_lane(frame.sent.from, frame.sent.to, Box::new(Inbound::of(&frame, duplicate)));
+        StreamsWorld(world).hand_to_lane(
+            frame.sent.from,
+            frame.sent.to,
+            Box::new(Inbound::of(&frame, duplicate)),
+        );
     }
 
     fn lost(&self, world: &mut World, sent: &Outgoing, given_up_at: SimTime) {
-        world.frame_lost(sent, given_up_at);
+        StreamsWorld(world).frame_lost(sent, given_up_at);
     }
 
     fn reachability_changed(&self, world: &mut World) {
-        world.streams_mut().changes_of_ring += 1;
+        StreamsWorld(world).streams_mut().ring_changes += 1;
     }
 
     fn begin_fault(&self, world: &mut World, index: usize) -> bool {
-        world.begin_own_fault(index)
+        StreamsWorld(world).begin_own_fault(index)
     }
 
     fn end_fault(&self, world: &mut World, index: usize) {
-        world.end_own_fault(index);
+        StreamsWorld(world).end_own_fault(index);
     }
 
     fn over(&self, world: &mut World) {
-        world.tell_of_stored_mail();
+        StreamsWorld(world).record_stored_mail();
     }
 }
 
-impl World {
-    /// What it keeps for streams.
+/// Extends the world with the operations of streams.
+struct StreamsWorld<'a>(&'a mut World);
+
+impl Deref for StreamsWorld<'_> {
+    type Target = World;
+
     #[inline]
-    fn streams(&self) -> &Kept {
+    fn deref(&self) -> &World {
+        self.0
+    }
+}
+
+impl DerefMut for StreamsWorld<'_> {
+    #[inline]
+    fn deref_mut(&mut self) -> &mut World {
+        self.0
+    }
+}
+
+impl StreamsWorld<'_> {
+    #[inline]
+    fn streams(&self) -> &RunState {
         self.kept()
     }
 
-    /// The same, to change it.
     #[inline]
-    fn streams_mut(&mut self) -> &mut Kept {
+    fn streams_mut(&mut self) -> &mut RunState {
         self.kept_mut()
     }
 
-    /// What it keeps of a node.
     #[inline]
-    fn of_node(&mut self, node: NodeId) -> &mut OfNode {
+    fn node_state(&mut self, node: NodeId) -> &mut NodeState {
         &mut self.streams_mut().nodes[node.index()]
     }
 
-    /// What the node's present life holds.
     #[inline]
-    fn of_life(&mut self, node: NodeId) -> &mut OfLife {
-        &mut self.of_node(node).life
+    fn volatile(&mut self, node: NodeId) -> &mut VolatileState {
+        &mut self.node_state(node).life
     }
 
     /// The account of a node.
@@ -425,7 +450,7 @@ impl World {
         self.streams().nodes[node.index()].identity.did
     }
 
-    /// Who signs for a node now.
+    /// The node's current delegated key.
     fn signer(&self, node: NodeId) -> Arc<Signer> {
         Arc::clone(&self.streams().nodes[node.index()].identity.signer)
     }

@@ -1,11 +1,8 @@
-//! What waits for one task of a node.
-//!
-//! Promise: a task that found nothing is woken by the next thing that comes.
+//! A queue with a single consumer task, which is woken when an item arrives.
 
 use std::collections::VecDeque;
 use std::task::{Poll, Waker};
 
-/// See the module.
 #[derive(Debug)]
 pub struct Queue<T> {
     pub(super) waiting: VecDeque<T>,
@@ -19,32 +16,31 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// Something has come.
     pub fn push(&mut self, item: T) {
         self.waiting.push_back(item);
         self.wake();
     }
 
-    /// The first that waits.
+    /// Removes the oldest item, or registers `waker` if there is none.
     pub fn pop(&mut self, waker: &Waker) -> Poll<T> {
         match self.waiting.pop_front() {
             Some(item) => Poll::Ready(item),
-            None => self.wakes_later(waker),
+            None => self.park(waker),
         }
     }
 
-    /// Ready once something waits.
-    pub fn waits(&mut self, waker: &Waker) -> Poll<()> {
-        if self.waiting.is_empty() { self.wakes_later(waker) } else { Poll::Ready(()) }
+    /// Like [`Queue::pop`], but leaves the item in the queue.
+    pub fn poll_nonempty(&mut self, waker: &Waker) -> Poll<()> {
+        if self.waiting.is_empty() { self.park(waker) } else { Poll::Ready(()) }
     }
 
-    /// The task finds nothing to do.
-    pub fn wakes_later<Found>(&mut self, waker: &Waker) -> Poll<Found> {
+    /// Registers `waker` and returns [`Poll::Pending`].
+    pub fn park<Found>(&mut self, waker: &Waker) -> Poll<Found> {
         self.waker = Some(waker.clone());
         Poll::Pending
     }
 
-    /// The task is to look again.
+    /// Wakes the consumer if it is waiting.
     pub fn wake(&mut self) {
         if let Some(waker) = self.waker.take() {
             waker.wake();

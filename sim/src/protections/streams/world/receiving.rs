@@ -1,14 +1,12 @@
-//! Frames at their receiver: out of the network, past a receiver that may be stalled, into the lanes that tasks serve.
+//! The receiving side of the simulated transport: one ordered queue per peer and class.
 //!
-//! Promise: a lane's frames are taken in the order in which the transport had them; each frame in hand is finished once. What
-//! does not fit the application's mailbox is dropped after its admission, which stands (seed 000: not exactly-once), and is
-//! counted.
+//! A message that does not fit into the application's mailbox is dropped and counted. Its admission is not undone.
 
 use super::prelude::*;
 use super::queue::Queue;
 use std::task::ready;
 
-/// A frame that the receiver's transport has and a receiving task is to take.
+/// A frame that has reached its receiver.
 #[derive(Clone, Debug)]
 pub struct Inbound {
     pub(super) frame: FrameNumber,
@@ -18,7 +16,7 @@ pub struct Inbound {
     pub(super) duplicate: bool,
     pub(super) payload: Bytes,
     pub(super) class: Class,
-    /// The way back over its connection; `None` for what came over none.
+    /// The return path, if the frame came over a connection.
     pub(super) path: Option<ReturnPath>,
     /// Whether its receiver is to hold it for its destination.
     pub(super) is_mail: bool,
@@ -26,7 +24,7 @@ pub struct Inbound {
 }
 
 impl Inbound {
-    /// One that came over a connection.
+    /// A frame that came over a connection.
     pub(super) fn of(frame: &Frame, duplicate: bool) -> Self {
         let sent = &frame.sent;
         Self {
@@ -42,13 +40,13 @@ impl Inbound {
         }
     }
 
-    /// One that came over no connection.
+    /// A frame that is delivered without a connection.
     pub(super) fn alone(frame: FrameNumber, payload: Bytes, tag: Tag) -> Self {
         Self {
             frame,
             message: None,
             copy: REPLAYED,
-            // Nothing waits for it, and nothing is lost on a link with it.
+            // Like a duplicate, it needs no credit and is excluded from delivery accounting.
             duplicate: true,
             payload,
             class: tag.name.class,
@@ -59,11 +57,11 @@ impl Inbound {
     }
 }
 
-impl World {
+impl StreamsWorld<'_> {
     /// Puts a frame into the lane of its peer and class.
     pub(super) fn hand_to_lane(&mut self, peer: NodeId, node: NodeId, inbound: Box<Inbound>) {
         let class = inbound.class;
-        let life = self.of_life(node);
+        let life = self.volatile(node);
         let lane = life.lanes.entry((peer, class)).or_insert_with(|| {
             life.opened.push((peer, class));
             Queue::default()
@@ -79,32 +77,35 @@ impl World {
         waker: &Waker,
     ) -> Poll<Box<Inbound>> {
         let inbound = loop {
-            let inbound = ready!(self.of_life(node).lanes[&lane].pop(waker));
-            if let Some(inbound) = self.resolved_late(inbound) {
+            let inbound = ready!(self.volatile(node).lanes[&lane].pop(waker));
+            if let Some(inbound) = self.resolve_on_dequeue(inbound) {
                 break inbound;
             }
         };
         if !inbound.duplicate {
-            self.of_life(node).frames_in_hand.insert(inbound.frame, inbound.message);
+            self.volatile(node).unreleased_frames.insert(inbound.frame, inbound.message);
         }
         Poll::Ready(inbound)
     }
 
-    /// A frame is handled, refused or sent on: its credit goes back.
+    /// Returns the credit of a frame that was handled, refused or forwarded.
     pub(super) fn finish_inbound(&mut self, node: NodeId, inbound: &Inbound) {
-        if !inbound.duplicate {
-            self.of_life(node).frames_in_hand.swap_remove(&inbound.frame);
+        if inbound.duplicate {
+            return;
         }
+        self.volatile(node).unreleased_frames.swap_remove(&inbound.frame);
         // The sender's lane waits for the credit of each transfer, once.
-        if let Some(path) = inbound.path.filter(|_| !inbound.duplicate && inbound.tag.transfer.is_some()) {
+        if let Some(path) = inbound.path
+            && inbound.tag.transfer.is_some()
+        {
             self.signal(&path, Notice::Handled(inbound.class));
         }
     }
 
-    /// Takes a place in the application's mailbox, which is bounded where the plan says so; `false` where there is none.
-    pub(super) fn takes_into_mailbox(&mut self, node: NodeId, class: Class) -> bool {
+    /// Reserves space in the application's mailbox. Returns `false` if the mailbox is full.
+    pub(super) fn reserve_mailbox_space(&mut self, node: NodeId, class: Class) -> bool {
         let bound = self.streams().plan.config.links.mailbox_messages;
-        let held = &mut self.of_life(node).in_mailbox[class.index()];
+        let held = &mut self.volatile(node).in_mailbox[class.index()];
         let has_place = bound == 0 || *held < bound;
         *held += u32::from(has_place);
         if bound > 0 {

@@ -1,21 +1,19 @@
-//! The members of the ring in one run: who is there, what each believes, which connections they keep, and which way messages
-//! go.
+//! Ring membership, connections between members, and routing.
 //!
-//! Promise: a member routes by its own view and its own connections alone; nobody knows of a change before a connection
-//! fails, a member says so, or a maintenance pass finds it. A connection is admitted and retired at both ends at once, and
-//! stands for as long as either end wants it and neither fails. A leave without a word looks like a crash to everybody; one
-//! with hand-off is known to every connected peer at once, and the node goes on handling what is under way for
-//! [`LEAVES_AFTER_US`]. A hand-off comes as late as the plan says, whatever its giver is by then, and only to a member that is
-//! there; it takes what its giver has of it at that time.
+//! A member routes using only its own view and connections. It learns of a change when a connection fails, a peer
+//! announces its departure, or a maintenance pass finds it. A connection opens and closes at both ends at once, and
+//! stays open while either end wants it.
+//!
+//! An unannounced departure looks like a crash. After an announced one, the node handles frames in flight for
+//! [`LEAVES_AFTER_US`]. Its mail is handed off after the planned delay, if the recipient is still present.
 
 use super::prelude::*;
 use crate::plan::{Death, Dice};
 use crate::protections::streams::ring::{View, next_hop};
-use crate::world::Status;
 use groundhog_engine::units::MonotonicNs;
 use std::collections::BTreeSet;
 
-/// How long a member that said that it leaves stays, for what is under way to it.
+/// How long a member keeps running after it announces its departure.
 const LEAVES_AFTER_US: u64 = 1_000_000;
 
 /// One node, as the ring knows it.
@@ -23,33 +21,32 @@ const LEAVES_AFTER_US: u64 = 1_000_000;
 pub(super) struct Member {
     /// Whether it can be reached now: ready, and not about to leave.
     pub present: bool,
-    /// What it believes.
+    /// The members that it knows.
     pub view: View,
-    /// The change up to which it has looked.
+    /// The number of reachability changes that its view reflects.
     seen: u64,
     /// The peers that it has a connection of the ring to.
     connected: BTreeSet<NodeId>,
 }
 
-impl World {
+impl StreamsWorld<'_> {
     fn member(&self, node: NodeId) -> &Member {
         &self.streams().nodes[node.index()].member
     }
 
     fn member_mut(&mut self, node: NodeId) -> &mut Member {
-        &mut self.of_node(node).member
+        &mut self.node_state(node).member
     }
 
-    /// Opens a connection for a first contact, unless one stands. Whether one stands then.
+    /// Opens a connection for a first contact if necessary. Returns whether the nodes are connected.
     pub(super) fn contact(&mut self, node: NodeId, peer: NodeId) -> bool {
-        if self.member(node).present && self.member(peer).present && !self.network.is_cut(node, peer) {
+        if self.member(node).present && self.member(peer).present && !self.network().is_cut(node, peer) {
             self.admit_connection(node, peer);
         }
         self.connection(node, peer).is_some()
     }
 
-    /// Admits a connection, unless one stands or an end has no slot left for it. Two that the plan does not link get a link
-    /// as the ring's template has it.
+    /// Connects two nodes if both have a free slot. A link that the plan does not list uses the ring's template.
     fn admit_connection(&mut self, node: NodeId, peer: NodeId) {
         let plan = &self.streams().plan;
         let Some(ring) = &plan.ring else { return };
@@ -61,7 +58,7 @@ impl World {
         let ends = (node.min(peer), node.max(peer));
         if !plan.links.iter().any(|link| (link.a, link.b) == ends) {
             let link = ring.links.link(plan.seed, node, peer);
-            self.network.on_demand(link);
+            self.add_link(link);
         }
         if self.connect(node, peer).is_some() {
             self.member_mut(node).connected.insert(peer);
@@ -75,14 +72,14 @@ impl World {
         self.member_mut(peer).connected.remove(&node);
     }
 
-    /// A connection has failed, or is given up: it is retired, and neither end believes in the other any more.
+    /// Closes a connection and removes each end from the other's view.
     fn lose_peer(&mut self, node: NodeId, peer: NodeId) {
         self.retire_connection(node, peer);
         self.member_mut(node).view.drop_member(peer);
         self.member_mut(peer).view.drop_member(node);
     }
 
-    /// Every connection of a node has failed, or is given up.
+    /// Disconnects a node from all its peers.
     pub(super) fn lose_all_peers(&mut self, node: NodeId) {
         for peer in self.member(node).connected.clone() {
             self.lose_peer(node, peer);
@@ -91,43 +88,47 @@ impl World {
 
     fn schedule_pass(&mut self, node: NodeId, life: Life, in_ns: u64) {
         let now = self.now();
-        let clock = &self.nodes[node.index()].clock;
+        let clock = self.clock(node);
         let deadline = MonotonicNs(clock.monotonic_now(now).0.saturating_add(in_ns));
-        // A machine that is paused when its engines open is one whose clock stands: it looks when it goes on.
+        // The clock of a paused machine never reaches the deadline. Its pass runs after it resumes.
         let at = clock.monotonic_reaches(now, deadline).unwrap_or_else(|| now.plus_ns(in_ns));
-        self.later(at, Some(node), Due::Maintain { node, life });
+        self.schedule_event(at, Some(node), Due::Maintain { node, life });
     }
 
-    /// A member's maintenance pass, by its own clock. One that has nothing new to see costs a comparison.
+    /// Runs a maintenance pass and schedules the next one by the member's own clock.
     pub(super) fn maintain(&mut self, node: NodeId, life: Life) {
-        let Kept { plan, changes_of_ring, .. } = self.streams();
+        let RunState { plan, ring_changes, .. } = self.streams();
         let Some(ring) = &plan.ring else { return };
         let Member { present, seen, .. } = *self.member(node);
-        let looks = present && seen != *changes_of_ring;
+        let looks = present && seen != *ring_changes;
         self.schedule_pass(node, life, ring.maintenance_ms * 1_000_000);
         if looks {
-            self.look_around(node);
+            self.refresh_view(node);
         }
         if self.can_be_reached(node) {
             self.drain_at_maintenance(node);
         }
     }
 
-    /// The member asks the members that it can reach, renews its view, and admits and retires connections accordingly.
-    fn look_around(&mut self, node: NodeId) {
+    /// Rebuilds a member's view from the reachable members, and opens and closes connections to match.
+    fn refresh_view(&mut self, node: NodeId) {
         let mut view = std::mem::take(&mut self.member_mut(node).view);
-        let (Kept { plan, order, nodes, changes_of_ring, .. }, network) = (self.streams(), &self.network);
+        let RunState { plan, order, nodes, ring_changes, .. } = self.streams();
+        let network = self.network();
         let successors = plan.ring.as_ref().map_or(0, |ring| ring.successors.into());
         view.refresh(order, node, successors, |peer| {
             nodes[peer.index()].member.present && !network.is_cut(node, peer)
         });
-        let (peers, seen) = (view.peers().to_vec(), *changes_of_ring);
+        let peers = view.peers().to_vec();
+        let seen = *ring_changes;
         let member = self.member_mut(node);
-        (member.view, member.seen) = (view, seen);
+        member.view = view;
+        member.seen = seen;
         for peer in member.connected.clone() {
-            let (member, other) = (self.member(node), self.member(peer));
+            let member = self.member(node);
+            let other = self.member(peer);
             let is_wanted = !other.present || member.view.holds(peer) || other.view.holds(node);
-            if self.network.is_cut(node, peer) {
+            if self.network().is_cut(node, peer) {
                 self.lose_peer(node, peer);
             } else if !is_wanted {
                 self.retire_connection(node, peer);
@@ -140,7 +141,7 @@ impl World {
 
     /// The node becomes a member: it boots.
     pub(super) fn join(&mut self, node: NodeId) {
-        if !std::mem::replace(&mut self.of_node(node).belongs, true) {
+        if !std::mem::replace(&mut self.node_state(node).belongs, true) {
             self.see(&Seen::Joined { node });
             let now = self.now();
             self.boot_at(now, node);
@@ -149,65 +150,65 @@ impl World {
 
     /// The node stops being a member.
     pub(super) fn leave(&mut self, node: NodeId, hand_off: bool) {
-        if !std::mem::replace(&mut self.of_node(node).belongs, false) {
+        if !std::mem::replace(&mut self.node_state(node).belongs, false) {
             return;
         }
-        let (life, status) = (self.nodes[node.index()].life, self.nodes[node.index()].status);
+        let life = self.life(node);
         self.see(&Seen::Left { node, life, hand_off });
-        match status {
-            Status::Down => {}
-            Status::Ready if hand_off => self.say_farewell(node, life),
-            Status::Ready | Status::Opening => self.die(node, Death::Process, 0),
+        if hand_off && self.is_ready(node) {
+            self.announce_departure(node, life);
+        } else if self.is_up(node) {
+            self.die(node, Death::Process, 0);
         }
     }
 
-    /// Every connected peer drops it from its view, and it hands over what it holds.
-    fn say_farewell(&mut self, node: NodeId, life: Life) {
+    /// Removes a leaving member from its peers' views and starts its hand-off.
+    fn announce_departure(&mut self, node: NodeId, life: Life) {
         let member = self.member_mut(node);
         member.present = false;
         for peer in member.connected.clone() {
             self.member_mut(peer).view.drop_member(node);
         }
-        self.streams_mut().changes_of_ring += 1;
+        self.streams_mut().ring_changes += 1;
         self.hand_off(node, false);
         let at = self.now().plus_ns(LEAVES_AFTER_US * 1_000);
-        self.later(at, Some(node), Due::Gone { node, life });
+        self.schedule_event(at, Some(node), Due::Gone { node, life });
     }
 
-    /// The node's engines are open: it finds its place, and looks after it from now on.
+    /// Adds a ready node to the ring and starts its maintenance passes.
     pub(super) fn enter_ring(&mut self, node: NodeId) {
-        let (seed, life) = (self.streams().plan.seed, self.nodes[node.index()].life);
+        let seed = self.streams().plan.seed;
+        let life = self.life(node);
         let Some(ring) = &self.streams().plan.ring else { return };
         let period_ns = ring.maintenance_ms * 1_000_000;
         self.member_mut(node).present = true;
-        self.streams_mut().changes_of_ring += 1;
-        self.look_around(node);
+        self.streams_mut().ring_changes += 1;
+        self.refresh_view(node);
         self.hand_off(node, true);
-        // The first pass of a life is somewhere in the first period, so that members do not all look at once.
+        // A random phase keeps members from all running their passes at once.
         let place = u64::from(node.0) << 32 | u64::from(life.0);
         self.schedule_pass(node, life, Dice::new(seed, "maintenance phase", place).below(period_ns));
     }
 
-    /// The node's life has ended: its connections have failed, which its peers see at once.
-    pub(super) fn fall_off_ring(&mut self, node: NodeId) {
+    /// Removes a crashed node from the ring. Its peers notice immediately.
+    pub(super) fn remove_from_ring(&mut self, node: NodeId) {
         self.lose_all_peers(node);
         let member = self.member_mut(node);
         member.present = false;
         member.view = View::default();
-        self.streams_mut().changes_of_ring += 1;
+        self.streams_mut().ring_changes += 1;
     }
 
-    /// What a member answers for begins to go over to its first successor, as it leaves with a word; or, as it joins, from
-    /// that to the member.
+    /// Schedules a hand-off: from the node's successor if the node joins, or to the successor if it leaves.
     fn hand_off(&mut self, node: NodeId, joins: bool) {
         let Some(ring) = &self.streams().plan.ring else { return };
         let Some(successor) = self.member(node).view.successors().first().copied() else { return };
         let (from, to) = if joins { (successor, node) } else { (node, successor) };
         let at = self.now().plus_ns(ring.hand_off_ms * 1_000_000);
-        self.later(at, None, Due::HandOff { from, to });
+        self.schedule_event(at, None, Due::HandOff { from, to });
     }
 
-    /// It has come.
+    /// Performs a scheduled hand-off.
     pub(super) fn handed_off(&mut self, from: NodeId, to: NodeId) {
         if self.member(to).present {
             let mails = self.hand_mail_over(from, to);
@@ -215,23 +216,19 @@ impl World {
         }
     }
 
-    /// Where a member sends what is for another: straight to it where a connection stands, else to the connected member that
-    /// is nearest before it.
+    /// The next hop: `to` itself if it is connected, or else its closest connected predecessor.
     pub(super) fn hop_towards(&self, node: NodeId, to: NodeId) -> Option<NodeId> {
         let direct = self.connection(node, to).map(|_| to);
         direct.or_else(|| {
-            let Kept { order, nodes, .. } = self.streams();
+            let RunState { order, nodes, .. } = self.streams();
             let connected = nodes[node.index()].member.connected.iter().copied();
-            // Who said that it leaves relays nothing any more.
+            // A leaving member no longer relays.
             let candidates = connected.filter(|peer| nodes[peer.index()].member.present);
             next_hop(order, node, order.position(to), candidates)
         })
     }
 
-    /// The next hop of a message that has taken `hops` so far.
-    ///
-    /// # Errors
-    /// Why there is none.
+    /// Selects and records the next hop of a message that has taken `hops` so far, or returns why it is lost.
     pub(super) fn next_hop(
         &mut self,
         node: NodeId,
@@ -240,11 +237,11 @@ impl World {
         hops: u8,
     ) -> Result<NodeId, LossCause> {
         let next = self.hop_towards(node, to).ok_or(LossCause::NO_ROUTE)?;
-        let Kept { plan, changes_of_ring, .. } = self.streams();
+        let RunState { plan, ring_changes, .. } = self.streams();
         if hops >= plan.ring.as_ref().map_or(0, |ring| ring.hop_budget) {
             return Err(LossCause::HOP_BUDGET);
         }
-        let stale = self.member(node).seen != *changes_of_ring;
+        let stale = self.member(node).seen != *ring_changes;
         self.see(&Seen::Routed { message, node, next, hops: hops + 1, stale });
         Ok(next)
     }

@@ -1,14 +1,13 @@
-//! What a sender of streams knows about a frame, and the network only carries.
+//! Metadata that the simulated network carries with each streams frame.
 
 use super::prelude::*;
 use groundhog_engine::streams::lanes::TransferId;
 
-/// See the module.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tag {
     /// What the frame carries.
     pub name: FrameName,
-    /// The adversary's act that sends it, if one does.
+    /// The action that sent it, if an adversary did.
     pub replay: Option<ActionId>,
     /// The transfer of the sender's outbound scheduler; `None` for an adversary's frame, which no lane waits for.
     pub transfer: Option<TransferId>,
@@ -18,13 +17,13 @@ pub(super) struct Tag {
     pub sent: SimTime,
     /// Whether it leaves its origin in signing order, as the original copy, straight for its destination.
     pub in_order: bool,
-    /// Which piece of its message it carries, where that was cut.
+    /// The chunk index, if the message was split.
     pub piece: Option<u32>,
-    /// Whether its transfer is wholly sent with it.
+    /// Whether it is the last frame of its transfer.
     pub ends: bool,
     /// Hops that it has taken on the ring, this one included; 0 off the ring.
     pub hops: u8,
-    /// Whether it is signalling out of band: what it opens is charged to the receiver itself.
+    /// Whether it is out-of-band signalling, whose streams are charged to the receiver's own share.
     pub out_of_band: bool,
 }
 
@@ -45,18 +44,18 @@ impl Tag {
         }
     }
 
-    /// The tag of what streams hand to the network.
+    /// Returns the tag of a streams frame.
     pub fn of(outgoing: &Outgoing) -> &Self {
         outgoing.carried.downcast_ref().expect("a run has one protection")
     }
 
-    /// What the network is handed where no lane chooses the channel.
+    /// Builds a frame that bypasses the sender's lanes.
     pub fn over(self, connection: &Connection, from: NodeId, class: Class, bytes: Bytes) -> Outgoing {
         let way = (class, class as u8 % connection.channels, connection.generation);
         self.outgoing((from, connection.peer), way, None, bytes)
     }
 
-    /// What the network is handed.
+    /// Builds a frame for the network.
     pub fn outgoing(
         self,
         (from, to): (NodeId, NodeId),
@@ -65,12 +64,13 @@ impl Tag {
         bytes: Bytes,
     ) -> Outgoing {
         let copy = if self.replay.is_some() { REPLAYED } else { self.name.copy };
-        let (lane, identity) = (class.into(), self.identity(from, to));
+        let lane = class.into();
+        let identity = self.identity(from, to);
         let carried = Arc::new(self);
         Outgoing { from, to, lane, channel, generation, message, copy, identity, carried, bytes }
     }
 
-    /// Link and direction, origin, destination, class, sequence, copy, piece, and the adversary's act if it is one's.
+    /// Identifies the frame independently of timing. The network derives its random choices from this.
     fn identity(&self, from: NodeId, to: NodeId) -> [u64; 4] {
         let name = &self.name;
         let ends = u64::from(from.0) << 48

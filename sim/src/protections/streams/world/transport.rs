@@ -1,7 +1,6 @@
-//! Nodes without engines: their messages go straight to the network, to measure the network alone.
+//! Runs plans without engines, to benchmark the simulated network alone.
 //!
-//! Promise: links, heap, driver and ledger do for such a frame what they do for any other; there is no lane, no credit, no
-//! signature and no disk behind it.
+//! Frames pass through links, the timeline and the ledger as usual. There are no lanes, signatures or disks.
 
 use super::prelude::*;
 use crate::invariants::InvariantSelection;
@@ -16,8 +15,7 @@ use futures_util::future::BoxFuture;
 /// The longest message that is sent without engines.
 const ZEROS: &[u8] = &[0; 65_536];
 
-/// Runs a plan of streams whose nodes run no engines: what its bursts send is handed to the network as it is, and is done
-/// with once delivered.
+/// Runs a streams plan without engines. Messages go straight to the network and are discarded on delivery.
 ///
 /// # Errors
 /// [`RunError`].
@@ -25,7 +23,7 @@ pub fn run_transport_alone(plan: &plan::Plan, options: RunOptions) -> Result<Out
     run(&plan::Plan { protection: TransportAlone.into(), ..plan.clone() }, options)
 }
 
-/// Plans of streams, and nodes that run nothing.
+/// A protection that accepts streams plans and runs nothing on its nodes.
 struct TransportAlone;
 
 impl Protection for TransportAlone {
@@ -50,11 +48,13 @@ impl Protection for TransportAlone {
     }
 
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
+        let mut world = StreamsWorld(world);
         let plan = Arc::clone(&world.streams().plan);
         let action = &plan.actions[index as usize];
         let Act::Send(burst) = &action.act else { return };
-        world.act_on(index, ordinal, (burst.count, burst.every_us));
-        let (from, to, class) = (action.node, burst.to, burst.class);
+        world.schedule_repetition(index, ordinal, (burst.count, burst.every_us));
+        let from = action.node;
+        let Burst { to, class, .. } = *burst;
         let Some(connection) = world.connection(from, to) else { return };
         let name = FrameName { origin: from, destination: to, class, sequence: ordinal.into(), copy: 0 };
         let length = usize::try_from(burst.bytes).map_or(ZEROS.len(), |bytes| bytes.min(ZEROS.len()));

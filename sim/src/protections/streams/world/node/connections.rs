@@ -1,86 +1,65 @@
-//! The connection slots of one life: each connection has one from when it is admitted until it is retired.
+//! Registers simulated connections with the engine.
 //!
-//! Promise: what a connection delivered is charged to its slot, also where it is admitted after the connection has closed.
-//! What happened to connections is taken in before the next admission; on a ring, where they come and go all the time, also
-//! at once, by a task that does nothing else.
+//! The world queues connection changes, because it must not call the engine while it is locked. The node applies
+//! them before each admission. On a ring, where connections change often, a task also applies them immediately.
 
-use super::LifeContext;
+use super::Process;
 use crate::protections::streams::event::Freed;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::traffic::ConnectionChange;
-use groundhog_engine::streams::link_local::Link;
-use groundhog_engine::streams::slots::{SlotIndex, SlotLease};
+use groundhog_engine::streams::node::{Connection, Source};
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 
-/// See the module.
 #[derive(Debug, Default)]
 pub struct Connections {
-    /// The connection of each peer that has one.
-    leases: BTreeMap<NodeId, (LinkGeneration, SlotLease)>,
-    /// The slot of every connection of this life.
-    of: BTreeMap<(NodeId, LinkGeneration), SlotIndex>,
-    /// The first connection of each peer, which only a node with an injected bug keeps.
-    first: BTreeMap<NodeId, Arc<Link>>,
+    open: BTreeMap<NodeId, Connection>,
+    /// Includes closed connections, whose frames may still be queued.
+    sources: BTreeMap<(NodeId, LinkGeneration), Source>,
 }
 
-impl Connections {
-    /// Takes in what happened to a connection; says what that did to slots.
-    fn change(&mut self, context: &LifeContext, change: ConnectionChange, did: Did) -> Option<Seen> {
-        let (node, life) = (context.node, context.life);
+impl Process {
+    pub(super) fn connection_source(&self, peer: NodeId, generation: LinkGeneration) -> Source {
+        let source = self.connections().sources.get(&(peer, generation)).cloned();
+        source.expect("a connection is registered before it delivers")
+    }
+
+    pub(super) fn apply_connection_changes(&self) {
+        while let Some(change) =
+            self.if_alive(|world| world.volatile(self.node).changes.waiting.pop_front()).flatten()
+        {
+            self.apply_connection_change(change);
+        }
+    }
+
+    fn apply_connection_change(&self, change: ConnectionChange) {
+        let Self { node, life, .. } = *self;
         let ConnectionChange { peer, generation, retired } = change;
+        let mut connections = self.connections();
         if let Some(under_way) = retired {
-            let (_, lease) = self.leases.remove(&peer)?;
-            let freed = Freed { slot: lease.slot(), under_way };
-            return Some(Seen::ConnectionRetired { node, life, peer, freed });
+            if let Some(connection) = connections.open.remove(&peer) {
+                let freed = Freed { slot: connection.slot(), under_way };
+                self.record(&Seen::ConnectionRetired { node, life, peer, freed });
+            }
+            return;
         }
-        let lease = context.streams.connected(did);
-        let lease = lease.expect("no node is connected to more peers than it has slots");
-        let slot = lease.slot();
-        self.leases.insert(peer, (generation, lease));
-        self.of.insert((peer, generation), slot);
-        Some(Seen::ConnectionAdmitted { node, life, peer, slot })
-    }
-}
-
-impl LifeContext {
-    /// The slot of a connection, and the connection itself unless it has ended.
-    pub(super) fn slot_of(&self, peer: NodeId, generation: LinkGeneration) -> (SlotIndex, Option<Arc<Link>>) {
-        let Connections { leases, of, first } = &mut *self.connections();
-        let slot = *of.get(&(peer, generation)).expect("a connection is admitted before it delivers");
-        let standing = leases.get(&peer).filter(|(standing, _)| *standing == generation);
-        let mut link = standing.map(|(_, lease)| Arc::clone(lease.link()));
-        if self.config.bugs.has(Bug::VolatileWindowOutlivesLink) {
-            link = link.map(|link| Arc::clone(first.entry(peer).or_insert(link)));
-        }
-        (slot, link)
+        let account = self.with_world(|world| world.did(peer));
+        let connection =
+            self.engine.connect(account).expect("no node is connected to more peers than it has slots");
+        self.record(&Seen::ConnectionAdmitted { node, life, peer, slot: connection.slot() });
+        connections.sources.insert((peer, generation), connection.source());
+        connections.open.insert(peer, connection);
     }
 
-    /// No panic can happen while this lock is held but one of the engine's.
     fn connections(&self) -> MutexGuard<'_, Connections> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Takes in every change so far.
-pub(super) fn settle(context: &LifeContext) {
-    let changes = context.of.alive(|world| {
-        let changes = std::mem::take(&mut world.of_life(context.node).changes.waiting).into_iter();
-        changes.map(|change| (change, world.did(change.peer))).collect::<Vec<_>>()
-    });
-    let Some(changes) = changes.filter(|changes| !changes.is_empty()) else { return };
-    let mut connections = context.connections();
-    let seen = changes.into_iter().filter_map(|(change, did)| connections.change(context, change, did));
-    // Told after all that the engine says of them, and when the lock is free.
-    let seen: Vec<Seen> = seen.collect();
-    drop(connections);
-    context.shared.with(|world| seen.iter().for_each(|seen| world.see(seen)));
-}
-
-/// Takes in changes as they come, for as long as the life goes on.
-pub(super) async fn settle_at_once(context: Arc<LifeContext>) {
+/// Applies connection changes as they happen.
+pub(super) async fn watch(process: Arc<Process>) {
     loop {
-        context.next(|world, waker| world.of_life(context.node).changes.waits(waker)).await;
-        settle(&context);
+        process.wait_for(|world, waker| world.volatile(process.node).changes.poll_nonempty(waker)).await;
+        process.apply_connection_changes();
     }
 }

@@ -32,11 +32,11 @@ impl Identity {
     }
 }
 
-impl World {
+impl StreamsWorld<'_> {
     /// The node's account delegates to a fresh key.
     pub(in crate::protections::streams::world) fn rotate_delegatee(&mut self, node: NodeId) {
         let issued = self.wall_now(node);
-        let Kept { plan, nodes, .. } = self.streams_mut();
+        let RunState { plan, nodes, .. } = self.streams_mut();
         let identity = &mut nodes[node.index()].identity;
         identity.rotations += 1;
         identity.signer = delegate(plan, node, &identity.account, 1 + identity.rotations, issued);
@@ -47,7 +47,7 @@ fn delegate(plan: &Plan, node: NodeId, account: &KeyPair, key_number: u64, issue
     let delegatee = key_pair(plan.seed, node, key_number);
     let expires = issued.plus_ms(plan.config.delegation_lifetime_ms);
     let network_id = NetworkId(plan.config.network_id);
-    let (key, span, crypto) = (*delegatee.public(), (issued, expires), plan.crypto);
-    let delegation = Delegation::sign(account, key, span, network_id, crypto);
+    let delegation =
+        Delegation::sign(account, *delegatee.public(), (issued, expires), network_id, plan.crypto);
     Arc::new(Signer::new(delegatee, delegation))
 }

@@ -1,0 +1,97 @@
+//! Translates the engine's pipeline steps into ledger events.
+
+use super::Process;
+use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
+use crate::protections::streams::world::prelude::*;
+use groundhog_engine::commit::CommitError;
+use groundhog_engine::store::name::record_name;
+use groundhog_engine::streams::chunks::{Reassembled, Reassembly, ReassemblyCounters, Rejected};
+use groundhog_engine::streams::key::Table;
+use groundhog_engine::streams::node::Step;
+use groundhog_engine::streams::record::storage_key;
+use groundhog_engine::streams::window::VerdictKind;
+use groundhog_engine::streams::{AdmitError, Refusal};
+
+/// Identifies one admission in the ledger.
+#[derive(Clone, Copy)]
+pub(super) struct Admission {
+    pub message: Option<MessageId>,
+    pub transaction: Transaction,
+    pub passage: Passage,
+}
+
+impl Process {
+    /// Records the start or the end of an admission.
+    pub(super) fn record_admission(&self, admission: Admission, step: Step<'_>) {
+        let Self { node, life, .. } = *self;
+        let Admission { message, transaction, passage } = admission;
+        match step {
+            Step::Admitting { introducer, .. } => self.with_world(|world| {
+                let wall = world.wall_now(node);
+                world.see(&Seen::Arrived { message, node, life, wall, transaction, passage, introducer });
+            }),
+            Step::Answered { message: verified, record, result, .. } => {
+                let record =
+                    record.unwrap_or_else(|| record_name(&storage_key(Table::Receiver, verified.stream())));
+                let answer = answer_of(result);
+                self.record(&Seen::Answered { message, node, life, transaction, record, passage, answer });
+            }
+            Step::TimedOut => self.record(&Seen::AdmissionAbandoned { message, node, life, transaction }),
+            other => unreachable!("{other:?} is not part of an admission"),
+        }
+    }
+
+    pub(super) fn record_chunk(
+        &self,
+        message: Option<MessageId>,
+        peer: NodeId,
+        result: &Result<Reassembled, Rejected>,
+        before: &ReassemblyCounters,
+        reassembly: &Reassembly,
+    ) {
+        let after = reassembly.counters();
+        let saturate = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
+        let outcome = match result {
+            Ok(Reassembled::Waits) => "waits",
+            Ok(Reassembled::Duplicate) => "duplicate",
+            Ok(Reassembled::AlreadyComplete) => "already-complete",
+            Ok(Reassembled::Complete(_)) => "complete",
+            Err(rejected) => rejected.id(),
+        };
+        let event = LinkEvent::Chunk {
+            message,
+            outcome,
+            cost_bytes: reassembly.cost_bytes() as u64,
+            pending: saturate(reassembly.pending_messages() as u64),
+            expired: saturate(after.expired - before.expired),
+            overflowed: saturate(after.tombstones_overflowed - before.tombstones_overflowed),
+        };
+        self.if_alive(|world| {
+            world.record_link(self.node, event);
+            let account = world.did(peer);
+            let readings = [
+                (buffer_gauges::PENDING_MESSAGES, reassembly.pending_of(&account)),
+                (buffer_gauges::REASSEMBLY_BYTES, reassembly.cost_bytes()),
+                (buffer_gauges::PEER_REASSEMBLY_BYTES, reassembly.cost_bytes_of(&account)),
+                (buffer_gauges::TOMBSTONES, reassembly.tombstones_of(&account)),
+            ];
+            for (gauge, value) in readings {
+                world.sample(gauge, self.node, value as u64);
+            }
+        });
+    }
+}
+
+pub(super) fn answer_of(result: &Result<VerdictKind, AdmitError>) -> Answer {
+    match result {
+        Ok(verdict) => Answer::Verdict(*verdict),
+        Err(AdmitError::Replay { .. }) => Answer::Verdict(VerdictKind::Replay),
+        Err(AdmitError::Fork { .. }) => Answer::Verdict(VerdictKind::Fork),
+        Err(AdmitError::Stale { .. }) => Answer::Verdict(VerdictKind::Stale),
+        Err(AdmitError::Refused(Refusal::Commit(CommitError::Failed(_)))) => Answer::FailedBatch,
+        Err(AdmitError::Refused(Refusal::Unscheduled(_) | Refusal::Commit(CommitError::Unscheduled))) => {
+            Answer::Unscheduled
+        }
+        Err(error) => Answer::Refused(error.id()),
+    }
+}

@@ -1,0 +1,75 @@
+//! Access to nodes, disks and the network, for protections that define their own actions and faults.
+
+use super::World;
+use super::clock::Clock;
+use super::disk::Disk;
+use super::network::Network;
+use super::plants::Planted;
+use crate::ledger::actor::Doer;
+use crate::plan::{Death, LinkPlan};
+use crate::units::{Life, NodeId};
+use std::sync::Arc;
+
+impl World {
+    /// The node's current incarnation, or its next one if it is down.
+    pub fn life(&self, node: NodeId) -> Life {
+        self.nodes[node.index()].life
+    }
+
+    /// The node's clock.
+    pub fn clock(&self, node: NodeId) -> &Clock {
+        &self.nodes[node.index()].clock
+    }
+
+    /// The number of clock adjustments so far, on all nodes. Each one invalidates predicted clock readings.
+    pub const fn clock_changes(&self) -> u64 {
+        self.clock_changes
+    }
+
+    /// The node's disk.
+    pub fn disk(&self, node: NodeId) -> &Disk {
+        &self.disks[node.index()]
+    }
+
+    /// The node's disk, to modify it as an operator would. Changes take no simulated time and record no events.
+    pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
+        self.disk_changed_unasked();
+        &mut self.disks[node.index()]
+    }
+
+    /// The network.
+    pub const fn network(&self) -> &Network {
+        &self.network
+    }
+
+    /// Adds a link that the plan does not list. Use [`World::connect`] to open a connection over it.
+    ///
+    /// # Panics
+    /// If the link does not join two nodes of the plan.
+    pub fn add_link(&mut self, link: LinkPlan) {
+        self.network.on_demand(link);
+    }
+
+    /// Like [`World::die`], but attributes the crash to the fault at `index` in the plan.
+    ///
+    /// # Panics
+    /// If the node is down.
+    pub fn crash_for_fault(&mut self, index: usize, node: NodeId, death: Death, down_us: u64) {
+        self.end_life(death, down_us, self.survival(index, node));
+    }
+
+    /// Sets the index of the fault that ends when the node next boots, replacing any earlier one.
+    pub fn end_fault_at_boot(&mut self, node: NodeId, index: Option<usize>) {
+        self.nodes[node.index()].down_for = index;
+    }
+
+    /// Describes the current callback. If two runs diverge during it, the determinism check prints the description.
+    pub fn describe_step(&mut self, description: &'static str) {
+        self.doer = Doer::World(description);
+    }
+
+    /// The nondeterminism that this run injects to test the determinism check, if any.
+    pub const fn planted(&self) -> Option<&Arc<Planted>> {
+        self.planted.as_ref()
+    }
+}
