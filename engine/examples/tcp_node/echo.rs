@@ -1,0 +1,136 @@
+//! The application: keys, the message format and the handlers.
+
+use crate::{Result, tcp};
+use groundhog_engine::host::Host;
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::native::NativeMachine;
+use groundhog_engine::identity::delegation::{Delegation, Signer};
+use groundhog_engine::identity::signing::{Crypto, KeyPair};
+use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::streams::chunks::CHUNK_DATA_MAX_BYTES;
+use groundhog_engine::streams::message::MessageKind;
+use groundhog_engine::streams::node::{Application, Node, Signed, Step};
+use groundhog_engine::streams::transaction::{DEFAULT_LIFETIME_MS, Draft, TransactionId};
+use groundhog_engine::streams::verify::Verified;
+use groundhog_engine::streams::window::VerdictKind;
+use groundhog_engine::streams::{Streams, StreamsConfig};
+use groundhog_engine::units::WallMs;
+use std::path::Path;
+use std::sync::Arc;
+use tokio::net::tcp::OwnedWriteHalf;
+use tokio::sync::Mutex;
+
+const NETWORK: NetworkId = NetworkId(1);
+const KIND: MessageKind = MessageKind::Custom;
+
+#[derive(Clone, Copy)]
+pub enum Role {
+    Client,
+    Server,
+}
+
+impl Role {
+    /// These keys are public and never expire. A real node generates secret keys and rotates the delegated one.
+    fn signer(self) -> Signer {
+        let (account_seed, delegatee_seed) = match self {
+            Self::Client => ([1; 32], [2; 32]),
+            Self::Server => ([3; 32], [4; 32]),
+        };
+        let account = KeyPair::from_seed(&account_seed);
+        let delegatee = KeyPair::from_seed(&delegatee_seed);
+        let validity = (WallMs(0), WallMs(u64::MAX));
+        let delegation = Delegation::sign(&account, *delegatee.public(), validity, NETWORK, Crypto::Ed25519);
+        Signer::new(delegatee, delegation)
+    }
+
+    pub fn account(self) -> Did {
+        self.signer().account()
+    }
+}
+
+pub struct EchoNode {
+    pub node: Node,
+    host: Host,
+}
+
+impl EchoNode {
+    pub async fn open(directory: &Path, role: Role) -> Result<Self> {
+        let signer = Arc::new(role.signer());
+        let host = NativeMachine::new(directory)?.host();
+        let config = StreamsConfig::new(NETWORK, signer.account());
+        let streams = Streams::open(&host, DiskPath::new("store"), config).await?;
+        let node = Node::new(streams, move || Arc::clone(&signer)).with_chunk_bytes(CHUNK_DATA_MAX_BYTES);
+        Ok(Self { node, host })
+    }
+
+    pub async fn sign(&self, destination: Did, body: &[u8]) -> Result<Signed> {
+        let sequence = self.node.reserve(destination, KIND.class()).await?.first;
+        let data = [&[KIND as u8], body].concat();
+        let draft = Draft {
+            destination,
+            // Unique per destination, because this application uses only one class.
+            id: TransactionId(u128::from(sequence.0).to_be_bytes()),
+            sequence,
+            reply_via: None,
+            data: &data,
+            issued: self.host.wall_now(),
+            lifetime_ms: DEFAULT_LIFETIME_MS,
+        };
+        Ok(self.node.sign(&draft).await?)
+    }
+}
+
+/// A message's data without the first byte, which is its kind.
+fn body(message: &Verified) -> &[u8] {
+    &message.transaction().data()[1..]
+}
+
+/// Prints what happens to each message.
+pub struct Printer;
+
+impl Application<()> for Printer {
+    async fn dispatch(&self, _: &(), message: &Verified, _: VerdictKind) {
+        println!("dispatched: {}", body(message).escape_ascii());
+    }
+
+    fn observe(&self, _: &mut (), step: Step<'_>) {
+        match step {
+            Step::Rejected(error) => println!("rejected: {error}"),
+            Step::Answered { message, result: Err(error), .. } => {
+                println!("refused ({}): {}", error.id(), body(message).escape_ascii());
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Prints each message and sends its body back in a new one.
+pub struct Responder<'a> {
+    server: &'a EchoNode,
+    writer: Mutex<OwnedWriteHalf>,
+}
+
+impl<'a> Responder<'a> {
+    pub fn new(server: &'a EchoNode, writer: OwnedWriteHalf) -> Self {
+        Self { server, writer: Mutex::new(writer) }
+    }
+
+    async fn reply(&self, request: &Verified) -> Result<()> {
+        let text = [b"echo ", body(request)].concat();
+        let reply = self.server.sign(request.stream().origin, &text).await?;
+        Ok(tcp::write_frames(&mut *self.writer.lock().await, reply.frames()).await?)
+    }
+}
+
+impl Application<()> for Responder<'_> {
+    async fn dispatch(&self, tag: &(), message: &Verified, verdict: VerdictKind) {
+        Printer.dispatch(tag, message, verdict).await;
+        if let Err(error) = self.reply(message).await {
+            eprintln!("cannot reply: {error}");
+        }
+    }
+
+    fn observe(&self, tag: &mut (), step: Step<'_>) {
+        Printer.observe(tag, step);
+    }
+}
