@@ -1,4 +1,4 @@
-//! The verdicts and the figures of one run of a program.
+//! Runs a program's invariants and counts the results of one run.
 
 use super::prelude::*;
 use crate::figures::ByName;
@@ -11,7 +11,6 @@ use crate::outcome::{Outcome, Violation};
 use crate::world::network::REPLAYED;
 use std::sync::Arc;
 
-/// See the module.
 pub(super) struct Tally {
     invariants: Vec<(Box<dyn Invariant>, usize)>,
     plan: Arc<Plan>,
@@ -20,7 +19,7 @@ pub(super) struct Tally {
     backlog: Explained,
     intended: u64,
     arrived: u64,
-    /// What became of each message that was intended: `None` once it was acted on.
+    /// The outcome of each message: why it was lost, or `None` once it was acted on.
     lost: BTreeMap<MessageId, Option<LossCause>>,
     refused: BTreeMap<&'static str, u64>,
     deaths: BTreeMap<&'static str, u64>,
@@ -44,7 +43,7 @@ impl Tally {
         }
     }
 
-    /// What was tolerated. More of it than the plan allows breaks the invariant that tolerates it.
+    /// Counts tolerated deviations. Exceeding the plan's limit violates the invariant that tolerates them.
     fn deviations(&self, at: SimTime, broken: &mut Vec<Violation>) -> BTreeMap<&'static str, u64> {
         let mut all = BTreeMap::new();
         for (invariant, _) in &self.invariants {

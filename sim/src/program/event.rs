@@ -1,4 +1,4 @@
-//! What the world sees a program decide about packets.
+//! The events that record a program's decisions.
 
 use crate::ledger::event::{Copy, Event, OfMessage, Seen as SeenByWorld};
 use crate::ledger::names::Names;
@@ -8,26 +8,33 @@ use groundhog_engine::host::observe::{Reported, Whose};
 use std::collections::BTreeMap;
 use std::fmt;
 
+/// The note that a packet was handed to the program. It is recorded only if the guarantee has a horizon.
+pub(super) const TAKEN: &str = "packet-taken";
+
+/// The note that a challenge has asked the sender for a retry.
+pub(super) const RETRY_REQUESTED: &str = "challenge-awaits-retry";
+
 groundhog_engine::events! {
-    /// One decision. `copy` is [`REPLAYED`](crate::world::network::REPLAYED) for a packet that an attacker sent again.
-    #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
+    /// A decision by `node`, in the boot `life`, about one copy of `message`. `copy` is
+    /// [`REPLAYED`](crate::world::network::REPLAYED) if an attacker sent the packet.
+    #[expect(missing_docs, reason = "each variant describes its fields")]
     Seen,
     /// The kinds of decisions.
     SeenKind;
 
-    /// The node acts on a packet.
+    /// The node acted on a packet. The workload requested the message at `intended_ns`, and it was sent at `sent_ns`.
     Acted = 13 "act" { message: MessageId, node: NodeId, life: Life, copy: u32, intended_ns: u64, sent_ns: u64, };
-    /// The node refuses a packet; `why` in kebab case. `in_order` where it is the original, and no packet of its sender that
-    /// was sent later has arrived, in whichever lives.
+    /// The node refused a packet for the reason `why`. `in_order` is true if the packet is new (the original, or the retry
+    /// after a challenge) and no later packet from its sender has arrived, in any boot.
     Refused = 14 "refuse" { message: MessageId, node: NodeId, life: Life, copy: u32, in_order: bool, why: &'static str, };
-    /// The node holds a packet against a peer; `what` it did wrong, in kebab case.
+    /// The node blamed a peer for the misbehaviour `what`.
     Blamed = 30 "blame" { message: MessageId, node: NodeId, life: Life, copy: u32, what: &'static str, };
-    /// The program learns `what` of a copy of a message, or does it for one; in kebab case.
+    /// The program or the simulator recorded the note `what`.
     Noted = 18 "note" { message: MessageId, node: NodeId, life: Life, copy: u32, what: &'static str, };
 }
 
 impl Seen {
-    /// What each decision is about: a message, the node that decides with its life, and which copy.
+    /// The message, the deciding node, its boot and the copy number.
     pub(crate) const fn subjects(&self) -> (MessageId, NodeId, Life, u32) {
         match *self {
             Self::Acted { message, node, life, copy, .. }
@@ -57,7 +64,7 @@ impl Reported for Seen {
     }
 }
 
-/// Who sends each message to whom: all the traffic that an event can be about.
+/// Maps events to the sender and receiver of their message, for `replay --stream`.
 #[derive(Debug, Default)]
 pub(super) struct Subjects {
     messages: BTreeMap<MessageId, Subject>,

@@ -1,25 +1,34 @@
-//! The short way into the world: a program that sends messages and decides what to do with what arrives is a protection.
+//! Runs your own node code in the simulator.
 //!
-//! A [`Program`] says what one life of one node does, over a [`Peer`]: it takes the next thing to do, sends, acts or refuses.
-//! Workload, attackers who send recorded packets again, faults, figures, and the invariants that hold for whoever decides
-//! about packets come with it.
+//! Implement [`Program`] to describe one boot of one node. Through its [`Peer`], the node sends the workload's messages and
+//! accepts or refuses arriving packets. The simulator supplies the workload, replay attacks, faults, metrics and [default
+//! invariants](default_invariants), which a scenario adapts in its `[guarantee]` section.
+//!
+//! To run a program, use `groundhog_scenarios::SimTest` in a `#[test]`, or pass the result of [`protected`] to
+//! `groundhog_scenarios::main_with`.
 
+mod attacks;
 mod checkers;
-mod delivers;
+mod checks;
 mod event;
+pub(crate) mod guarantee;
 mod invariants;
 mod metrics;
 mod peer;
 pub(crate) mod settle_time;
+mod transport;
+mod work;
 mod workload;
 
-pub use delivers::WITHHELD;
+pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
 pub use event::Seen;
-pub use invariants::{Accepted, ActedOnce, Explained, Found, Judge, judged};
-pub use peer::{Message, Packet, Peer, Told, Work};
+pub use guarantee::GUARANTEE_SECTION;
+pub use invariants::{Found, Judge, judged};
+pub use peer::{CHALLENGE, Peer};
+pub use work::{Message, Packet, Told, Work};
 pub use workload::{Act, Burst, Manner, PutBack, Recorded};
 
-/// What most programs and their judges need.
+/// The imports that most programs and their invariants need.
 pub mod prelude {
     pub use super::{Explained, Found, Judge, Peer, Program, Seen, Work, judged};
     pub use crate::figures::{Cell, Figure, Shape, add_row};
@@ -47,44 +56,45 @@ use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
 use crate::recovery::READY;
 use crate::world::network::Frame;
 use crate::world::{DATA_DIRECTORY, Node, World};
+use attacks::Attack;
 use bytes::Bytes;
 use checkers::Tally;
-use delivers::Delivers;
+use checks::{AcceptedAsGuaranteed, Delivers, RefusalBound};
 use groundhog_engine::host::disk::DiskPath;
-use peer::Kept;
+use guarantee::Guarantee;
 use prelude::*;
 use serde_json::Value;
 use std::sync::Arc;
+use transport::Transport;
 
-/// What a node does, from boot to death.
+/// The code that every node runs. One value serves all nodes and runs, so it must hold no mutable state.
 pub trait Program: Send + Sync + 'static {
-    /// The word for it, in plans and scenarios.
+    /// The protection's name in plans and scenarios.
     const ID: &'static str;
 
-    /// The keys of a scenario that are its own. What they draw is its configuration: [`Peer::config`] reads it, each value
-    /// under the name of its key. If one is called `clock_tolerance_ms`, clock faults are reduced to stay within it.
+    /// The program's own scenario keys, declared with [`section!`](crate::section) and read with [`Peer::config`]. If a key is
+    /// named `clock_tolerance_ms`, clock faults are reduced to stay within it.
     const SECTIONS: &'static [Section] = &[];
 
     /// Like [`SECTIONS`](Self::SECTIONS), but a plan omits these keys if they have their defaults, so the configuration type
     /// must supply the same defaults. Add new keys here to keep older plans valid. Sections of the same name are joined.
     const OPTIONAL_SECTIONS: &'static [Section] = &[];
 
-    /// Its injected bugs, each with the invariant that it breaks: see [`Bug::list`]. [`Peer::bugs`] says which are switched on.
+    /// Bugs that `--bug` can inject, each with the id of the invariant that detects it. See [`Bug::list`] and [`Peer::bugs`].
     const BUGS: &'static [(Bug, &'static str)] = &[];
 
-    /// What its invariants tolerate.
+    /// The deviations that the program's invariants report with [`Found::tolerated`].
     const DEVIATIONS: &'static [Deviation] = &[];
 
-    /// What many seeds must reach; its invariants say when they see it.
+    /// The coverage points that the program's invariants report with [`Found::reached`].
     const COVERAGE: &'static [Point] = &[];
 
     /// Reasons for which a healthy node may refuse every new message of a sender, such as a full table or a quarantine.
     /// `recovery/delivers` skips these refusals, so the program's own invariants should check them. See also [`WITHHELD`].
     const EXPECTED_REFUSALS: &'static [&'static str] = &[];
 
-    /// How long a node may work on so many messages, in milliseconds, where it sends and receives so many. A run that is drawn
-    /// goes on so long after the last message. Unless a program says something else, it saves a record for each, one after the
-    /// other.
+    /// An upper bound on the time that one node needs to send or receive `messages`, in milliseconds. A generated run continues
+    /// this long after its last message. The default allows one sequential durable write per message.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         settle_time::work_ms(plan, messages, messages)
     }
@@ -99,36 +109,49 @@ pub trait Program: Send + Sync + 'static {
         None
     }
 
-    /// One life of one node. It calls [`Peer::ready`] once it can take work, and ends with the life.
+    /// Runs one node from boot until it crashes, and is called again at each restart. It must call [`Peer::ready`] once the
+    /// node can take work.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()>;
 
-    /// What an attacker makes of a recorded packet: another one that its receiver may take for new, such as the same under
-    /// another spelling of its sender's name.
+    /// Alters a recorded packet in a way that needs no key, such as respelling the sender's name. It is applied to
+    /// `load.altered_per_mille` of the replays. The default changes nothing.
     fn altered(&self, packet: &Bytes) -> Bytes {
         packet.clone()
     }
 
-    /// What must hold beside what holds for every engine, the worst to break first. Without any of its own, it is what holds
-    /// for whoever decides about packets.
+    /// The invariants to check, most severe first. Checks for panics, threads and recovery are always added.
+    ///
+    /// If the list has [`ActedOnce`], scenarios can set the scope and horizon of `[guarantee]`. If it has [`Accepted`], they
+    /// can permit challenges and bound refusals.
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
-        vec![judged(ActedOnce::default()), judged(Explained::default()), judged(Accepted)]
+        default_invariants()
     }
 }
 
-fn invariants<P: Program>(program: &P) -> impl Iterator<Item = Box<dyn Invariant>> {
-    let of_all: [Box<dyn Invariant>; 3] = [
-        Box::<PerBoot<NoPanic>>::default(),
-        Box::<PerBoot<NoThread>>::default(),
-        judged(Delivers::new(P::EXPECTED_REFUSALS)),
-    ];
-    program.invariants().into_iter().chain(of_all)
+/// [`ActedOnce`], [`Explained`] and [`Accepted`]. Extend this list in [`Program::invariants`] to add invariants.
+pub fn default_invariants() -> Vec<Box<dyn Invariant>> {
+    vec![judged(ActedOnce::default()), judged(Explained::default()), judged(Accepted)]
 }
 
-/// Keys of the world that would change nothing: a program's handlers take the time that they take, and all that it sends goes
-/// over one channel.
+/// The program's invariants, followed by those that every program has.
+fn invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Invariant>> {
+    let mut all = program.invariants();
+    if let Some(accepted) = all.iter_mut().find(|invariant| invariant.about().id == Accepted::ID) {
+        if guarantee != Guarantee::default() {
+            *accepted = judged(AcceptedAsGuaranteed::default());
+        }
+        all.push(judged(RefusalBound::default()));
+    }
+    all.push(Box::<PerBoot<NoPanic>>::default());
+    all.push(Box::<PerBoot<NoThread>>::default());
+    all.push(judged(Delivers::new(P::EXPECTED_REFUSALS)));
+    all
+}
+
+/// Simulator keys that do not apply: a program models its own handler time and uses a single channel.
 const WITHOUT_EFFECT: [&str; 2] = ["machines.handler_ns", "links.channels"];
 
-/// The protection that a program is.
+/// Wraps a [`Program`] as a [`Protection`].
 pub fn protected<P: Program>(program: P) -> Protected {
     let sections = [
         draw::Time::SECTION,
@@ -149,23 +172,32 @@ pub fn protected<P: Program>(program: P) -> Protected {
     if sections.iter().all(|section| section.name != traffic::SECTION.name) {
         sections.push(traffic::SECTION);
     }
+    let invariants: Vec<About> = invariants(&program, Guarantee::default())
+        .iter()
+        .map(|invariant| *invariant.about())
+        .chain([READY])
+        .collect();
+    let guarantee_keys = guarantee::section_for(&invariants, &sections);
+    if !guarantee_keys.keys.is_empty() {
+        sections.push(guarantee_keys);
+    }
     let vocabulary = Vocabulary {
         sections: merged(sections.iter().map(with_effect)),
-        nodes: &["to", "from"],
+        nodes: &["to", "from", "target"],
         instants: &["taken_us"],
         usual: &[("count", 1)],
         config: config::<P>(|key| key.default),
         settings: keys::<P>().map(|(name, _)| name).collect(),
         bugs: P::BUGS.iter().map(|(bug, _)| *bug).collect(),
         detected_by: Some(detected_by::<P>),
-        invariants: invariants(&program).map(|invariant| *invariant.about()).chain([READY]).collect(),
+        invariants,
         deviations: P::DEVIATIONS.to_vec(),
         coverage: P::COVERAGE.to_vec(),
     };
-    Programmed { program, vocabulary }.into()
+    Programmed { program: Arc::new(program), vocabulary, guarantee_keys }.into()
 }
 
-/// Whose account a DID is.
+/// Maps a DID to its node.
 fn account_of(plan: &Plan) -> AccountOf {
     let accounts = (0..plan.nodes.len()).map(|node| NodeId(node as u16));
     let accounts: BTreeMap<_, _> = accounts.map(|node| (account(plan.seed, node), node)).collect();
@@ -174,7 +206,7 @@ fn account_of(plan: &Plan) -> AccountOf {
 
 fn detected_by<P: Program>(bug: Bug) -> Detectors {
     let known = P::BUGS.iter().find(|(known, _)| *known == bug);
-    (known.expect("it is one of the program's").1, None)
+    (known.expect("the bug is in Program::BUGS").1, None)
 }
 
 /// The program's own keys, each with the name that its value has in the configuration.
@@ -183,7 +215,7 @@ fn keys<P: Program>() -> impl Iterator<Item = (&'static str, &'static Key)> {
     keys.map(|key| (key.path.rsplit('.').next().unwrap_or_default(), *key))
 }
 
-/// The configuration in which each key has this value.
+/// Builds a configuration from the `value` of each key.
 fn config<P: Program>(value: impl Fn(&Key) -> i64) -> Entry {
     let written = keys::<P>().filter(|(_, key)| !is_optional::<P>(key) || value(key) != key.default);
     Entry::of(&written.map(|(name, key)| (name, value(key))).collect::<ByName<_>>())
@@ -194,7 +226,8 @@ fn is_optional<P: Program>(key: &Key) -> bool {
 }
 
 struct Programmed<P> {
-    program: P,
+    program: Arc<P>,
+    guarantee_keys: Section,
     vocabulary: Vocabulary,
 }
 
@@ -214,9 +247,12 @@ impl<P: Program> Protection for Programmed<P> {
         senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
         draft.links.iter_mut().for_each(|link| link.channels = 1);
         draft.config = config::<P>(|key| draft.roll(key, &mut draft.dice(key.path, 0)));
-        workload::draw(draft, &senders);
+        let guarantee = Guarantee::generate(draft, &self.guarantee_keys);
+        let routes = workload::generate_sends(draft, &senders);
+        workload::generate_replays(draft, &routes);
+        attacks::generate(draft, guarantee, &routes);
         draft.draw_faults();
-        workload::draw_stores(draft);
+        workload::generate_store_faults(draft);
     }
 
     fn at_rest_us(&self, plan: &Plan) -> u64 {
@@ -224,9 +260,7 @@ impl<P: Program> Protection for Programmed<P> {
     }
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
-        if let Some(name) = plan.own.fields().keys().next() {
-            return Err(PlanError::wrong("plan", format_args!("unknown field `{name}`")));
-        }
+        Guarantee::check(plan, &self.guarantee_keys)?;
         for fault in &plan.faults {
             if let FaultKind::Own(own) = &fault.kind {
                 return Err(unknown_fault(fault.id, own, ""));
@@ -247,14 +281,18 @@ impl<P: Program> Protection for Programmed<P> {
     }
 
     fn told(&self, node: NodeId, act: &Entry) -> String {
+        if let Ok(attack) = act.read::<Attack>() {
+            return attack.describe(node);
+        }
         act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
     }
 
     fn set_up(&self, plan: &Arc<Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
-        let invariants =
-            invariants(&self.program).filter(|asked| selection.takes(asked.about().id, asked.about().kind));
+        let invariants = invariants(&*self.program, Guarantee::of(plan))
+            .into_iter()
+            .filter(|asked| selection.takes(asked.about().id, asked.about().kind));
         Ok(Setup {
-            kept: Box::new(Kept::new(plan, workload::acts_of(plan)?)),
+            kept: Box::new(Transport::new(plan, workload::acts_of(plan)?)),
             store_root: DiskPath::new(DATA_DIRECTORY),
             gives_out: EventMask::ALL,
             readers: Readers {
@@ -274,22 +312,24 @@ impl<P: Program> Protection for Programmed<P> {
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
-        self.program.live(Peer(node))
+        // The world is locked here, so a program that used its peer before returning the future would deadlock.
+        let program = Arc::clone(&self.program);
+        Box::pin(async move { program.live(Peer(node)).await })
     }
 
     fn first_due_us(&self, world: &World, index: u32) -> u64 {
-        peer::first_due_us(world, index)
+        transport::first_due_us(world, index)
     }
 
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
-        peer::act(world, index, ordinal, &|packet| self.program.altered(packet));
+        transport::act(world, index, ordinal, &|packet| self.program.altered(packet));
     }
 
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
-        peer::received(world, frame, duplicate);
+        transport::received(world, frame, duplicate);
     }
 
     fn died(&self, world: &mut World, node: NodeId) {
-        peer::died(world, node);
+        transport::died(world, node);
     }
 }

@@ -1,12 +1,12 @@
-//! What is done in a plan of a program: nodes send messages, attackers send recorded ones again, and disks become what they
-//! were; and what happens to stores beside that: bits flip, and flushes lie.
+//! The workload of a program (sends, replays and restored snapshots) and the faults that corrupt its store.
 
+use super::attacks::Attack;
 use crate::plan::check::ensure;
 use crate::plan::draw::adjust::{Dependency, LONGER_CHAOS};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::traffic::Sender;
 use crate::plan::{
-    Action, Death, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_usual,
+    Action, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_usual,
 };
 use crate::units::{ActionId, NodeId};
 use crate::words::{apart, counted, nth, time};
@@ -14,41 +14,41 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 crate::section! {
-    /// What the nodes send.
+    /// Messages and replays.
     LOAD Load load {
-        /// Bursts of messages in all, from a node to one that it is linked to.
+        /// Total number of bursts. Each goes from one node to a linked node.
         bursts = 20, COUNT;
-        /// Messages of a burst.
+        /// Number of messages in a burst.
         messages = 50, 1..=1_000_000;
-        /// Time between two of them in microseconds.
+        /// Interval between the messages of a burst, in microseconds.
         every_us = 1_000, TIME_US;
-        /// Bytes of data in each.
+        /// Payload size of a message, in bytes.
         bytes = 128, 1..=60_000;
-        /// Bursts after all faults have ended.
+        /// Number of bursts after all faults have ended.
         after_quiesce_bursts = 4, COUNT;
-        /// Recorded messages that an attacker sends again.
+        /// Recorded packets that an attacker replays.
         replays = 20, COUNT => "replays" x 3;
-        /// How long after such a message was sent it is sent again, in milliseconds; 0 for any time.
+        /// Delay between a packet and its replay, in milliseconds; 0 picks any time.
         replay_after_ms = 0, TIME_MS;
-        /// How many of 1,000 of them an attacker changes before, where no signature covers them.
+        /// Replays per 1,000 in which the attacker alters unsigned parts of the packet.
         altered_per_mille = 0, PER_MILLE;
-        /// How many of 1,000 of them go back to their sender instead.
+        /// Replays per 1,000 that are reflected to the packet's sender.
         returned_per_mille = 0, PER_MILLE;
     }
 }
 
 crate::section! {
-    /// What happens to stores, beside the faults of disks.
+    /// Faults that corrupt or roll back stored data.
     STORES Stores stores {
-        /// Periods in which a bit of each write flips, each with a crash at its end.
+        /// Periods in which every write has one bit flipped. Each ends with a crash.
         bit_rot = 0, COUNT => "bit-rot" x 3;
-        /// Periods in which flushes report success and do nothing, each with a power failure at its end.
+        /// Periods in which flushes (fsync) report success but do nothing. Each ends with a power failure.
         lying_flushes = 0, COUNT => "lying-flushes" x 3;
-        /// How long such a period lasts, in milliseconds.
+        /// Length of a period of bit rot or lying flushes, in milliseconds.
         lasts_ms = 200, TIME_MS;
-        /// Disks that become what they were, as when a snapshot is restored.
+        /// Disks that are restored from an earlier snapshot.
         put_backs = 0, COUNT => "restored-snapshots" x 3;
-        /// How long before the snapshot was taken, in milliseconds.
+        /// Age of a restored snapshot, in milliseconds.
         put_back_ms = 1_000, TIME_MS;
     }
 }
@@ -66,79 +66,73 @@ const DEPENDENCIES: &[Dependency] = &[
     Dependency { keys: &["stores.put_back_ms"], any_of: &["stores.put_backs"] },
 ];
 
-/// One thing that is done.
+/// An action in a program's plan. With `guarantee.scope = "group"`, plans also have `redirect` actions, which this type does
+/// not cover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Act {
     /// The node sends messages.
     Send(Burst),
-    /// An attacker at the node's place sends a recorded message again.
+    /// An attacker replays a packet over one of the node's connections.
     Replay(Recorded),
-    /// The node's disk becomes what it was.
+    /// The node's disk is restored from a snapshot.
     PutBack(PutBack),
 }
 
-/// A recorded message, named by who sent it and never by a number of the run.
+/// Identifies a packet to replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Recorded {
-    /// Who sent it.
+    /// The original sender.
     pub from: NodeId,
-    /// Who received it, and receives it again.
+    /// The original receiver.
     pub to: NodeId,
-    /// Its place among all that the first sent to the second, from 0.
+    /// The index of the packet among those from `from` to `to`, starting at 0.
     pub number: u64,
-    /// What becomes of it; left out where it goes to its receiver, byte for byte.
+    /// How the packet is replayed. Plans omit the default.
     #[serde(default, skip_serializing_if = "is_usual")]
     pub manner: Manner,
 }
 
-/// What an attacker does with a recorded message.
+/// How an attacker replays a packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Manner {
-    /// Its receiver gets it again.
+    /// Unchanged, to its original receiver.
     #[default]
     Plain,
-    /// The same, after [`Program::altered`](super::Program::altered).
+    /// To its original receiver, changed by [`Program::altered`](super::Program::altered).
     Altered,
-    /// Its sender gets it.
+    /// Unchanged, to its sender.
     Returned,
 }
 
-impl Recorded {
-    /// Who gets it.
-    pub(super) const fn goes_to(&self) -> NodeId {
-        if matches!(self.manner, Manner::Returned) { self.from } else { self.to }
-    }
-}
-
-/// Messages from one node to another that it is linked to.
+/// A series of messages to a linked node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Burst {
-    /// Who receives them.
+    /// The receiver.
     pub to: NodeId,
-    /// How many.
+    /// The number of messages.
     pub count: u32,
-    /// Time between two of them.
+    /// The interval between messages, in microseconds.
     pub every_us: u64,
-    /// Bytes of data in each.
+    /// The payload size of each message.
     pub bytes: u32,
 }
 
-/// A node's disk becomes what it was. The life that runs then ends; the next one opens the copy.
+/// Stops a node and restarts it from an earlier snapshot of its disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PutBack {
-    /// When the copy was taken.
+    /// When the snapshot is taken, in microseconds.
     pub taken_us: u64,
     /// How long the node is down.
     pub down_us: u64,
 }
 
 impl Act {
-    /// What a node does, in words.
+    /// Describes this action, as performed by `node`.
     pub fn words(&self, node: NodeId) -> String {
         match self {
             Self::Send(Burst { to, count, every_us, bytes }) => {
@@ -148,10 +142,10 @@ impl Act {
             Self::Replay(Recorded { from, to, number, manner }) => {
                 let how = match manner {
                     Manner::Plain => "again",
-                    Manner::Altered => "again, changed where no signature covers it",
+                    Manner::Altered => "again, with its unsigned parts altered",
                     Manner::Returned => "back to its sender",
                 };
-                let nth = nth(number + 1);
+                let nth = nth(number.saturating_add(1));
                 format!("an attacker at {node} sends the {nth} message from {from} to {to} {how}")
             }
             Self::PutBack(PutBack { taken_us, down_us }) => {
@@ -164,22 +158,45 @@ impl Act {
     }
 }
 
-/// The acts of a plan, in the order of its actions.
-///
-/// # Errors
-/// [`PlanError`] at the first that cannot be.
-pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Act>, PlanError> {
+/// An action as the simulator executes it.
+#[derive(Clone)]
+pub(super) enum Step {
+    Send(Burst),
+    Replay { recorded: Recorded, target: NodeId },
+    Restore(PutBack),
+}
+
+impl Step {
+    pub fn read(entry: &Entry) -> Result<Self, serde_json::Error> {
+        match entry.read() {
+            Ok(Act::Send(burst)) => Ok(Self::Send(burst)),
+            Ok(Act::PutBack(snapshot)) => Ok(Self::Restore(snapshot)),
+            Ok(Act::Replay(recorded)) => {
+                let target = if recorded.manner == Manner::Returned { recorded.from } else { recorded.to };
+                Ok(Self::Replay { recorded, target })
+            }
+            Err(_) if entry.fields().get("do").is_some_and(|kind| kind == "redirect") => {
+                let Attack::Redirect { from, to, number, target } = entry.read()?;
+                Ok(Self::Replay { recorded: Recorded { from, to, number, manner: Manner::Plain }, target })
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// Parses and validates the actions of a plan.
+pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Step>, PlanError> {
     let links: BTreeSet<_> = plan.links.iter().map(|link| (link.a, link.b)).collect();
     let read = |action: &Action| {
         let (node, place) = (action.node, format_args!("action {}", action.id.0));
-        let act: Act = action.act.read().map_err(|error| PlanError::wrong(place, error))?;
+        let act = Step::read(&action.act).map_err(|error| PlanError::wrong(place, error))?;
         let to = match &act {
-            Act::Send(Burst { to, count, .. }) => {
+            Step::Send(Burst { to, count, .. }) => {
                 ensure(*count > 0, place, "`count` must be at least 1")?;
                 *to
             }
-            Act::Replay(recorded) => recorded.goes_to(),
-            Act::PutBack(PutBack { taken_us, .. }) => {
+            Step::Replay { target, .. } => *target,
+            Step::Restore(PutBack { taken_us, .. }) => {
                 ensure(*taken_us <= action.at_us, place, "`taken_us` must not be after `at_us`")?;
                 return Ok(act);
             }
@@ -191,8 +208,11 @@ pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Act>, PlanError> {
     plan.actions.iter().map(read).collect()
 }
 
-/// Draws what the nodes send, and what attackers send again.
-pub(super) fn draw(draft: &mut Draft, senders: &[Sender]) {
+/// The bursts that start during the period with faults, with their start times, by sender and receiver.
+pub(super) type BurstsByRoute = Vec<((NodeId, NodeId), Vec<(u64, Burst)>)>;
+
+/// Generates the bursts of `[load]` and the steady traffic of `senders`.
+pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> BurstsByRoute {
     draft.check_dependencies(DEPENDENCIES);
     let settle_us = draft.end_us - draft.chaos_us;
     let mut sent: BTreeMap<(NodeId, NodeId), Vec<(u64, Burst)>> = BTreeMap::new();
@@ -219,12 +239,26 @@ pub(super) fn draw(draft: &mut Draft, senders: &[Sender]) {
                 sent.entry((node, to)).or_default().push((at_us, burst.clone()));
             }
             draft.busy.push(node);
-            act(draft, at_us, node, &Act::Send(burst));
+            add_action(draft, at_us, node, &Act::Send(burst));
         }
     }
-    let sent: Vec<_> = sent.into_iter().collect();
+    sent.into_iter().collect()
+}
+
+/// Picks a message of one route. Returns its expected packet number and send time.
+pub(super) fn sample_packet(bursts: &[(u64, Burst)], dice: &mut Dice) -> (u64, u64) {
+    let (start_us, burst) = dice.pick(bursts).expect("a route has at least one burst");
+    let sent_us = start_us + burst.every_us * dice.below(burst.count.into());
+    let sent_earlier = |(start_us, burst): &(u64, Burst)| {
+        sent_us.saturating_sub(*start_us).div_ceil(burst.every_us.max(1)).min(burst.count.into())
+    };
+    (bursts.iter().map(sent_earlier).sum(), sent_us)
+}
+
+/// Generates the replays of `[load]`.
+pub(super) fn generate_replays(draft: &mut Draft, routes: &BurstsByRoute) {
     for mut dice in draft.each(draft.faults_of(&LOAD.replays, "replays"), "replay") {
-        let Some(((from, to), sent)) = dice.pick(&sent) else {
+        let Some(((from, to), sent)) = dice.pick(routes) else {
             return draft.unused(&[LOAD.replays.path], "set load.bursts");
         };
         let (from, to) = (*from, *to);
@@ -234,15 +268,11 @@ pub(super) fn draw(draft: &mut Draft, senders: &[Sender]) {
         let mut number = dice.below(sent.iter().map(|(_, burst)| u64::from(burst.count)).sum());
         let after_us = draft.roll::<u64>(&LOAD.replay_after_ms, &mut dice) * 1_000;
         if after_us > 0 {
-            let (began_us, burst) = dice.pick(sent).expect("something was sent");
-            let sent_us = began_us + burst.every_us * dice.below(burst.count.into());
+            let (sampled, sent_us) = sample_packet(sent, &mut dice);
+            number = sampled;
             at_us = (sent_us + after_us).min(draft.chaos_us - 1);
             let applied_ms = at_us.saturating_sub(sent_us) / 1_000;
             draft.adjusted(&LOAD.replay_after_ms, after_us / 1_000, applied_ms, LONGER_CHAOS);
-            let before = |(began_us, burst): &(u64, Burst)| {
-                sent_us.saturating_sub(*began_us).div_ceil(burst.every_us.max(1)).min(burst.count.into())
-            };
-            number = sent.iter().map(before).sum();
         }
         let manner = if draft.chance(&LOAD.altered_per_mille, &mut dice) {
             Manner::Altered
@@ -252,16 +282,16 @@ pub(super) fn draw(draft: &mut Draft, senders: &[Sender]) {
         } else {
             Manner::Plain
         };
-        act(draft, at_us, node, &Act::Replay(Recorded { from, to, number, manner }));
+        add_action(draft, at_us, node, &Act::Replay(Recorded { from, to, number, manner }));
     }
 }
 
-fn act(draft: &mut Draft, at_us: u64, node: NodeId, act: &Act) {
+pub(super) fn add_action(draft: &mut Draft, at_us: u64, node: NodeId, act: &impl Serialize) {
     draft.actions.push(Action { id: ActionId(0), at_us, node, act: Entry::of(act) });
 }
 
-/// Draws what happens to stores.
-pub(super) fn draw_stores(draft: &mut Draft) {
+/// Generates the faults of `[stores]`.
+pub(super) fn generate_store_faults(draft: &mut Draft) {
     use DiskOperation::{Flush, FlushDirectory, Write};
     let flushes = vec![Flush, FlushDirectory];
     let periods = [
@@ -284,6 +314,6 @@ pub(super) fn draw_stores(draft: &mut Draft) {
         let age_ms: u64 = draft.roll(&STORES.put_back_ms, &mut dice);
         let taken_us = at_us.saturating_sub(age_ms * 1_000);
         draft.adjusted(&STORES.put_back_ms, age_ms, (at_us - taken_us) / 1_000, LONGER_CHAOS);
-        act(draft, at_us, node, &Act::PutBack(PutBack { taken_us, down_us: 1_000 }));
+        add_action(draft, at_us, node, &Act::PutBack(PutBack { taken_us, down_us: 1_000 }));
     }
 }

@@ -1,8 +1,9 @@
 //! Checks `recovery/delivers`.
 
-use super::prelude::*;
 use crate::ledger::loss::LossCause;
 use crate::plan::{Fault, NodePlan};
+use crate::program::event::RETRY_REQUESTED;
+use crate::program::prelude::*;
 use crate::recovery::Recovery;
 use crate::words::counted;
 use crate::world::clock;
@@ -39,7 +40,7 @@ struct NewMessage {
 }
 
 /// New traffic is delivered once all faults have ended.
-pub(super) struct Delivers {
+pub(in crate::program) struct Delivers {
     expected_refusals: &'static [&'static str],
     recovery: Recovery,
     settling_ns: u64,
@@ -115,6 +116,12 @@ impl Judge for Delivers {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         self.recovery.event(found.at, event);
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
+        // The retry decides the fate of a challenged message.
+        if let Some(Seen::Noted { message, what: RETRY_REQUESTED, .. }) = event.seen::<Seen>()
+            && let Some(NewMessage { fate: fate @ Fate::Refused(_), .. }) = self.messages.get_mut(&message)
+        {
+            *fate = Fate::Unresolved;
+        }
         match *event {
             Event::Intended { message, node, to, .. } => {
                 let is_due = found.at >= quiesced_at.plus_ns(self.settling_ns)

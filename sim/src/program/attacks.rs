@@ -1,0 +1,81 @@
+//! Generates the replays that test a stated guarantee, in addition to the workload's ordinary replays.
+
+use super::guarantee::{Guarantee, HorizonStart, Scope};
+use super::workload::{BurstsByRoute, LOAD, add_action, sample_packet};
+use super::{Act, Manner, Recorded};
+use crate::plan::check::MAX_RUN_US;
+use crate::plan::{Dice, Draft};
+use crate::units::NodeId;
+use crate::words::nth;
+use serde::{Deserialize, Serialize};
+
+/// Three replays show whether a renewed entry can be renewed again.
+const RENEWING_REPLAYS: usize = 3;
+
+/// Actions that the public [`Act`] has no variant for.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+pub(super) enum Attack {
+    /// Replays a packet, identified as in [`Recorded`], to `target` instead of its receiver.
+    Redirect { from: NodeId, to: NodeId, number: u64, target: NodeId },
+}
+
+impl Attack {
+    pub fn describe(self, node: NodeId) -> String {
+        let Self::Redirect { from, to, number, target } = self;
+        let nth = nth(number.saturating_add(1));
+        format!("an attacker at {node} sends {target} a copy of the {nth} message from {from} to {to}")
+    }
+}
+
+/// Attacks `load.replays` more packets. A long horizon extends the run beyond the period with faults.
+pub(super) fn generate(draft: &mut Draft, guarantee: Guarantee, routes: &BurstsByRoute) {
+    let horizon_us = guarantee.horizon_ms * 1_000;
+    if guarantee.scope == Scope::Node && horizon_us == 0 {
+        return;
+    }
+    for mut dice in draft.each(draft.faults_of(&LOAD.replays, "replays"), "guarantee") {
+        let Some(&((from, to), ref bursts)) = dice.pick(routes) else { return };
+        let (number, sent_us) = sample_packet(bursts, &mut dice);
+        if guarantee.scope == Scope::Group {
+            let target = draft.other_than(to, &mut dice);
+            let max_delay_us =
+                if horizon_us > 0 { horizon_us } else { draft.chaos_us.saturating_sub(sent_us) };
+            let at_us = sent_us.saturating_add(dice.between(1, max_delay_us.max(1)));
+            let attacker = attacker_near(draft, target, from, &mut dice);
+            add_attack(draft, at_us, attacker, &Attack::Redirect { from, to, number, target });
+        }
+        if horizon_us > 0 {
+            let replays = if guarantee.horizon_from == HorizonStart::LastSeen { RENEWING_REPLAYS } else { 1 };
+            let replay = Act::Replay(Recorded { from, to, number, manner: Manner::Plain });
+            let mut at_us = sent_us;
+            for _ in 0..replays {
+                at_us = at_us.saturating_add(delay_within(horizon_us, &mut dice));
+                add_attack(draft, at_us, from, &replay);
+            }
+        }
+    }
+}
+
+/// A neighbour of `target`. The sender's own connection is preferred, because a program may reject packets on any other.
+fn attacker_near(draft: &Draft, target: NodeId, sender: NodeId, dice: &mut Dice) -> NodeId {
+    let neighbours = draft.neighbours(target);
+    if neighbours.contains(&sender) {
+        sender
+    } else {
+        *dice.pick(&neighbours).expect("the ring links every node")
+    }
+}
+
+/// A delay in the second half of the horizon, often very close to its end.
+fn delay_within(horizon_us: u64, dice: &mut Dice) -> u64 {
+    let max_margin_us = horizon_us >> dice.between(1, 8);
+    horizon_us - dice.between(1, max_margin_us)
+}
+
+/// A burst can outlast the longest run, and then its last packets are never sent.
+fn add_attack(draft: &mut Draft, at_us: u64, node: NodeId, attack: &impl Serialize) {
+    if at_us < MAX_RUN_US {
+        add_action(draft, at_us, node, attack);
+    }
+}

@@ -1,0 +1,125 @@
+//! Checks `program/acted-once`.
+
+use crate::program::event::TAKEN;
+use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
+use crate::program::prelude::*;
+use crate::words::time;
+
+const NS_PER_MS: u64 = 1_000_000;
+
+/// Clocks report whole milliseconds, so a correct cache can expire an entry this much early.
+const CLOCK_RESOLUTION_MS: u64 = 1;
+
+/// Checks that no message is acted on twice, within the scope and the horizon of the scenario's `[guarantee]`.
+#[derive(Debug, Default)]
+pub struct ActedOnce {
+    guarantee: Guarantee,
+    /// The latest act on each message: per node, or under `None` for the whole group.
+    acts: BTreeMap<(Option<NodeId>, MessageId), LatestAct>,
+    /// Empty without a horizon.
+    undecided: BTreeMap<(NodeId, MessageId), Undecided>,
+}
+
+/// The packets of one message that a node has taken. It may decide them in any order, so all count from the first.
+#[derive(Clone, Copy, Debug)]
+struct Undecided {
+    since: SimTime,
+    packets: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LatestAct {
+    node: NodeId,
+    at: SimTime,
+    horizon_start: SimTime,
+    is_renewed: bool,
+}
+
+impl LatestAct {
+    fn is_protected(&self, horizon_ms: u64, now: SimTime) -> bool {
+        horizon_ms == 0 || now < self.horizon_start.plus_ns((horizon_ms - CLOCK_RESOLUTION_MS) * NS_PER_MS)
+    }
+}
+
+impl ActedOnce {
+    fn key(&self, node: NodeId, message: MessageId) -> (Option<NodeId>, MessageId) {
+        match self.guarantee.scope {
+            Scope::Node => (Some(node), message),
+            Scope::Group => (None, message),
+        }
+    }
+
+    /// When the program took the packet that it decides `now`. It may have read its clock at any time between the two, so a
+    /// horizon runs from taking one packet to deciding the next.
+    fn taken_at(&mut self, node: NodeId, message: MessageId, now: SimTime) -> SimTime {
+        let Some(undecided) = self.undecided.get_mut(&(node, message)) else { return now };
+        let since = undecided.since;
+        undecided.packets -= 1;
+        if undecided.packets == 0 {
+            self.undecided.remove(&(node, message));
+        }
+        since
+    }
+
+    fn acted(&mut self, node: NodeId, message: MessageId, found: &mut Found<'_>) {
+        let now = found.at;
+        let horizon_ms = self.guarantee.horizon_ms;
+        let act =
+            LatestAct { node, at: now, horizon_start: self.taken_at(node, message, now), is_renewed: false };
+        let Some(earlier) = self.acts.insert(self.key(node, message), act) else { return found.checked() };
+        if !found.checked_if(earlier.is_protected(horizon_ms, now)) {
+            return;
+        }
+        let again =
+            if earlier.node == node { "twice".to_owned() } else { format!("after {} did", earlier.node) };
+        let mut text = format!("acted on message {message} {again} (t={}, t={now})", earlier.at);
+        if horizon_ms > 0 {
+            text += &format!(", within the horizon of {}", time(horizon_ms * 1_000));
+        }
+        if earlier.is_renewed {
+            text += &format!(" that a duplicate renewed at t={}", earlier.horizon_start);
+        }
+        found.did_wrong(node, text);
+    }
+
+    fn refused(&mut self, node: NodeId, message: MessageId, now: SimTime) {
+        let Guarantee { horizon_ms, horizon_from, .. } = self.guarantee;
+        let taken_at = self.taken_at(node, message, now);
+        // Other nodes of a group can refuse the packet without having an entry to renew.
+        if horizon_ms > 0
+            && horizon_from == HorizonStart::LastSeen
+            && let Some(act) = self.acts.get_mut(&self.key(node, message))
+            && act.node == node
+            && act.is_protected(horizon_ms, now)
+        {
+            act.horizon_start = taken_at;
+            act.is_renewed = true;
+        }
+    }
+}
+
+impl Judge for ActedOnce {
+    const ID: &'static str = "program/acted-once";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "A node acts on each message at most once, across crashes and restarts. A scenario's \
+        guarantee can extend this to all nodes together, or limit it to a time horizon.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.guarantee = Guarantee::of(plan);
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::Died { node, .. } = *event {
+            self.undecided.retain(|(holder, _), _| *holder != node);
+        }
+        match event.seen::<Seen>() {
+            Some(Seen::Noted { message, node, what: TAKEN, .. }) => {
+                let first = Undecided { since: found.at, packets: 0 };
+                self.undecided.entry((node, message)).or_insert(first).packets += 1;
+            }
+            Some(Seen::Acted { message, node, .. }) => self.acted(node, message, found),
+            Some(Seen::Refused { message, node, .. }) => self.refused(node, message, found.at),
+            _ => {}
+        }
+    }
+}

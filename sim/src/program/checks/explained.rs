@@ -1,0 +1,57 @@
+//! Checks `program/explained`.
+
+use crate::program::event::RETRY_REQUESTED;
+use crate::program::prelude::*;
+use crate::world::network::REPLAYED;
+
+/// Checks that every message is acted on, refused, or lost for a known cause.
+#[derive(Debug, Default)]
+pub struct Explained(BTreeSet<MessageId>);
+
+impl Explained {
+    /// Updates the set of messages that are neither decided nor lost.
+    pub(in crate::program) fn track(&mut self, event: &Event<'_>) {
+        match (*event, event.seen::<Seen>()) {
+            (Event::Intended { message, .. }, _)
+            | (_, Some(Seen::Noted { message, what: RETRY_REQUESTED, .. })) => {
+                self.0.insert(message);
+            }
+            (Event::NotSent { message, .. } | Event::FrameLost { message: Some(message), .. }, _) => {
+                self.0.remove(&message);
+            }
+            (_, Some(Seen::Acted { message, copy, .. } | Seen::Refused { message, copy, .. }))
+                if copy != REPLAYED =>
+            {
+                self.0.remove(&message);
+            }
+            _ => {}
+        }
+    }
+
+    /// The size of that set.
+    pub(in crate::program) fn unresolved(&self) -> u64 {
+        self.0.len() as u64
+    }
+}
+
+impl Judge for Explained {
+    const ID: &'static str = "program/explained";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "Each message is acted on, refused for a reason, or lost for a known cause.";
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::Intended { .. } = event {
+            found.checked();
+        }
+        self.track(event);
+    }
+
+    fn end(&mut self, found: &mut Found<'_>) {
+        if let Some(first) = self.0.first() {
+            let total = self.0.len();
+            let text =
+                format!("message {first} was not acted on, refused or lost ({total} unresolved in total)");
+            found.broken(None::<NodeId>, text);
+        }
+    }
+}

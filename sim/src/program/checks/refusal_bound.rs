@@ -1,0 +1,89 @@
+//! Checks `program/refusal-bound`.
+
+use crate::figures::LimitUse;
+use crate::program::event::RETRY_REQUESTED;
+use crate::program::guarantee::{GUARANTEE, Guarantee, HUNDRED_PERCENT};
+use crate::program::prelude::*;
+use crate::words::{count, counted};
+use crate::world::network::REPLAYED;
+
+/// The id of the metric that `guarantee.max_refused_percent` bounds. It is a gauge, so several seeds report the worst run.
+pub const REFUSED_NEW: &str = "refused-new";
+
+#[derive(Clone, Copy)]
+enum Decision {
+    Acted,
+    Refused(&'static str),
+    /// This copy was challenged, and the retry has not been decided.
+    Challenged(u32),
+}
+
+/// Bounds the share of messages that reach their receiver and are never acted on.
+#[derive(Default)]
+pub(in crate::program) struct RefusalBound {
+    max_micropercent: i64,
+    decisions: BTreeMap<MessageId, Decision>,
+}
+
+impl RefusalBound {
+    fn refusals(&self) -> impl Iterator<Item = (MessageId, &'static str)> {
+        self.decisions.iter().filter_map(|(message, decision)| match decision {
+            Decision::Refused(why) => Some((*message, *why)),
+            Decision::Acted | Decision::Challenged(_) => None,
+        })
+    }
+
+    fn share(&self) -> LimitUse {
+        let decided = self.decisions.values().filter(|decision| !matches!(decision, Decision::Challenged(_)));
+        LimitUse { most: self.refusals().count() as u64, limit: decided.count() as u64 }
+    }
+}
+
+impl Judge for RefusalBound {
+    const ID: &'static str = "program/refusal-bound";
+    const STATES: &'static str = "At most guarantee.max_refused_percent of the messages that receivers decide in one run \
+        are refused and never acted on.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.max_micropercent = Guarantee::of(plan).max_refused_micropercent;
+    }
+
+    fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
+        let Some(seen) = event.seen::<Seen>() else { return };
+        let (message, _, _, copy) = seen.subjects();
+        let decision = match (seen, self.decisions.get(&message)) {
+            (Seen::Acted { .. }, _) => Decision::Acted,
+            (_, Some(Decision::Acted)) => return,
+            // Refusing a duplicate of the challenged copy does not decide the retry.
+            (_, Some(Decision::Challenged(challenged))) if copy <= *challenged => return,
+            (Seen::Refused { why, .. }, _) if copy != REPLAYED => Decision::Refused(why),
+            (Seen::Noted { what: RETRY_REQUESTED, .. }, _) => Decision::Challenged(copy),
+            _ => return,
+        };
+        self.decisions.insert(message, decision);
+    }
+
+    fn end(&mut self, found: &mut Found<'_>) {
+        let LimitUse { most: refused, limit: decided } = self.share();
+        if self.max_micropercent == HUNDRED_PERCENT || !found.checked_if(decided > 0) {
+            return;
+        }
+        let allowed = decided * self.max_micropercent.unsigned_abs() / HUNDRED_PERCENT.unsigned_abs();
+        if refused > allowed
+            && let Some((message, why)) = self.refusals().next()
+        {
+            let text = format!(
+                "receivers refused {} of {}, such as {message} ({why}); the guarantee allows {} %",
+                count(refused),
+                counted(decided, "new message"),
+                GUARANTEE.max_refused_percent.format(self.max_micropercent),
+            );
+            found.broken(None::<NodeId>, text);
+        }
+    }
+
+    fn figures(&mut self) -> Vec<(&'static str, Figure)> {
+        let shape = Shape::Limit { used: self.share(), over_time: Vec::new() };
+        vec![(REFUSED_NEW, Figure::new("New messages refused", "messages", shape))]
+    }
+}

@@ -1,0 +1,161 @@
+//! The `[guarantee]` section of a scenario: what the default invariants require of a program.
+//!
+//! A plan stores it in [`Plan::own`], which the shrinker never simplifies, so a minimal case violates the same guarantee.
+
+use super::{Accepted, ActedOnce, Judge};
+use crate::invariants::About;
+use crate::plan::check::ensure;
+use crate::plan::draw::adjust::Dependency;
+use crate::plan::scenario::TIME_MS;
+use crate::plan::{Draft, Entry, Key, Notation, Plan, PlanError, Section};
+use serde::{Deserialize, Serialize};
+
+/// 100 %, as a decimal key stores it.
+pub(super) const HUNDRED_PERCENT: i64 = 100 * Notation::ONE;
+
+crate::section! {
+    /// What the protection guarantees. By default, no node ever acts on a message twice or refuses a new one that is in order.
+    GUARANTEE Keys guarantee {
+        /// Whether each node acts on a message at most once, or all nodes together. With group, packets are also replayed to other nodes.
+        scope = 0, 0..=1;
+        /// How long replays must be refused, in milliseconds; 0 is forever. Packets are also replayed shortly before this time is up.
+        horizon_ms = 0, TIME_MS;
+        /// Whether the horizon starts when a message is accepted, or restarts with each refused duplicate.
+        horizon_from = 0, 0..=1;
+        /// Whether a new packet that arrives in order must be accepted, may be challenged after a boot, or may be refused.
+        new_packets = 0, 0..=2;
+        /// Maximum percentage of new messages that may be refused in one run, including reordered ones. Fractions are allowed.
+        max_refused_percent = 100_000_000, 0..=HUNDRED_PERCENT;
+    }
+}
+
+pub(crate) const SCOPES: &[&str] = &["node", "group"];
+pub(crate) const HORIZON_STARTS: &[&str] = &["accept", "last-seen"];
+pub(crate) const NEW_PACKET_RULES: &[&str] = &["accept", "challenge", "may-refuse"];
+
+/// The keys of `[guarantee]`. A program has those that its invariants read: see [`Program::invariants`](super::Program::invariants).
+pub const GUARANTEE_SECTION: Section = Keys::SECTION;
+
+const DEPENDENCIES: &[Dependency] = &[
+    Dependency { keys: &["guarantee.horizon_from"], any_of: &["guarantee.horizon_ms"] },
+    Dependency { keys: &["guarantee.scope", "guarantee.horizon_ms"], any_of: &["load.replays"] },
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Scope {
+    Node,
+    Group,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum HorizonStart {
+    Accept,
+    LastSeen,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum NewPackets {
+    Accept,
+    Challenge,
+    MayRefuse,
+}
+
+/// The guarantee of one plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Guarantee {
+    pub scope: Scope,
+    pub horizon_ms: u64,
+    pub horizon_from: HorizonStart,
+    pub new_packets: NewPackets,
+    pub max_refused_micropercent: i64,
+}
+
+impl Default for Guarantee {
+    fn default() -> Self {
+        Self::from_keys(|key| key.default)
+    }
+}
+
+/// The top-level plan fields of a program.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PlanFields {
+    #[serde(default)]
+    guarantee: Guarantee,
+}
+
+impl Guarantee {
+    fn from_keys(value: impl Fn(&Key) -> i64) -> Self {
+        use NewPackets::{Accept, Challenge, MayRefuse};
+        let index = |key| value(key) as usize;
+        Self {
+            scope: [Scope::Node, Scope::Group][index(&GUARANTEE.scope)],
+            horizon_ms: value(&GUARANTEE.horizon_ms).unsigned_abs(),
+            horizon_from: [HorizonStart::Accept, HorizonStart::LastSeen][index(&GUARANTEE.horizon_from)],
+            new_packets: [Accept, Challenge, MayRefuse][index(&GUARANTEE.new_packets)],
+            max_refused_micropercent: value(&GUARANTEE.max_refused_percent),
+        }
+    }
+
+    /// Samples the keys in `section` and stores the result in the plan, unless it is the default.
+    pub fn generate(draft: &mut Draft, section: &Section) -> Self {
+        let guarantee = Self::from_keys(|key| {
+            if has_key(section, key) { draft.roll(key, &mut draft.dice(key.path, 0)) } else { key.default }
+        });
+        if guarantee != Self::default() {
+            draft.check_dependencies(DEPENDENCIES);
+            draft.own = Entry::of(&PlanFields { guarantee });
+        }
+        guarantee
+    }
+
+    /// The guarantee of a checked plan.
+    pub fn of(plan: &Plan) -> Self {
+        // A direct implementation of `Protection` has other plan fields, and may still use the default invariants.
+        plan.own.read().map(|fields: PlanFields| fields.guarantee).unwrap_or_default()
+    }
+
+    /// Rejects unknown fields, values out of range, and guarantees that have no key in `section`.
+    pub fn check(plan: &Plan, section: &Section) -> Result<(), PlanError> {
+        let PlanFields { guarantee } = plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
+        for (key, value) in [
+            (&GUARANTEE.scope, guarantee.scope as i64),
+            (&GUARANTEE.horizon_ms, guarantee.horizon_ms.try_into().unwrap_or(i64::MAX)),
+            (&GUARANTEE.horizon_from, guarantee.horizon_from as i64),
+            (&GUARANTEE.new_packets, guarantee.new_packets as i64),
+            (&GUARANTEE.max_refused_percent, guarantee.max_refused_micropercent),
+        ] {
+            let max = key.format(*key.range.end());
+            ensure(key.range.contains(&value), key.path, format_args!("expected a value from 0 to {max}"))?;
+            let is_checked = value == key.default || has_key(section, key);
+            ensure(
+                is_checked,
+                key.path,
+                format_args!("no invariant of {} checks this", plan.protection.id()),
+            )?;
+        }
+        Ok(())
+    }
+}
+
+fn has_key(section: &Section, key: &Key) -> bool {
+    section.keys.iter().any(|other| other.path == key.path)
+}
+
+/// The keys that these invariants read, except those whose path one of `other_sections` already uses.
+pub(super) fn section_for(invariants: &[About], other_sections: &[Section]) -> Section {
+    let is_used = |id| invariants.iter().any(|about| about.id == id);
+    let mut keys = Vec::new();
+    if is_used(ActedOnce::ID) {
+        keys.extend([&GUARANTEE.scope, &GUARANTEE.horizon_ms, &GUARANTEE.horizon_from]);
+    }
+    if is_used(Accepted::ID) {
+        keys.extend([&GUARANTEE.new_packets, &GUARANTEE.max_refused_percent]);
+    }
+    keys.retain(|key| !other_sections.iter().any(|section| has_key(section, key)));
+    Section { keys: keys.leak(), ..Keys::SECTION }
+}

@@ -1,0 +1,315 @@
+//! Executes a plan's actions and carries packets between programs.
+//!
+//! A program receives each message and packet once. Whatever it still holds when its node crashes is recorded as lost.
+
+use super::event::{RETRY_REQUESTED, Seen, TAKEN};
+use super::guarantee::Guarantee;
+use super::work::{Message, Packet, Sent, Told, Work};
+use super::workload::{Burst, Manner, PutBack, Step};
+use crate::ledger::event::Event;
+use crate::ledger::loss::LossCause;
+use crate::plan::Plan;
+use crate::units::{ActionId, FrameNumber, Lane, MessageId, NodeId, SimTime};
+use crate::world::World;
+use crate::world::disk::Disk;
+use crate::world::network::{Carried, Connection, Frame, Outgoing, REPLAYED};
+use bytes::Bytes;
+use groundhog_engine::identity::Did;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::task::Waker;
+
+/// A receiver that challenges every retry would otherwise keep the run going forever.
+const MAX_RETRIES: u32 = 8;
+
+/// These distinguish the random link behaviour of a frame from that of a packet or a replay with the same number.
+const CONTROL_SALT: u64 = u64::MAX;
+const CHALLENGE_SALT: u64 = u64::MAX - 1;
+
+/// A recorded packet.
+type OnWire = (Arc<Sent>, Bytes);
+
+/// The simulator's state for one run of a program.
+#[derive(Default)]
+pub(super) struct Transport {
+    acts: Vec<Step>,
+    nodes: Vec<Inbox>,
+    /// The packets that the plan replays, by sender, receiver and number. Each is `None` until it is sent.
+    recorded: BTreeMap<(NodeId, NodeId, u64), Option<OnWire>>,
+    /// Disk snapshots that have not been restored yet.
+    snapshots: BTreeMap<ActionId, Box<Disk>>,
+    /// For each route, the number of packets sent and the highest number that has arrived.
+    passed: BTreeMap<(NodeId, NodeId), (u64, Option<u64>)>,
+    /// The number of control messages sent on each route.
+    told: BTreeMap<(NodeId, NodeId), u64>,
+    /// A cache, because deriving a key is slow.
+    pub accounts: BTreeMap<NodeId, Did>,
+    has_horizon: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Inbox {
+    work: Queue<Work>,
+    pub told: Queue<Told>,
+    /// Messages that the program has taken and not sent.
+    pub messages: BTreeSet<MessageId>,
+    /// Packets that the program has taken and not decided.
+    pub packets: BTreeMap<FrameNumber, Option<MessageId>>,
+}
+
+/// A queue with a single waiting task.
+pub(super) struct Queue<T> {
+    waiting: VecDeque<T>,
+    waker: Option<Waker>,
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Self { waiting: VecDeque::new(), waker: None }
+    }
+}
+
+impl<T> Queue<T> {
+    fn push(&mut self, one: T) {
+        self.waiting.push_back(one);
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+
+    pub fn pop(&mut self, waker: &Waker) -> Option<T> {
+        let next = self.waiting.pop_front();
+        if next.is_none() {
+            self.waker = Some(waker.clone());
+        }
+        next
+    }
+}
+
+impl Transport {
+    pub fn new(plan: &Plan, acts: Vec<Step>) -> Self {
+        let replays = acts.iter().filter_map(|act| match act {
+            Step::Replay { recorded, .. } => Some(((recorded.from, recorded.to, recorded.number), None)),
+            Step::Send(_) | Step::Restore(_) => None,
+        });
+        let recorded = replays.collect();
+        let nodes = plan.nodes.iter().map(|_| Inbox::default()).collect();
+        let has_horizon = Guarantee::of(plan).horizon_ms > 0;
+        Self { acts, nodes, recorded, has_horizon, ..Self::default() }
+    }
+}
+
+pub(super) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {
+    &mut world.kept_mut::<Transport>().nodes[node.index()]
+}
+
+/// Hands the next item to a program, or registers `waker`.
+pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Option<Work> {
+    let inbox = inbox(world, node);
+    let work = inbox.work.pop(waker)?;
+    match &work {
+        Work::Send(message) => {
+            inbox.messages.insert(message.id);
+        }
+        Work::Packet(packet) => {
+            if !packet.duplicate {
+                inbox.packets.insert(packet.frame, packet.message());
+            }
+            if world.kept::<Transport>().has_horizon {
+                note(world, node, packet, TAKEN);
+            }
+        }
+    }
+    Some(work)
+}
+
+fn note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
+    let life = world.nodes[node.index()].life;
+    world.see(&Seen::Noted { message: packet.id(), node, life, copy: packet.copy, what });
+}
+
+/// When an action is first due. For a restore, that is when its snapshot is taken.
+pub(super) fn first_due_us(world: &World, index: u32) -> u64 {
+    match &world.kept::<Transport>().acts[index as usize] {
+        Step::Restore(put_back) => put_back.taken_us,
+        _ => world.plan.actions[index as usize].at_us,
+    }
+}
+
+/// Executes an action for the `ordinal`-th time. `alter` is [`Program::altered`](super::Program::altered).
+pub(super) fn act(world: &mut World, index: u32, ordinal: u32, alter: &dyn Fn(&Bytes) -> Bytes) {
+    let plan = Arc::clone(&world.plan);
+    let action = &plan.actions[index as usize];
+    let node = action.node;
+    match world.kept::<Transport>().acts[index as usize].clone() {
+        Step::Send(Burst { to, count, every_us, bytes }) => {
+            if ordinal + 1 < count {
+                let after_us = every_us.saturating_mul(u64::from(ordinal) + 1);
+                world.act_again(SimTime::from_us(action.at_us.saturating_add(after_us)), index, ordinal + 1);
+            }
+            let id = MessageId { action: action.id, ordinal };
+            world.record(&Event::Intended { message: id, node, to, lane: Lane(0) });
+            if world.is_ready(node) {
+                let message =
+                    Message { id, copy: 0, first_copy: 0, token: None, intended: world.now(), to, bytes };
+                inbox(world, node).work.push(Work::Send(message));
+            } else {
+                world.record(&Event::NotSent { message: id, node, cause: LossCause::NOT_READY });
+            }
+        }
+        Step::Restore(_) if ordinal == 0 => {
+            let copy = Box::new(world.disks[node.index()].clone());
+            world.kept_mut::<Transport>().snapshots.insert(action.id, copy);
+            world.act_again(SimTime::from_us(action.at_us), index, 1);
+        }
+        Step::Restore(PutBack { down_us, .. }) => {
+            let copy = world.kept_mut::<Transport>().snapshots.remove(&action.id);
+            world.restore_disk(node, *copy.expect("the snapshot is taken first"), down_us);
+        }
+        Step::Replay { recorded, target } => {
+            let name = (recorded.from, recorded.to, recorded.number);
+            let found = world.kept::<Transport>().recorded[&name].clone();
+            let is_sent = found.is_some_and(|(sent, bytes)| {
+                let bytes = if recorded.manner == Manner::Altered { alter(&bytes) } else { bytes };
+                let identity = [sent.number, u64::from(action.id.0) + 1];
+                send_frame(world, (node, target), (None, REPLAYED), identity, sent, bytes)
+            });
+            if !is_sent {
+                world.record(&Event::ReplayMissed { node });
+            }
+        }
+    }
+}
+
+/// Sends a frame, or returns false if the nodes are not connected.
+fn send_frame(
+    world: &mut World,
+    (from, to): (NodeId, NodeId),
+    (message, copy): (Option<MessageId>, u32),
+    [number, salt]: [u64; 2],
+    carried: Carried,
+    bytes: Bytes,
+) -> bool {
+    let Some(Connection { generation, .. }) = world.connection(from, to) else { return false };
+    let identity = [from.0.into(), to.0.into(), number, salt];
+    world.send(Outgoing {
+        from,
+        to,
+        lane: Lane(0),
+        channel: 0,
+        generation,
+        message,
+        copy,
+        identity,
+        carried,
+        bytes,
+    });
+    true
+}
+
+pub(super) fn send(world: &mut World, from: NodeId, message: &Message, bytes: Bytes) {
+    let now = world.now();
+    let to = message.to;
+    let kept = world.kept_mut::<Transport>();
+    kept.nodes[from.index()].messages.remove(&message.id);
+    let (passed, _) = kept.passed.entry((from, to)).or_default();
+    let number = *passed;
+    *passed += 1;
+    let sent = Arc::new(Sent { message: *message, by: from, number, at: now });
+    if let Some(place @ None) = kept.recorded.get_mut(&(from, to, number)) {
+        *place = Some((Arc::clone(&sent), bytes.clone()));
+    }
+    if !send_frame(world, (from, to), (Some(message.id), message.copy), [number, 0], sent, bytes) {
+        let cause = world.network.disconnection_cause(from, to);
+        world.record(&Event::NotSent { message: message.id, node: from, cause });
+    }
+}
+
+pub(super) fn tell(world: &mut World, from: NodeId, to: NodeId, bytes: Bytes) {
+    if world.connection(from, to).is_none() {
+        return;
+    }
+    let told = world.kept_mut::<Transport>().told.entry((from, to)).or_default();
+    let number = *told;
+    *told += 1;
+    send_frame(world, (from, to), (None, 0), [number, CONTROL_SALT], Arc::new(()), bytes);
+}
+
+/// Sends a challenge to the sender of `packet`. The frame carries the retry, so losing the frame loses the message.
+pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, token: u64) {
+    if packet.duplicate || packet.copy == REPLAYED || packet.copy >= MAX_RETRIES {
+        return;
+    }
+    note(world, node, packet, RETRY_REQUESTED);
+    let Sent { message, by: sender, number, .. } = *packet.sent;
+    if !world.is_ready(sender) || world.nodes[sender.index()].life != packet.from_life {
+        return world.record(&Event::NotSent {
+            message: message.id,
+            node: sender,
+            cause: LossCause::SENDER_CRASH,
+        });
+    }
+    let copy = packet.copy + 1;
+    let retry = Arc::new(Message { copy, first_copy: copy, token: Some(token), ..message });
+    let bytes = Bytes::copy_from_slice(&token.to_be_bytes());
+    if !send_frame(
+        world,
+        (node, sender),
+        (Some(message.id), packet.copy),
+        [number, CHALLENGE_SALT],
+        retry,
+        bytes,
+    ) {
+        let cause = world.network.disconnection_cause(sender, node);
+        world.record(&Event::NotSent { message: message.id, node: sender, cause });
+    }
+}
+
+/// Queues an arriving packet, challenge or control message.
+pub(super) fn received(world: &mut World, frame: Frame, duplicate: bool) {
+    let generation = frame.sent.generation;
+    let Outgoing { from, to, copy, carried, bytes, .. } = frame.sent;
+    if let Some(retry) = carried.downcast_ref::<Message>() {
+        if !duplicate {
+            inbox(world, to).work.push(Work::Send(*retry));
+        }
+        return;
+    }
+    let Ok(sent) = carried.downcast::<Sent>() else {
+        return inbox(world, to).told.push(Told { from, bytes });
+    };
+    let from_life = world.nodes[from.index()].life;
+    let kept = world.kept_mut::<Transport>();
+    let (_, highest) = kept.passed.entry((sent.by, to)).or_default();
+    let is_original = copy == sent.message.first_copy && !duplicate;
+    let in_order = is_original && *highest < Some(sent.number);
+    // The number of a redirected packet belongs to another route.
+    if sent.message.to == to {
+        *highest = (*highest).max(Some(sent.number));
+    }
+    let connection = generation.0;
+    let packet =
+        Packet { frame: frame.number, duplicate, copy, sent, in_order, from, connection, from_life, bytes };
+    kept.nodes[to.index()].work.push(Work::Packet(packet));
+}
+
+/// Records everything that a crashed node held as lost.
+pub(super) fn died(world: &mut World, node: NodeId) {
+    let Inbox { work, messages, packets, .. } = std::mem::take(inbox(world, node));
+    let mut lost = packets;
+    for work in work.waiting {
+        match work {
+            Work::Send(message) => {
+                world.record(&Event::NotSent { message: message.id, node, cause: LossCause::SENDER_CRASH });
+            }
+            Work::Packet(packet) if !packet.duplicate => drop(lost.insert(packet.frame, packet.message())),
+            Work::Packet(_) => {}
+        }
+    }
+    for message in messages {
+        world.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });
+    }
+    for (frame, message) in lost {
+        world.record(&Event::FrameLost { frame, message, cause: LossCause::RECEIVER_CRASH });
+    }
+}

@@ -1,0 +1,91 @@
+//! The messages and packets that a program receives from the simulator.
+
+use crate::units::{FrameNumber, Life, MessageId, NodeId, SimTime};
+use crate::world::network::REPLAYED;
+use bytes::Bytes;
+use std::sync::Arc;
+
+/// The next item for a program to handle.
+#[derive(Debug)]
+pub enum Work {
+    /// The workload asks the node to send this message.
+    Send(Message),
+    /// This packet has arrived.
+    Packet(Packet),
+}
+
+/// A control message from [`Peer::tell`](super::Peer::tell). The network may duplicate it.
+#[derive(Debug)]
+pub struct Told {
+    /// The peer that sent it.
+    pub from: NodeId,
+    /// The bytes that were sent.
+    pub bytes: Bytes,
+}
+
+/// A message that the workload asks a node to send.
+#[derive(Clone, Copy, Debug)]
+pub struct Message {
+    /// Identifies the message within the run.
+    pub id: MessageId,
+    /// The copy number, starting at 0. A program that retransmits the message increments it.
+    pub copy: u32,
+    pub(super) intended: SimTime,
+    /// The value of `copy` when the program received this message.
+    pub(super) first_copy: u32,
+    pub(super) token: Option<u64>,
+    /// The receiver.
+    pub to: NodeId,
+    /// The payload size that the scenario requests.
+    pub bytes: u32,
+}
+
+impl Message {
+    /// The token to echo, if this is a retry after [`Peer::challenge`](super::Peer::challenge).
+    pub const fn challenge(&self) -> Option<u64> {
+        self.token
+    }
+}
+
+/// A received packet, which the program must act on, refuse or challenge.
+///
+/// Decide from `bytes` and the connection. `copy` and [`id`](Self::id) are the simulator's knowledge, which a real node lacks.
+#[derive(Debug)]
+pub struct Packet {
+    pub(super) frame: FrameNumber,
+    pub(super) duplicate: bool,
+    /// The [`Message::copy`] that was sent, or [`REPLAYED`] if an attacker sent the packet.
+    pub copy: u32,
+    pub(super) sent: Arc<Sent>,
+    pub(super) in_order: bool,
+    /// The node at the other end of the connection. For a replay, this need not be the original sender.
+    pub from: NodeId,
+    /// The number of the connection with that node, which increases with each reconnect.
+    pub connection: u32,
+    /// The boot number of that node.
+    pub from_life: Life,
+    /// The bytes that were sent.
+    pub bytes: Bytes,
+}
+
+impl Packet {
+    /// The id of the message in this packet. A replay has the same id as its original.
+    pub fn id(&self) -> MessageId {
+        self.sent.message.id
+    }
+
+    /// The message that is lost if this packet is lost; `None` for a replay.
+    pub(super) fn message(&self) -> Option<MessageId> {
+        (self.copy != REPLAYED).then_some(self.sent.message.id)
+    }
+}
+
+/// The simulator's record of a sent packet.
+#[derive(Debug)]
+pub(super) struct Sent {
+    pub message: Message,
+    pub by: NodeId,
+    /// Its index among the packets from this sender to this receiver.
+    pub number: u64,
+    pub at: SimTime,
+}
