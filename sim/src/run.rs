@@ -41,7 +41,21 @@ pub type Ran = Result<(Outcome, Probed), RunError>;
 /// # Errors
 /// [`RunError`]. A broken invariant is no error: it is in the outcome.
 pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
-    run_with(plan, options, None).map(|(outcome, _)| outcome)
+    run_with(plan, options, None, Logs::Ignored).map(|(outcome, _)| outcome)
+}
+
+/// Like [`run`], and also passes the `tracing` events of node code to the ledger's sink. The outcome is the same.
+///
+/// # Errors
+/// [`RunError`].
+pub fn run_with_logs(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
+    run_with(plan, options, None, Logs::Captured).map(|(outcome, _)| outcome)
+}
+
+#[derive(Clone, Copy)]
+enum Logs {
+    Ignored,
+    Captured,
 }
 
 /// Runs a plan and looks at what `probe` asks for. The run is the same as without it.
@@ -49,10 +63,10 @@ pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
 /// # Errors
 /// [`RunError`].
 pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> Ran {
-    run_with(plan, options, Some(probe))
+    run_with(plan, options, Some(probe), Logs::Ignored)
 }
 
-fn run_with(plan: &Plan, options: RunOptions, probe: Option<Probe>) -> Ran {
+fn run_with(plan: &Plan, options: RunOptions, probe: Option<Probe>, logs: Logs) -> Ran {
     plan.check()?;
     let plan = Arc::new(plan.clone());
     // Here, before the run and outside it.
@@ -60,7 +74,8 @@ fn run_with(plan: &Plan, options: RunOptions, probe: Option<Probe>) -> Ran {
     let thread = std::thread::Builder::new().name(THREAD_NAME.to_owned());
     keep_panics_of_runs();
     let running = thread.spawn(move || {
-        let run = std::panic::catch_unwind(AssertUnwindSafe(|| simulate(plan, options, planted, probe)));
+        let run =
+            std::panic::catch_unwind(AssertUnwindSafe(|| simulate(plan, options, planted, probe, logs)));
         run.unwrap_or_else(|_| Err(RunError::Simulator(caught().to_string())))
     });
     let running = running.map_err(|error| RunError::Thread(error.to_string()))?;
@@ -69,13 +84,19 @@ fn run_with(plan: &Plan, options: RunOptions, probe: Option<Probe>) -> Ran {
         .unwrap_or_else(|_| Err(RunError::Simulator("its thread exited without a result".to_owned())))
 }
 
-fn simulate(plan: Arc<Plan>, options: RunOptions, planted: Option<Planted>, probe: Option<Probe>) -> Ran {
+fn simulate(
+    plan: Arc<Plan>,
+    options: RunOptions,
+    planted: Option<Planted>,
+    probe: Option<Probe>,
+    logs: Logs,
+) -> Ran {
     groundhog_engine::identity::memo::enable_on_this_thread();
     let runtime = Runtime::new(plan.schedule_seed);
     let (stop, reached_us) = (Arc::clone(&options.stop), Arc::clone(&options.reached_us));
     let shared = World::begin(plan, runtime.handle(), options, planted, probe)?;
     let world = shared.clone();
-    let ran = runtime.block_on(async move {
+    let driver = async move {
         let cut = crate::world::drive(&shared, &stop, &reached_us).await;
         if let Some(failure) = shared.with(|world| world.failure.take()) {
             return Err(RunError::Simulator(failure));
@@ -83,7 +104,11 @@ fn simulate(plan: Arc<Plan>, options: RunOptions, planted: Option<Planted>, prob
         let seen = shared.with(|world| (world.outcome(cut), world.probed()));
         crate::world::bury(&shared).await;
         Ok(seen)
-    })?;
+    };
+    let ran = match logs {
+        Logs::Ignored => runtime.block_on(driver),
+        Logs::Captured => crate::world::logs::capture(world.clone(), || runtime.block_on(driver)),
+    }?;
     world.release();
     Ok(ran)
 }

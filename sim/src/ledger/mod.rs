@@ -90,6 +90,24 @@ impl Ledger {
         self.readers.monitor.backlog()
     }
 
+    /// Passes a line to the sink without recording it.
+    pub(crate) fn show(&mut self, at: SimTime, event: &Event<'_>, doer: &Doer) {
+        let Some(sink) = &mut self.sink else { return };
+        let names = &self.readers.names;
+        sink(&Line {
+            index: self.fingerprint.events(),
+            at,
+            node: event.place().0,
+            doer: *doer,
+            subjects: &[],
+            lanes: names.lanes,
+            event,
+            text: &names.line(at, event),
+            encoded: &[],
+            broken: &[],
+        });
+    }
+
     /// Takes one event, which happens at `at` while `doer` is at work.
     #[inline]
     pub fn record(&mut self, at: SimTime, event: &Event<'_>, doer: &Doer, view: &dyn View) {

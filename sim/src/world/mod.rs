@@ -15,6 +15,7 @@ mod faults;
 mod footprint;
 mod lifecycle;
 mod links;
+pub(crate) mod logs;
 mod machine;
 pub mod network;
 pub(crate) mod options;

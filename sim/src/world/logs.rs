@@ -1,0 +1,94 @@
+//! Shows the `tracing` events of node code in a run's timeline.
+//!
+//! Log lines go only to the sink. They are not counted, hashed or checked, so adding one never changes a fingerprint.
+
+use super::Shared;
+use crate::ledger::event::{Event, Seen};
+use crate::ledger::observer::Line;
+use crate::units::{Life, NodeId};
+use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
+use std::any::Any;
+use std::{fmt, io};
+use tracing::Dispatch;
+use tracing::subscriber::NoSubscriber;
+use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::layer::SubscriberExt;
+
+/// Calls `run` with a subscriber that forwards this thread's events to the timeline.
+pub(crate) fn capture<T>(shared: Shared, run: impl FnOnce() -> T) -> T {
+    // While only one subscriber exists, `tracing` disables a call site that another thread reaches first.
+    let _second_subscriber = Dispatch::new(NoSubscriber::new());
+    let formatter = tracing_subscriber::fmt::layer()
+        .without_time()
+        .with_ansi(false)
+        .with_writer(move || TimelineWriter(shared.clone()));
+    let not_the_executor = filter_fn(|metadata| metadata.target().split("::").next() != Some("madsim"));
+    tracing::subscriber::with_default(
+        tracing_subscriber::registry().with(formatter).with(not_the_executor),
+        run,
+    )
+}
+
+/// Receives each formatted event in a single write.
+struct TimelineWriter(Shared);
+
+impl io::Write for TimelineWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        // The world is locked while invariants run. Their logs belong to no node.
+        if let Ok(mut guard) = self.0.0.try_lock()
+            && let Some(world) = guard.as_deref_mut()
+            && let Some((node, life)) = world.doer.place()
+        {
+            let text = String::from_utf8_lossy(bytes).trim().replace('\n', "\\n");
+            let event = Event::Seen { event: &Log { node, life, text } };
+            world.ledger.show(world.timeline.now(), &event, &world.doer);
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[derive(Debug)]
+struct Log {
+    node: NodeId,
+    life: Life,
+    text: String,
+}
+
+impl Line<'_> {
+    /// Whether this is a log line from `run_with_logs`. Its `index` is that of the next event.
+    pub fn is_log(&self) -> bool {
+        matches!(*self.event, Event::Seen { event } if (event as &dyn Any).is::<Log>())
+    }
+}
+
+impl Seen for Log {
+    fn place(&self) -> (Option<NodeId>, Option<Life>) {
+        (Some(self.node), Some(self.life))
+    }
+}
+
+impl Reported for Log {
+    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
+        out.write_str(&self.text)
+    }
+}
+
+impl observe::Event for Log {
+    fn kind(&self) -> u8 {
+        crate::ledger::event::EventKind::Seen as u8
+    }
+
+    fn word(&self) -> &'static str {
+        "log"
+    }
+}
+
+impl Encode for Log {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.text.as_str().encode(out);
+    }
+}
