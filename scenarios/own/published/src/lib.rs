@@ -1,6 +1,6 @@
 //! Replay protections as they are published, tested on what they promise: `cargo test`.
 //!
-//! Each stands here after it kept its promise over its whole configuration. See `README.md` for the others.
+//! Each test can serve as a template for another library.
 
 #![cfg(test)]
 
