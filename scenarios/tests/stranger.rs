@@ -95,12 +95,7 @@ fn main() -> ExitCode {
         (&["list"], 0, "\n1 injected bug  ", "group-commit"),
         (&["run", "group-commit"], 2, "no scenario or file is called `group-commit`", "idle"),
         // An injected bug that no scenario detects is told.
-        (
-            &["explain", "no-directory-flush"],
-            0,
-            "add `detects = [\"no-directory-flush\"]` to one",
-            "numbered entry",
-        ),
+        (&["explain", "no-directory-flush"], 0, "add `detects = [\"no-directory-flush\"]` to one", "docs/"),
         (&["self-test"], 2, "error: no scenario detects no-directory-flush: add", "defect"),
         // A panic during plan generation fails that seed, and the violations of the other seeds are still reported.
         (

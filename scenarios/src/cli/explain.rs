@@ -3,6 +3,7 @@
 use crate::runner::exit::answered;
 use crate::runner::incidents::{self, Compared, Incident};
 use crate::support::Result;
+use crate::support::behaviours;
 use crate::support::names::{self, Named};
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::BROUGHT;
@@ -21,7 +22,11 @@ pub struct Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let (asked, known) = (arguments.word.join(" "), names::everything());
     let find = |asked: &str| -> Vec<&Named> {
-        known.iter().filter(|named| plain(named.name) == plain(asked)).collect()
+        let matches = |name: &str| plain(name) == plain(asked);
+        known
+            .iter()
+            .filter(|named| matches(named.name) || behaviours::released_id(named.name).is_some_and(matches))
+            .collect()
     };
     let mut found = find(crate::compat::invariant(&asked));
     if found.is_empty() {

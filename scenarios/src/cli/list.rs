@@ -2,6 +2,7 @@
 
 use crate::runner::exit::answered;
 use crate::support::Result;
+use crate::support::behaviours;
 use crate::support::invocation::command;
 use crate::support::names::{self, Kind, Named};
 use crate::support::print::text::{self, wrapped};
@@ -80,15 +81,15 @@ const fn read_together(kind: Kind) -> (&'static str, &'static [&'static str]) {
             &[],
         ),
         Kind::Behaviours => (
-            "(B-R11 and the like: entries of the record of behaviours that were found in the field)",
-            &["shown by", "not shown"],
+            "(accepted costs, and known defects of the modelled systems that are not simulated)",
+            &["shown by", "counted as", "not shown"],
         ),
         Kind::Coverage => (
             "(states that many seeds must reach; due: how many times in 1,000 seeds, of which one may count several)",
             &["due"],
         ),
         Kind::Faults => ("", &["key", "heavy"]),
-        Kind::Keys => ("", &["values"]),
+        Kind::Keys => ("", &["for", "values", "meaning"]),
         _ => ("", &[]),
     }
 }
@@ -96,6 +97,10 @@ const fn read_together(kind: Kind) -> (&'static str, &'static [&'static str]) {
 fn json(kinds: &[Kind]) -> String {
     let one = |kind: Kind, named: &Named| {
         let mut one = serde_json::json!({ "name": named.name, "about": named.about });
+        if let Some(id) = behaviours::released_id(named.name) {
+            one["name"] = id.into();
+            one["alias"] = named.name.into();
+        }
         let mut points = protection::coverage().into_iter().filter(|_| kind == Kind::Coverage);
         if let Some(point) = points.find(|point| point.id == named.name) {
             one["due_in_1000_seeds"] = point.per_thousand_seeds.into();

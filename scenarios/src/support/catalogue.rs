@@ -87,7 +87,7 @@ const PLANS: &[Entry] = catalogue! { "plans" ".json"
     "custody-take"
     "A small plan for `groundhog sweep`: mail is fetched and admitted; the application takes one and leaves two.",
     "slow-introduction"
-    "A published incident: a device introduces itself, and the handler of the other one takes 20 s.",
+    "A published incident: the handler of an introduction takes 20 s, twice the receipt window.",
     "restart-outage"
     "A published incident: a node restarts, and refuses its neighbour's new messages for an hour.",
 };

@@ -1,11 +1,15 @@
 //! The lowest layer: input files, the catalogue, terminal output and single runs. It imports no other layer.
 
+pub mod behaviours;
 pub mod catalogue;
 pub mod durations;
 pub mod file_names;
 pub mod invocation;
+mod keys;
 pub mod names;
 pub mod print;
+#[cfg(test)]
+mod reference_pages;
 pub mod registration;
 pub mod scenario_file;
 pub mod simulate;

@@ -18,6 +18,7 @@ mod imports;
 mod interrupted;
 mod judge;
 mod lost_output;
+mod manual;
 mod nightly;
 mod nightly_history;
 mod nightly_recovery;

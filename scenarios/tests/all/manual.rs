@@ -1,0 +1,111 @@
+//! The repository is self-contained: its links resolve, and it cites no document that it does not include.
+
+use crate::common::{assert_exit, groundhog, json};
+use regex_lite::Regex;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+
+/// Numbered source documents, design decisions, catalogue entries and issues.
+const CITATION: &str = concat!(
+    r"(?i:\b(seed 00\d|(decisions?|facts|issue) #?\d|design,? section|design\.md))",
+    r"|\(000[,;)]|\b[BGIN]-[A-Z]\d+\b",
+);
+
+/// The files below `folder` with one of the extensions, except build output and run results.
+fn files(folder: &Path, extensions: &[&str]) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(folder).expect("the folder is readable") {
+        let path = entry.expect("the entry is readable").path();
+        if ["target", "out", ".git"].iter().any(|name| path.ends_with(name)) {
+            continue;
+        }
+        if path.is_dir() {
+            found.extend(files(&path, extensions));
+        } else if extensions.iter().any(|extension| path.extension() == Some(extension.as_ref())) {
+            found.push(path);
+        }
+    }
+    found
+}
+
+fn read(path: &Path) -> String {
+    fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// Whether a Markdown page has a heading with this GitHub-style anchor.
+fn has_anchor(page: &str, anchor: &str) -> bool {
+    page.lines().filter(|line| line.starts_with('#')).any(|heading| {
+        let mut slug = heading.trim_start_matches(['#', ' ']).to_lowercase().replace(' ', "-");
+        slug.retain(|letter| letter.is_alphanumeric() || "-_".contains(letter));
+        slug == anchor
+    })
+}
+
+#[test]
+fn no_file_cites_an_absent_document() {
+    let citation = Regex::new(CITATION).expect("the pattern is valid");
+    for example in ["(seed 000, Bounds)", "Decision 15", "design section 5", "B-R12", "(N-S1)", "issue #27"] {
+        assert!(citation.is_match(example), "{example}");
+    }
+    let page = Regex::new(r"\bdocs/[\w-]+\.md").expect("the pattern is valid");
+    let root = Path::new(ROOT);
+    let mut found = Vec::new();
+    for path in files(root, &["rs", "md", "toml", "py", "sh", "yml", "yaml"]) {
+        if path.ends_with(file!()) {
+            continue;
+        }
+        for line in read(&path).lines().filter(|line| !line.starts_with("released_id = ")) {
+            let names_absent_page = page.find_iter(line).any(|page| !root.join(page.as_str()).exists());
+            if names_absent_page || citation.is_match(line) {
+                found.push(format!("{}: {line}", path.display()));
+            }
+        }
+    }
+    assert!(found.is_empty(), "state the rule, or name an existing page of docs/:\n{}", found.join("\n"));
+}
+
+#[test]
+fn relative_links_resolve() {
+    let link = Regex::new(r"\]\(([^):#]*)(?:#([^)]+))?\)").expect("the pattern is valid");
+    let mut broken = Vec::new();
+    for page in files(Path::new(ROOT), &["md"]) {
+        for link in link.captures_iter(&read(&page)) {
+            let target = if link[1].is_empty() { page.clone() } else { page.with_file_name(&link[1]) };
+            if !target.exists()
+                || link.get(2).is_some_and(|anchor| !has_anchor(&read(&target), anchor.as_str()))
+            {
+                broken.push(format!("{}: {}", page.display(), &link[0]));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+#[test]
+fn the_readme_links_every_page() {
+    let root = Path::new(ROOT);
+    let readme = read(&root.join("README.md"));
+    for page in files(&root.join("docs"), &["md"]) {
+        let page = page.strip_prefix(root).expect("the page is in the repository").display();
+        assert!(readme.contains(&format!("]({page}")), "README.md does not link {page}");
+    }
+}
+
+#[test]
+fn released_ids_of_behaviours_still_work() {
+    let name = "streams/lost-mail-blocks-custody";
+    for word in [name, "B-R11", "b-r11"] {
+        assert_exit(&groundhog(&["explain", word]), 0, name);
+    }
+    let listed = json(&groundhog(&["list", "behaviours", "--json"]));
+    assert_eq!(listed["behaviours"][0]["name"], "B-R11");
+    assert_eq!(listed["behaviours"][0]["alias"], name);
+}
+
+#[test]
+fn explain_gives_the_default_of_each_protection() {
+    let explained = assert_exit(&groundhog(&["explain", "load.messages"]), 0, "default 4\n");
+    assert!(explained.contains("default 50\n"), "{explained}");
+}
