@@ -1,34 +1,34 @@
-//! What a filter is asked about.
+//! The input of a filter.
 
-/// One arrival of one message. A copy that arrives later has the same position, number, epoch and nonce.
+/// One arrival of a message. A duplicate has the same position, number, epoch, timestamp and nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Item {
-    /// Which message of its epoch it is. The same as `number`, but it never wraps.
+    /// The message's index in its epoch. Equal to `number`, except that it never wraps.
     pub position: u64,
-    /// The number that the message carries on the wire.
+    /// The sequence number on the wire.
     pub number: u64,
-    /// How often the numbers have begun anew, as they do with a new key.
+    /// The number of times that numbering has restarted, as it does with a new key.
     pub epoch: u32,
-    /// When the message was made, in milliseconds. 0 unless the promise names a lifetime.
+    /// The sender's timestamp in milliseconds. 0 unless the promise has a lifetime.
     pub issued_ms: u64,
-    /// What the clock says now, in milliseconds. 0 unless the promise names a lifetime.
+    /// The receiver's clock in milliseconds. 0 unless the promise has a lifetime.
     pub now_ms: u64,
-    /// Whether signature or tag are right. Always true unless the promise names forged items.
+    /// Whether the signature or tag is valid. Always true unless the promise includes forged items.
     pub authentic: bool,
 }
 
 impl Item {
-    /// An authentic item with this number, of epoch 0, without times.
+    /// An authentic item with this number, in epoch 0 and at time 0.
     pub const fn new(number: u64) -> Self {
         Self { position: number, number, epoch: 0, issued_ms: 0, now_ms: 0, authentic: true }
     }
 
-    /// A nonce that looks random: the same for each copy of a message, another for every other message.
+    /// A pseudorandom nonce derived from the position and the epoch. Different senders use the same nonces.
     ///
     /// # Panics
-    /// If `N` is below 8: so short a nonce repeats by chance. Use `number` there.
+    /// If `N` is less than 8, because such short nonces collide. Use `number` instead.
     pub fn nonce<const N: usize>(&self) -> [u8; N] {
-        assert!(N >= 8, "a nonce of {} bytes repeats by chance: use the item's number", N);
+        assert!(N >= 8, "a nonce of {} bytes can collide: use the item's number", N);
         let message = self.position ^ u64::from(self.epoch).rotate_right(16);
         let mut nonce = [0; N];
         for (part, bytes) in (0u64..).zip(nonce.chunks_mut(8)) {
@@ -38,7 +38,7 @@ impl Item {
     }
 }
 
-/// Another 64 bits for each 64 bits, without a visible pattern (the finaliser of `SplitMix64`).
+/// A bijective 64-bit hash (the `SplitMix64` finalizer).
 pub(crate) const fn mixed(value: u64) -> u64 {
     let value = value.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

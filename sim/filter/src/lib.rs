@@ -1,7 +1,7 @@
-//! Tests replay protection of any kind: a sliding window, a log of nonces, a Bloom filter.
+//! Tests a replay filter, such as a sliding window, a nonce cache or a Bloom filter.
 //!
-//! A [`Promise`] says what a filter does, [`check`] offers it thousands of sequences, and panics with the shortest one that
-//! breaks the promise. Call it in a `#[test]`.
+//! Describe the filter's guarantees as a [`Promise`] and call [`check`] in a `#[test]`. It runs hundreds of sequences,
+//! and panics with a minimal one if the filter violates the promise.
 //!
 //! ```
 //! use groundhog_filter::{check, Item, Promise};
@@ -13,20 +13,20 @@
 //! });
 //! ```
 //!
-//! Promise: a right filter is never blamed. The same filter gets the same sequences each time: nothing here reads a clock to
-//! decide an answer, or draws from the system.
+//! The sequences come from fixed seeds. Real time is used only to skip long jumps if the filter is slow to process them.
 
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
 
-mod courses;
 mod item;
 mod promise;
 mod reference;
 mod run;
+mod sequences;
 mod shared;
-mod shortest;
+mod shrink;
 mod text;
+mod untested;
 mod verdict;
 
 pub use item::Item;
@@ -35,12 +35,12 @@ pub use promise::Kept::{self, All, Highest};
 pub use promise::Promise;
 pub use shared::check_shared;
 
-/// What decides whether an item is accepted: a replay window, a log of nonces. A closure is one, too.
+/// The replay protection under test. Any `FnMut(&Item) -> bool` implements it.
 ///
 /// ```
 /// use groundhog_filter::{check, All, Filter, Item, Promise};
 ///
-/// /// Accepts only what is higher than all before, and writes the highest number down.
+/// /// Accepts only increasing numbers and persists the highest.
 /// struct Counter { next: u64, disk: u64 }
 ///
 /// impl Filter for Counter {
@@ -61,12 +61,21 @@ pub use shared::check_shared;
 /// check(Promise::window(1).restart_keeps(All), || Counter { next: 0, disk: 0 });
 /// ```
 pub trait Filter {
-    /// Decides on one arrival. An accepted item is remembered.
+    /// Returns whether the item is accepted, and remembers it if so.
     fn accepts(&mut self, item: &Item) -> bool;
 
-    /// Forgets what a restart of the process forgets, and loads what was saved.
+    /// Like [`accepts`](Self::accepts), with the sender's index. Implement this to use [`Promise::senders`].
+    fn accepts_from(&mut self, sender: u32, item: &Item) -> bool {
+        assert!(
+            sender == 0,
+            "the promise has several senders: use with_sender or implement Filter::accepts_from"
+        );
+        self.accepts(item)
+    }
+
+    /// Simulates a process restart: discards volatile state and reloads what was saved.
     fn restart(&mut self) {
-        panic!("the promise names a restart: implement Filter::restart")
+        panic!("the promise includes restarts: implement Filter::restart")
     }
 }
 
@@ -76,12 +85,39 @@ impl<F: FnMut(&Item) -> bool> Filter for F {
     }
 }
 
-/// Checks that filters keep a promise. `make` makes a new one for each sequence of items.
+/// Wraps a closure that also takes the sender's index as a [`Filter`].
 ///
-/// It prints what was checked and what was not, which `cargo test -- --nocapture` shows.
+/// ```
+/// use groundhog_filter::{check, with_sender, Promise};
+/// use std::collections::BTreeSet;
+///
+/// check(Promise::window(8).senders(3), || {
+///     let mut seen = BTreeSet::new();
+///     with_sender(move |sender, item| seen.insert((sender, item.number)))
+/// });
+/// ```
+pub fn with_sender(accepts: impl FnMut(u32, &Item) -> bool) -> impl Filter {
+    WithSender(accepts)
+}
+
+struct WithSender<F>(F);
+
+impl<F: FnMut(u32, &Item) -> bool> Filter for WithSender<F> {
+    fn accepts(&mut self, item: &Item) -> bool {
+        self.accepts_from(0, item)
+    }
+
+    fn accepts_from(&mut self, sender: u32, item: &Item) -> bool {
+        (self.0)(sender, item)
+    }
+}
+
+/// Checks a filter against a promise. `make` creates a fresh filter for each sequence.
+///
+/// On success it prints what was not tested; `cargo test -- --nocapture` shows that line.
 ///
 /// # Panics
-/// With the shortest sequence that breaks the promise, or if the promise contradicts itself.
+/// With a minimal sequence if the filter violates the promise, or if the promise is contradictory.
 #[track_caller]
 pub fn check<'f, F: Filter + 'f>(promise: Promise, make: impl Fn() -> F) {
     promise.assert_sound();

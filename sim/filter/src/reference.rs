@@ -1,6 +1,6 @@
-//! What a promise requires of the next answer, given the answers so far.
+//! The reference model, which derives the required answer from the promise and the history.
 //!
-//! Promise: where two right filters may differ, either answer is right. Nothing is offered that the promise excludes.
+//! If correct filters can differ, it allows either answer.
 
 use crate::item::mixed;
 use crate::promise::{Full, Kept, Lifetime, Memory, Promise};
@@ -11,41 +11,49 @@ use std::collections::VecDeque;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Expected {
     Accepted,
-    Refused(Because),
+    Refused(Reason),
     Either,
 }
 
 /// Why an item must be refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Because {
-    Copy,
+pub(crate) enum Reason {
+    Duplicate,
     Expired,
     Forged,
 }
 
-/// All that was offered to one filter.
+/// The history of one filter.
 pub(crate) struct Reference<'a> {
     promise: &'a Promise,
     items: Items,
-    /// The last offer of each item, in order.
+    /// Marks the latest offer of each item.
     latest: Counted,
     offers: usize,
-    /// When each item was accepted that may still take room.
-    held: VecDeque<u64>,
+    /// The offer that stored or renewed each item that may still occupy the log, and its time.
+    held: VecDeque<(usize, u64)>,
+    senders: Vec<Sender>,
+}
+
+/// The progress of one sender.
+#[derive(Clone, Copy, Default)]
+struct Sender {
     epoch: u32,
     /// The first and the highest accepted position of the epoch.
     accepted: Option<(u64, u64)>,
-    /// Up to here a restart may have made the filter refuse what is new.
+    /// A restart allows new items up to this position to be refused.
     skipped: Option<u64>,
 }
 
-/// When an item was last offered and last accepted, counted in offers from 1 on; 0 is never.
+/// The latest offer and acceptance of an item. Offers are numbered from 1, and 0 means never.
 #[derive(Clone, Copy, Default)]
 struct Offered {
-    epoch: u32,
-    position: u64,
+    /// The sender, the epoch and the position.
+    key: (u32, u32, u64),
     last: usize,
     accepted: usize,
+    /// With renewal, duplicates must be refused before this time.
+    renewed_until_ms: u64,
 }
 
 impl<'a> Reference<'a> {
@@ -56,126 +64,147 @@ impl<'a> Reference<'a> {
             latest: Counted(vec![0; offers + 1]),
             offers: 0,
             held: VecDeque::new(),
-            epoch: 0,
-            accepted: None,
-            skipped: None,
+            senders: vec![Sender::default(); promise.senders as usize],
         }
     }
 
-    /// Whether a sender, a network and an attacker may bring this item now.
-    pub(crate) fn may_come(&self, item: &Item) -> bool {
-        let highest = match self.accepted {
-            _ if item.epoch < self.epoch => return true,
-            _ if item.epoch > self.epoch + 1 => return false,
-            Some((_, highest)) if item.epoch == self.epoch => highest,
+    /// Whether the promise allows this item to arrive now.
+    pub(crate) fn may_arrive(&self, sender: u32, item: &Item) -> bool {
+        if item.issued_ms > item.now_ms + self.promise.future_ms {
+            return false;
+        }
+        let state = self.senders[sender as usize];
+        let highest = match state.accepted {
+            _ if item.epoch < state.epoch => return true,
+            _ if item.epoch > state.epoch + 1 => return false,
+            Some((_, highest)) if item.epoch == state.epoch => highest,
             _ => return self.promise.may_begin(item.position),
         };
         item.position.saturating_sub(highest) <= self.promise.longest_jump()
             && highest.saturating_sub(item.position) <= self.promise.longest_age()
     }
 
-    pub(crate) fn expected(&mut self, item: &Item) -> Expected {
+    pub(crate) fn expected(&mut self, sender: u32, item: &Item) -> Expected {
         if !item.authentic {
-            return Expected::Refused(Because::Forged);
+            return Expected::Refused(Reason::Forged);
         }
+        let Offered { last, accepted, renewed_until_ms, .. } = *self.items.of(sender, item);
         if let Some(Lifetime { ms, .. }) = self.promise.lifetime {
-            let age_ms = item.now_ms - item.issued_ms;
+            let age_ms = item.now_ms.saturating_sub(item.issued_ms);
             if age_ms > ms && self.promise.refuses_expired {
-                return Expected::Refused(Because::Expired);
+                return Expected::Refused(Reason::Expired);
             }
-            if age_ms >= ms {
+            if age_ms >= ms && item.now_ms >= renewed_until_ms {
                 return Expected::Either;
             }
         }
-        let Offered { last, accepted, .. } = *self.items.of(item);
         if accepted > 0 {
             return match self.promise.memory {
                 Memory::Capacity(n, Full::Forgets) if self.others_since(accepted, last) >= n => {
                     Expected::Either
                 }
-                _ => Expected::Refused(Because::Copy),
+                _ => Expected::Refused(Reason::Duplicate),
             };
         }
-        if self.may_refuse_new(item) {
+        if self.may_refuse_new(sender, item) {
             Expected::Either
         } else {
             Expected::Accepted
         }
     }
 
-    /// How many different other items were offered since an item was accepted.
+    /// The number of other distinct items offered since an item was accepted.
     fn others_since(&self, accepted: usize, last: usize) -> u64 {
         let offered = self.latest.up_to(self.offers) - self.latest.up_to(accepted);
         u64::try_from(offered).expect("later sums are larger") - u64::from(last > accepted)
     }
 
-    fn may_refuse_new(&mut self, item: &Item) -> bool {
-        if self.promise.may_refuse_one_in.is_some() || item.epoch < self.epoch {
+    fn may_refuse_new(&mut self, sender: u32, item: &Item) -> bool {
+        let state = self.senders[sender as usize];
+        let future_ms = self.promise.future_ms;
+        let is_at_future_limit = future_ms > 0 && item.issued_ms == item.now_ms + future_ms;
+        if is_at_future_limit || self.promise.may_refuse_one_in.is_some() || item.epoch < state.epoch {
             return true;
         }
         let room = match self.promise.memory {
             Memory::Capacity(n, Full::Refuses) => {
-                let lifetime_ms = self.promise.lifetime.map_or(u64::MAX, |lifetime| lifetime.ms);
-                while matches!(self.held.front(), Some(since) if item.now_ms - since > lifetime_ms) {
+                let retention_ms = self.promise.lifetime.map_or(u64::MAX, |lifetime| lifetime.ms + future_ms);
+                while matches!(self.held.front(), Some((_, since)) if item.now_ms - since > retention_ms) {
                     self.held.pop_front();
                 }
                 (self.held.len() as u64) < n
             }
             _ => true,
         };
-        if item.epoch > self.epoch {
+        if item.epoch > state.epoch {
             return !room;
         }
-        let in_window = match (self.promise.memory, self.accepted) {
+        let in_window = match (self.promise.memory, state.accepted) {
             (Memory::Window(n), Some((first, highest))) => {
-                item.position >= first && highest.saturating_sub(item.position) < n
+                (self.promise.starts_empty || item.position >= first)
+                    && highest.saturating_sub(item.position) < n
             }
             _ => true,
         };
-        !room || !in_window || matches!(self.skipped, Some(skipped) if item.position <= skipped)
+        !room || !in_window || matches!(state.skipped, Some(skipped) if item.position <= skipped)
     }
 
-    /// Takes note of an offer and its answer.
-    pub(crate) fn note(&mut self, item: &Item, accepted: bool) {
+    /// Records an offer and its answer.
+    pub(crate) fn note(&mut self, sender: u32, item: &Item, accepted: bool) {
         if !item.authentic {
             return;
         }
         self.offers += 1;
         let now = self.offers;
-        let offered = self.items.of(item);
+        let offered = self.items.of(sender, item);
         if matches!(self.promise.memory, Memory::Capacity(_, Full::Forgets)) {
             if offered.last > 0 {
                 self.latest.change(offered.last, -1);
             }
             self.latest.change(now, 1);
         }
-        offered.last = now;
+        let previous = std::mem::replace(&mut offered.last, now);
+        match self.promise.lifetime {
+            Some(Lifetime { ms, .. }) if self.promise.renews => {
+                if accepted || item.now_ms < offered.renewed_until_ms {
+                    offered.renewed_until_ms = item.now_ms + ms;
+                }
+                // The filter may also have renewed an entry that it was free to drop.
+                let held = self.held.binary_search_by_key(&previous, |(offer, _)| *offer);
+                let was_held = held.ok().and_then(|index| self.held.remove(index)).is_some();
+                if accepted || was_held {
+                    self.held.push_back((now, item.now_ms));
+                }
+            }
+            _ if accepted => self.held.push_back((now, item.now_ms)),
+            _ => {}
+        }
         if !accepted {
             return;
         }
         offered.accepted = now;
-        self.held.push_back(item.now_ms);
-        if item.epoch > self.epoch {
-            self.epoch = item.epoch;
-            self.accepted = None;
-            self.skipped = None;
+        let state = &mut self.senders[sender as usize];
+        if item.epoch > state.epoch {
+            *state = Sender { epoch: item.epoch, ..Sender::default() };
         }
-        if item.epoch == self.epoch {
-            let (first, highest) = self.accepted.unwrap_or((item.position, item.position));
-            self.accepted = Some((first, highest.max(item.position)));
+        if item.epoch == state.epoch {
+            let (first, highest) = state.accepted.unwrap_or((item.position, item.position));
+            state.accepted = Some((first, highest.max(item.position)));
         }
     }
 
-    /// Takes note of a restart.
+    /// Records a restart.
     pub(crate) fn restart(&mut self) {
         if let Some(Kept::Highest { skips }) = self.promise.restart_keeps {
-            let highest = self.accepted.map_or(self.promise.first, |(_, highest)| highest);
-            self.skipped = Some(self.skipped.unwrap_or(0).max(highest).saturating_add(skips));
+            for state in &mut self.senders {
+                let highest = state.accepted.map_or(self.promise.first, |(_, highest)| highest);
+                state.skipped = Some(state.skipped.unwrap_or(0).max(highest).saturating_add(skips));
+            }
         }
     }
 }
 
-/// A hash table with open addressing: in a build without optimisation, as tests are, it is ten times as fast as a map.
+/// An open-addressing hash table. The standard maps are much slower in unoptimized test builds.
 struct Items(Vec<Offered>);
 
 impl Items {
@@ -183,37 +212,36 @@ impl Items {
         Self(vec![Offered::default(); (offers * 2 + 1).next_power_of_two()])
     }
 
-    /// Where this item stands, or can.
-    fn of(&mut self, item: &Item) -> &mut Offered {
+    /// Finds or inserts the entry of an item.
+    fn of(&mut self, sender: u32, item: &Item) -> &mut Offered {
         let last = self.0.len() - 1;
-        let mut place = mixed(item.position ^ u64::from(item.epoch).rotate_right(16)) as usize & last;
-        while self.0[place].last > 0
-            && (self.0[place].epoch, self.0[place].position) != (item.epoch, item.position)
-        {
-            place = (place + 1) & last;
+        let key = (sender, item.epoch, item.position);
+        let mut index =
+            mixed(item.position ^ (u64::from(item.epoch) << 48) ^ (u64::from(sender) << 36)) as usize & last;
+        while self.0[index].last > 0 && self.0[index].key != key {
+            index = (index + 1) & last;
         }
-        self.0[place].epoch = item.epoch;
-        self.0[place].position = item.position;
-        &mut self.0[place]
+        self.0[index].key = key;
+        &mut self.0[index]
     }
 }
 
-/// Counts at places from 1 on, and their sums from the first (a Fenwick tree).
+/// A Fenwick tree of counts, indexed from 1.
 struct Counted(Vec<i32>);
 
 impl Counted {
-    fn change(&mut self, mut place: usize, by: i32) {
-        while place < self.0.len() {
-            self.0[place] += by;
-            place += place & place.wrapping_neg();
+    fn change(&mut self, mut index: usize, by: i32) {
+        while index < self.0.len() {
+            self.0[index] += by;
+            index += index & index.wrapping_neg();
         }
     }
 
-    fn up_to(&self, mut place: usize) -> i32 {
+    fn up_to(&self, mut index: usize) -> i32 {
         let mut sum = 0;
-        while place > 0 {
-            sum += self.0[place];
-            place &= place - 1;
+        while index > 0 {
+            sum += self.0[index];
+            index &= index - 1;
         }
         sum
     }

@@ -1,23 +1,24 @@
-//! One sequence of offers to one new filter.
+//! Runs one sequence against a fresh filter.
 
 use crate::promise::Promise;
-use crate::reference::{Because, Expected, Reference};
+use crate::reference::{Expected, Reason, Reference};
 use crate::{Filter, Item};
 use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
-/// Makes a new filter for each sequence.
+/// Creates a fresh filter for each sequence.
 pub(crate) type Make<'m, 'f> = dyn Fn() -> Box<dyn Filter + 'f> + 'm;
 
 /// One step of a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    Offer(Item),
+    /// A sender and its item.
+    Offer(u32, Item),
     Restart,
 }
 
-/// A wrong answer: all steps up to it, with the answer that each should give.
+/// A wrong answer and the steps that led to it, each with its expected answer.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub steps: Vec<(Step, Expected)>,
@@ -27,28 +28,35 @@ pub(crate) struct Failure {
 /// What was wrong with the last answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Wrong {
-    Accepted(Because),
+    Accepted(Reason),
     RefusedNew,
     Panicked(String),
 }
 
 impl Wrong {
-    /// Whether both are one mistake: a panic may say something else for other numbers.
+    /// Whether two failures are of the same kind. Panic messages are ignored because they may contain numbers.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         self == other || matches!((self, other), (Self::Panicked(_), Self::Panicked(_)))
     }
 }
 
-/// Offers the steps to a new filter until an answer is wrong, and leaves out what the promise excludes.
-pub(crate) fn run(promise: &Promise, make: &Make<'_, '_>, steps: &[Step]) -> Result<(), Failure> {
+/// Runs the steps until an answer is wrong, skipping items that the promise excludes. Returns the steps that ran.
+pub(crate) fn run(
+    promise: &Promise,
+    make: &Make<'_, '_>,
+    steps: &[Step],
+) -> Result<Vec<(Step, Expected)>, Failure> {
     let mut done = Vec::with_capacity(steps.len());
     let ended = panic::catch_unwind(AssertUnwindSafe(|| first_wrong(promise, make, steps, &mut done)));
     let wrong = ended.unwrap_or_else(|panic| {
         let text =
             panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
-        Some(Wrong::Panicked(text.unwrap_or("without a text").to_owned()))
+        Some(Wrong::Panicked(text.unwrap_or("no message").to_owned()))
     });
-    wrong.map_or(Ok(()), |wrong| Err(Failure { steps: done, wrong }))
+    match wrong {
+        Some(wrong) => Err(Failure { steps: done, wrong }),
+        None => Ok(done),
+    }
 }
 
 fn first_wrong(
@@ -61,17 +69,17 @@ fn first_wrong(
     let mut filter = make();
     for step in steps {
         match step {
-            Step::Offer(item) if reference.may_come(item) => {
-                let expected = reference.expected(item);
+            Step::Offer(sender, item) if reference.may_arrive(*sender, item) => {
+                let expected = reference.expected(*sender, item);
                 done.push((*step, expected));
-                let accepted = filter.accepts(item);
+                let accepted = filter.accepts_from(*sender, item);
                 match expected {
                     Expected::Accepted if !accepted => return Some(Wrong::RefusedNew),
                     Expected::Refused(because) if accepted => return Some(Wrong::Accepted(because)),
-                    _ => reference.note(item, accepted),
+                    _ => reference.note(*sender, item, accepted),
                 }
             }
-            Step::Offer(_) => {}
+            Step::Offer(..) => {}
             Step::Restart => {
                 done.push((*step, Expected::Either));
                 filter.restart();
@@ -84,7 +92,7 @@ fn first_wrong(
 
 thread_local!(static QUIET: Cell<bool> = const { Cell::new(false) });
 
-/// Does work in which a filter may panic hundreds of times, which nobody wants to read.
+/// Suppresses panic messages on this thread, because shrinking may trigger hundreds of them.
 pub(crate) fn quietly<T>(work: impl FnOnce() -> T) -> T {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

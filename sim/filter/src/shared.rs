@@ -1,4 +1,4 @@
-//! Filters that several threads ask at once.
+//! Tests filters that several threads share.
 
 use crate::promise::{Full, Memory};
 use crate::{Item, Promise};
@@ -7,25 +7,25 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How many items are offered, by two threads each, unless the time is over first.
+/// The number of items to offer, unless the time limit is reached first.
 const ITEMS: u64 = 20_000;
 const LONGEST: Duration = Duration::from_millis(500);
-/// How many of them one filter gets.
+/// The number of items per filter instance.
 const AT_ONCE: u64 = 500;
 
 /// Checks that no item is accepted twice when two threads offer it at once.
 ///
-/// Threads meet by chance, so this finds a race often, not always, and how often it counts one is not repeatable. For all
-/// else that a filter promises, use [`check`](crate::check).
+/// The result depends on thread scheduling, so a race can be missed. Use [`check`](crate::check) for the rest of the
+/// promise.
 ///
 /// # Panics
-/// If an item was accepted twice. It says how many were.
+/// If any item was accepted twice.
 #[track_caller]
 pub fn check_shared<F: Fn(&Item) -> bool + Sync>(promise: Promise, make: impl Fn() -> F) {
     promise.assert_sound();
     let room = match promise.memory {
         Memory::Capacity(1, Full::Forgets) => {
-            panic!("a log that forgets all but one item accepts copies by right")
+            panic!("check_shared needs a capacity of at least 2: a log of one item may accept duplicates")
         }
         Memory::Capacity(n, Full::Refuses) => n.clamp(2, AT_ONCE),
         _ => AT_ONCE,
@@ -40,13 +40,12 @@ pub fn check_shared<F: Fn(&Item) -> bool + Sync>(promise: Promise, make: impl Fn
     assert!(
         twice == 0,
         "accepted twice: {twice} of {offered} items that two threads offered at once\n\n\
-         This number is another one each time: the threads meet by chance. Any above 0 is a race."
+         The count depends on thread scheduling. Any count above 0 indicates a race."
     );
     println!("none of {offered} items was accepted twice when two threads offered it at once");
 }
 
-/// Two threads go through the items in pairs, one in order and one against it: so they offer the same item at once, or two
-/// that lie side by side.
+/// Two threads offer each pair of items in opposite orders, so they race on the same item or on adjacent ones.
 fn accepted_twice<F: Fn(&Item) -> bool + Sync>(filter: &F, items: &[Item]) -> usize {
     let arrived = AtomicUsize::new(0);
     let offer = |swaps: bool| {
@@ -64,7 +63,7 @@ fn accepted_twice<F: Fn(&Item) -> bool + Sync>(filter: &F, items: &[Item]) -> us
             }
             accepted
         }));
-        // The other thread must not wait for one that is gone.
+        // Release the other thread, which would otherwise wait forever.
         offered.unwrap_or_else(|panic| {
             arrived.store(usize::MAX / 2, Ordering::SeqCst);
             resume_unwind(panic)

@@ -1,57 +1,52 @@
-//! Whether filters keep a promise, and what was not tested.
+//! Runs all checks and formats the result.
 
-use crate::courses::{courses, MOST_FILLED};
 use crate::promise::{Full, Memory, Promise};
 use crate::run::{quietly, run, Make, Step};
-use crate::shortest::shortest;
+use crate::sequences::sequences;
+use crate::shrink::shrink;
 use crate::text::text;
+use crate::untested::untested;
+use crate::Item;
 use std::time::{Duration, Instant};
 
-/// What was checked, or how the promise is broken.
+/// Returns a summary of the passed check, or a description of the violation.
 pub(crate) fn verdict(promise: &Promise, make: &Make<'_, '_>) -> Result<String, String> {
     let jump = quick_jump(promise, make);
     let offered = if jump < promise.longest_jump() { promise.ahead(jump) } else { *promise };
-    let (mut sequences, mut offers) = (0, 0);
-    for steps in courses(&offered) {
-        run(&offered, make, &steps).map_err(|failure| {
+    let mut count = 0;
+    let mut offers = 0;
+    let mut highest = promise.first;
+    for steps in sequences(&offered) {
+        let done = run(&offered, make, &steps).map_err(|failure| {
             quietly(|| {
-                let (failure, times) = shortest(&offered, make, failure);
+                let (failure, times) = shrink(&offered, make, failure);
                 text(promise, &failure, times)
             })
         })?;
-        sequences += 1;
-        offers += steps.len();
+        count += 1;
+        for (step, _) in done {
+            if let Step::Offer(_, Item { position, authentic, .. }) = step {
+                offers += 1;
+                if authentic {
+                    highest = highest.max(position);
+                }
+            }
+        }
     }
     let refused = refused(promise, make)?;
-    let mut untested = unnamed(promise);
-    if jump < promise.longest_jump() {
-        untested.push(format!("jumps above {jump}, which this filter takes long to answer"));
-    }
-    let untested = if untested.is_empty() { "nothing".to_owned() } else { untested.join(", ") };
-    Ok(format!("kept in {sequences} sequences of {offers} items{refused}; not tested: {untested}"))
+    let untested = untested(promise, highest, jump).join(", ");
+    Ok(format!("passed {count} sequences ({offers} items){refused}; not tested: {untested}"))
 }
 
-/// What the promise says nothing about.
-fn unnamed(promise: &Promise) -> Vec<String> {
-    let too_large = matches!(promise.memory, Memory::Capacity(n, _) if n > MOST_FILLED);
-    let unnamed = [
-        (too_large, "a full log"),
-        (promise.lifetime.is_none(), "time"),
-        (promise.restart_keeps.is_none(), "restarts"),
-        (!promise.epochs, "epochs"),
-        (!promise.forged, "forged items"),
-    ];
-    unnamed.iter().filter(|(is_unnamed, _)| *is_unnamed).map(|(_, what)| (*what).to_owned()).collect()
-}
-
-/// The longest jump to test: a filter that visits each number on its way would never come to the end of a long one.
+/// The longest jump to test. A filter that iterates over skipped numbers would never finish a very long one.
 fn quick_jump(promise: &Promise, make: &Make<'_, '_>) -> u64 {
     const ALWAYS_TESTED: u64 = 1 << 17;
     let took = |jump: u64| {
-        let steps = [promise.first, promise.first + jump].map(|position| Step::Offer(promise.item(position)));
+        let steps =
+            [promise.first, promise.first + jump].map(|position| Step::Offer(0, promise.item(position)));
         let took = |_| {
             let begin = Instant::now();
-            run(promise, make, &steps).ok().map(|()| begin.elapsed())
+            run(promise, make, &steps).ok().map(|_| begin.elapsed())
         };
         (0..3).map(took).min().flatten()
     };
@@ -68,15 +63,15 @@ fn quick_jump(promise: &Promise, make: &Make<'_, '_>) -> u64 {
     promise.longest_jump()
 }
 
-/// Counts how many new items are refused by chance, and says so.
+/// Measures the rate at which new items are refused, if the promise allows any.
 fn refused(promise: &Promise, make: &Make<'_, '_>) -> Result<String, String> {
-    const MOST_COUNTED: u64 = 100_000;
+    const MAX_COUNTED: u64 = 100_000;
     let k = match promise.may_refuse_one_in {
         Some(k) => k,
         None => return Ok(String::new()),
     };
     let room = match promise.memory {
-        Memory::Capacity(n, Full::Refuses) => n.min(MOST_COUNTED),
+        Memory::Capacity(n, Full::Refuses) => n.min(MAX_COUNTED),
         _ => 10 * k,
     };
     let (mut offered, mut refused) = (0, 0);
@@ -84,11 +79,11 @@ fn refused(promise: &Promise, make: &Make<'_, '_>) -> Result<String, String> {
         let mut filter = make();
         for _ in 0..room {
             let item = promise.item(promise.first + offered);
-            refused += u64::from(!filter.accepts(&item));
+            refused += u64::from(!filter.accepts_from(0, &item));
             offered += 1;
         }
     }
-    let counts = format!("refused {refused} of {offered} new items, where one in {k} is promised");
+    let counts = format!("refused {refused} of {offered} new items, and the promise allows one in {k}");
     if refused * k > offered * 4 {
         Err(counts)
     } else {

@@ -1,6 +1,7 @@
-//! Filters as people write them, and each with the mistakes that people make.
+//! Tests with common filter designs and their typical bugs.
 
 mod filters;
+mod guarantees;
 mod messages;
 mod right;
 mod shared;
@@ -9,7 +10,7 @@ mod wrong;
 use groundhog_filter::{check, Filter, Promise};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
-/// What this panics with.
+/// The panic message of `work`.
 fn complaint(work: impl FnOnce()) -> String {
     let panic = catch_unwind(AssertUnwindSafe(work)).expect_err("nothing was found");
     panic
@@ -17,7 +18,7 @@ fn complaint(work: impl FnOnce()) -> String {
         .map_or_else(|panic| panic.downcast::<&str>().unwrap().to_string(), |text| *text)
 }
 
-/// The sentence that `check` says against these filters, with the shortest sequence.
+/// The first line of the failure that `check` reports.
 fn sentence<F: Filter>(promise: Promise, make: impl Fn() -> F) -> String {
     complaint(|| check(promise, make)).lines().next().expect("a text has a first line").to_owned()
 }

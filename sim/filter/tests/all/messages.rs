@@ -9,11 +9,11 @@ use std::cell::Cell;
 fn a_failure_is_one_sentence_and_the_calls_that_show_it() {
     let text =
         complaint(|| check(Promise::window(64).forged(), || Mask::new(Bug::MarksBeforeAuthentication)));
-    let expected = "refused though new: forged 64, 0
+    let expected = "refused a new item: forged 64, 0
 
     let mut filter = make();
     assert!(!filter.accepts(&Item { authentic: false, ..Item::new(64) }));
-    assert!(filter.accepts(&Item::new(0))); // it says false
+    assert!(filter.accepts(&Item::new(0))); // returned false
 ";
     assert!(text.starts_with(expected), "{text}");
 }
@@ -26,7 +26,7 @@ fn the_calls_can_be_pasted() {
     let mut filter = make();
     for number in 0..=7 { assert!(filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(number) })); }
     let _either = filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(8) });
-    assert!(!filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(0) })); // it says true
+    assert!(!filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(0) })); // returned true
 ";
     assert!(text.contains(calls), "{text}");
 
@@ -54,7 +54,7 @@ fn a_panic_of_the_filter_is_a_failure() {
         })
     });
     assert!(text.starts_with("panicked: 1\n"), "{text}");
-    assert!(text.contains("// it panics: a number below the highest"), "{text}");
+    assert!(text.contains("// panicked: a number below the highest"), "{text}");
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn a_filter_that_fails_by_chance_is_told_as_such() {
     };
     let text = complaint(|| check(Promise::window(64), make));
     assert!(text.starts_with("accepted twice: 0, 1, 0\n"), "{text}");
-    assert!(text.contains("This fails in 5 of 20 new filters."), "{text}");
+    assert!(text.contains("This fails in 5 of 20 runs."), "{text}");
 }
 
 #[test]
@@ -77,11 +77,8 @@ fn who_refuses_the_first_number_is_told_how_to_promise_it() {
             move |item: &Item| item.number != 0 && ring.accepts(item.number)
         })
     });
-    assert!(text.starts_with("refused though new: 0\n"), "{text}");
-    assert!(
-        text.contains("If no sender uses 0, say which numbers are used: .numbers(FIRST..=LAST)"),
-        "{text}"
-    );
+    assert!(text.starts_with("refused a new item: 0\n"), "{text}");
+    assert!(text.contains("If no sender uses 0, set the valid range with .numbers(FIRST..=LAST)"), "{text}");
 }
 
 #[test]
@@ -93,25 +90,25 @@ fn a_restart_that_is_promised_must_be_written() {
             move |item: &Item| window.accepts(item.number)
         })
     });
-    assert!(text.contains("the promise names a restart: implement Filter::restart"), "{text}");
+    assert!(text.contains("the promise includes restarts: implement Filter::restart"), "{text}");
 }
 
 #[test]
 fn a_promise_that_requires_nothing_or_contradicts_itself_is_refused() {
     let window = Promise::window(64);
     for (promise, says) in [
-        (Promise::window(0), "remembers 0 items"),
-        (Promise::capacity(0, Refuses), "remembers 0 items"),
-        (window.may_refuse_one_in(4), "so a filter that refuses everything would keep this promise"),
-        (window.may_refuse_one_in(1_000_000), "100,000 is the most"),
+        (Promise::window(0), "the size is 0"),
+        (Promise::capacity(0, Refuses), "the size is 0"),
+        (window.may_refuse_one_in(4), "so a filter that refuses everything would pass"),
+        (window.may_refuse_one_in(1_000_000), "the maximum is 100,000"),
         (window.ahead(0), "allows no item"),
         (window.lifetime(0, 1), "a lifetime of 0 ms"),
-        (window.lifetime(1_500, 1_000), "1500 is no multiple of 1000"),
+        (window.lifetime(1_500, 1_000), "1500 is not a multiple of 1000"),
         (window.refuses_expired(), "needs a lifetime"),
         (window.numbers(5..=5), "fewer than two numbers"),
-        (Promise::window(65).numbers(0..=255).wraps(), "a quarter of them is 64"),
-        (window.wraps(), "never used up"),
-        (Promise::capacity(9, Refuses).numbers(0..=255).wraps(), "cannot tell numbers that come again"),
+        (Promise::window(65).numbers(0..=255).wraps(), "the maximum is a quarter of the range, 64"),
+        (window.wraps(), "never wrap in practice"),
+        (Promise::capacity(9, Refuses).numbers(0..=255).wraps(), "cannot distinguish wrapped numbers"),
         (window.ahead(10).restart_keeps(Highest { skips: 10 }), "a restart skips 10 numbers"),
     ] {
         let text = complaint(|| check(promise, || |_: &Item| false));

@@ -32,7 +32,7 @@ fn a_log_that_looks_and_then_writes_accepts_some_twice() {
     });
     assert!(text.starts_with("accepted twice: "), "{text}");
     assert!(text.contains(" items that two threads offered at once"), "{text}");
-    assert!(text.contains("This number is another one each time"), "{text}");
+    assert!(text.contains("The count depends on thread scheduling"), "{text}");
 }
 
 #[test]
@@ -70,5 +70,5 @@ fn a_panic_in_one_thread_ends_both() {
 #[test]
 fn a_log_that_forgets_all_but_one_cannot_be_judged() {
     let text = complaint(|| check_shared(Promise::capacity(1, Forgets), || |_: &Item| true));
-    assert!(text.contains("accepts copies by right"), "{text}");
+    assert!(text.contains("a capacity of at least 2"), "{text}");
 }

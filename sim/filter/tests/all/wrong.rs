@@ -8,16 +8,16 @@ use std::collections::BTreeSet;
 #[test]
 fn masks() {
     for (bug, says) in [
-        (Bug::ShiftsByTheFullWidth, "refused though new: 0, 65, 64"),
+        (Bug::ShiftsByTheFullWidth, "refused a new item: 0, 65, 64"),
         (Bug::EdgeOneTooLow, "accepted twice: 64, 0, 0"),
         (Bug::LosesTheHighest, "accepted twice: 0, 1, 0"),
         (Bug::FollowsLateItems, "accepted twice: 1, 0, 1"),
         (Bug::TakesTooOldForNew, "accepted twice: 64, 0, 0"),
-        (Bug::RefusesAllLateItems, "refused though new: 0, 2, 1"),
-        (Bug::MarksBeforeAuthentication, "refused though new: forged 64, 0"),
-        (Bug::MovesBeforeAuthentication, "refused though new: forged 64, 0"),
-        (Bug::KeepsItsWindowInANewEpoch, "refused though new: 0, 0 of epoch 1"),
-        (Bug::BeginsAnewForAnOldEpoch, "accepted twice: 0, 0 of epoch 1, 0"),
+        (Bug::RefusesAllLateItems, "refused a new item: 0, 2, 1"),
+        (Bug::MarksBeforeAuthentication, "refused a new item: forged 64, 0"),
+        (Bug::MovesBeforeAuthentication, "refused a new item: forged 64, 0"),
+        (Bug::KeepsItsWindowInANewEpoch, "refused a new item: 0, 0 in epoch 1"),
+        (Bug::BeginsAnewForAnOldEpoch, "accepted twice: 0, 0 in epoch 1, 0"),
         (Bug::ForgetsAtRestart, "accepted twice: 0, restart, 0"),
     ] {
         let promise = Promise::window(64).forged().epochs().restart_keeps(All);
@@ -28,11 +28,11 @@ fn masks() {
 #[test]
 fn rings_of_words() {
     for (bug, says) in [
-        (Bug::ClearsOneWordTooFew, "refused though new: 0, 320"),
+        (Bug::ClearsOneWordTooFew, "refused a new item: 0, 320"),
         (Bug::UsesTheWordThatIsCleared, "accepted twice: 1, 320, 1"),
-        (Bug::ClearsTheRemainderOfAJump, "refused though new: 0, 320"),
+        (Bug::ClearsTheRemainderOfAJump, "refused a new item: 0, 320"),
         (Bug::ClearsTheWordItIsIn, "accepted twice: 0, 1, 0"),
-        (Bug::CutsTo32Bits, "refused though new: 0, 4294967296"),
+        (Bug::CutsTo32Bits, "refused a new item: 0, 4294967296"),
     ] {
         let make = || {
             let mut ring = Ring::new(bug, 5);
@@ -45,7 +45,7 @@ fn rings_of_words() {
 #[test]
 fn numbers_that_wrap() {
     for (bug, says) in [
-        (Bug::ComparesWithoutWrap, "refused though new: 16384, 32768, 49152, 0"),
+        (Bug::ComparesWithoutWrap, "refused a new item: 16384, 32768, 49152, 0"),
         (Bug::LosesItsPlaceAtTheWrap, "accepted twice: 16321, 32705, 49089, 65473, 0, 65473"),
     ] {
         let make = || {
@@ -61,7 +61,7 @@ fn numbers_that_wrap() {
 fn saved_counters() {
     for (bug, says) in [
         (Bug::ResumesAtTheSavedNumber, "accepted twice: 0, restart, 0"),
-        (Bug::SkipsTwice, "refused though new: restart, 17"),
+        (Bug::SkipsTwice, "refused a new item: restart, 17"),
     ] {
         let promise = Promise::window(1).restart_keeps(Highest { skips: Saved::EVERY });
         assert_eq!(sentence(promise, || Saved::new(bug)), says, "{bug:?}");
@@ -74,11 +74,11 @@ fn logs_that_refuse_when_full() {
         (Bug::ForgetsWhenFull, "accepted twice: 0..=7, 8, 0"),
         (Bug::ForgetsTheNewest, "accepted twice: 0..=7, 8, 7"),
         (Bug::ClearsAllWhenFull, "accepted twice: 0..=7, 8, 0"),
-        (Bug::FullOneTooEarly, "refused though new: 0..=6, 7"),
-        (Bug::RemembersWhatItRefused, "refused though new: 0..=7, 8 after 2000 ms, 8 after 11000 ms"),
-        (Bug::NeverForgets, "refused though new: 0..=7, 8 after 11000 ms"),
+        (Bug::FullOneTooEarly, "refused a new item: 0..=6, 7"),
+        (Bug::RemembersWhatItRefused, "refused a new item: 0..=7, 8 after 2000 ms, 8 after 11000 ms"),
+        (Bug::NeverForgets, "refused a new item: 0..=7, 8 after 11000 ms"),
         (Bug::ForgetsEarly, "accepted twice: 0, 0 after 9000 ms"),
-        (Bug::TakesExpired, "accepted after its lifetime: 0 after 11000 ms"),
+        (Bug::TakesExpired, "accepted an expired item: 0 after 11000 ms"),
         (Bug::ForgetsAtRestart, "accepted twice: 0, restart, 0"),
     ] {
         let promise =
@@ -105,7 +105,7 @@ fn bloom_filters() {
         let mut bloom = Bloom::new(Bug::TooFewBits, 1_000);
         move |item: &Item| bloom.accepts(item.nonce())
     };
-    let says = "refused 175 of 1000 new items, where one in 50 is promised";
+    let says = "refused 175 of 1000 new items, and the promise allows one in 50";
     assert_eq!(sentence(Promise::capacity(1_000, Refuses).may_refuse_one_in(50), make), says);
 }
 

@@ -1,6 +1,4 @@
-//! The sequences that a filter goes through: by a fixed recipe, and then at random from a fixed seed.
-//!
-//! Promise: the same promise gives the same sequences in the same order, and what is short comes first.
+//! Generates test sequences: systematic ones first, then random ones from fixed seeds.
 
 use crate::item::mixed;
 use crate::promise::{Lifetime, Memory, Promise};
@@ -8,27 +6,85 @@ use crate::run::Step;
 use crate::Item;
 use std::collections::BTreeMap;
 
-/// A log with more room is not filled: that would take longer than a test should.
-pub(crate) const MOST_FILLED: u64 = 4_096;
-/// How far below its window a filter is still asked: a word of its bits, and a little more.
+/// Larger logs are not filled, to keep the check fast.
+pub(crate) const MAX_FILLED: u64 = 4_096;
+/// How far below the window items are offered: slightly more than one bitmap word.
 const BELOW_WINDOW: u64 = 66;
-/// Where this many jumps do not lead, no course begins.
-const MOST_LEADING: u64 = 64;
-const RANDOM_COURSES: u64 = 400;
+/// The most jumps that a sequence may take to reach its starting position.
+const MAX_LEADING: u64 = 64;
+/// A longer range of numbers is sampled.
+const MAX_SCANNED: u64 = 400;
+/// The largest window in which every position is offered.
+pub(crate) const MAX_SCANNED_WINDOW: u64 = MAX_SCANNED - BELOW_WINDOW - 1;
+const RANDOM_SEQUENCES: u64 = 400;
 const RANDOM_STEPS: u64 = 120;
 
 /// All sequences for this promise.
-pub(crate) fn courses(promise: &Promise) -> impl Iterator<Item = Vec<Step>> + '_ {
+pub(crate) fn sequences(promise: &Promise) -> impl Iterator<Item = Vec<Step>> + '_ {
     let fixed = match promise.memory {
         Memory::Window(n) => jumps(promise, n),
         Memory::Capacity(n, _) => fills(promise, n),
     };
-    let fixed = fixed.into_iter().map(move |course| course.steps(promise));
-    fixed.chain((0..RANDOM_COURSES).map(move |seed| random(promise, seed)))
+    let fixed = fixed.into_iter().map(move |pattern| pattern.steps(promise));
+    let single = (0..RANDOM_SEQUENCES).map(move |seed| random(promise, seed, 0));
+    let interleavings = if promise.senders > 1 { RANDOM_SEQUENCES / 2 } else { 0 };
+    let several = (0..interleavings).map(move |seed| interleaved(promise, seed));
+    fixed.chain(single).chain(future_replays(promise)).chain([every_sender(promise)]).chain(several)
 }
 
-/// Positions in the order in which they are offered, and what happens after one of the phases.
-struct Course {
+/// Replays a future-dated item around the end of its lifetime, with and without a restart.
+fn future_replays(promise: &Promise) -> Vec<Vec<Step>> {
+    let Lifetime { ms, unit_ms } = match promise.lifetime {
+        Some(lifetime) if promise.future_ms > 0 => lifetime,
+        _ => return Vec::new(),
+    };
+    let mut sequences = Vec::new();
+    for skew_ms in [unit_ms, promise.future_ms - unit_ms, promise.future_ms] {
+        for age_ms in [ms - unit_ms, ms + unit_ms] {
+            let mut steps = Steps::new(promise);
+            steps.skew_ms = skew_ms;
+            steps.offer_all(&[promise.first]);
+            steps.now_ms += skew_ms + age_ms;
+            // Some filters expire entries only when they insert another.
+            steps.offer_all(&[promise.first + 1, promise.first]);
+            sequences.push(steps.done.clone());
+            if promise.restart_keeps.is_some() {
+                steps.done.insert(1, Step::Restart);
+                sequences.push(steps.done);
+            }
+        }
+    }
+    sequences
+}
+
+/// One item from every sender, then a replay of each. This detects a sender table that evicts or confuses entries.
+fn every_sender(promise: &Promise) -> Vec<Step> {
+    let round = (0..promise.senders).map(|sender| Step::Offer(sender, promise.item(promise.first)));
+    round.clone().chain(round).collect()
+}
+
+/// Merges the random sequences of up to three senders in order of time, breaking ties at random.
+fn interleaved(promise: &Promise, seed: u64) -> Vec<Step> {
+    let first_sender = (mixed(seed) % u64::from(promise.senders)) as u32;
+    let mut merged = Vec::new();
+    for offset in 0..promise.senders.min(3) {
+        let seed = RANDOM_SEQUENCES + 3 * seed + u64::from(offset);
+        let mut now_ms = 0;
+        let mut rank = 0;
+        for step in random(promise, seed, (first_sender + offset) % promise.senders) {
+            if let Step::Offer(_, item) = step {
+                now_ms = item.now_ms;
+            }
+            rank += 1 + mixed(mixed(seed) ^ rank) % 8;
+            merged.push(((now_ms, rank), step));
+        }
+    }
+    merged.sort_by_key(|(order, _)| *order);
+    merged.into_iter().map(|(_, step)| step).collect()
+}
+
+/// Four phases of positions to offer, and an event that follows the phase at index `after`.
+struct Pattern {
     phases: [Vec<u64>; 4],
     between: Between,
     after: usize,
@@ -38,11 +94,11 @@ struct Course {
 enum Between {
     Nothing,
     Restart,
-    /// From the beginning, a forged item of the same number comes before each item, and one far above.
+    /// Each item is preceded by two forgeries, one far ahead and one with the same number.
     Forged,
-    /// All phases again in the next epoch, then the last one of both.
+    /// Repeats all phases in the next epoch, then the last phase in both epochs.
     Epoch,
-    /// After each phase.
+    /// Time passes after each phase.
     Wait(u64),
 }
 
@@ -53,14 +109,14 @@ fn betweens(promise: &Promise) -> Vec<Between> {
     all.extend(promise.epochs.then_some(Between::Epoch));
     if let Some(Lifetime { ms, unit_ms }) = promise.lifetime {
         let part = |parts: u64| ms / parts / unit_ms * unit_ms;
-        // After a third and a little more, a log is still full, and has room again two phases later.
+        // With waits of just over a third, a log stays full for two phases and has room in the last.
         let waits = [unit_ms, part(3) + unit_ms, part(2), ms - unit_ms, ms, ms + unit_ms];
         all.extend(waits.map(Between::Wait));
     }
     all
 }
 
-impl Course {
+impl Pattern {
     fn steps(&self, promise: &Promise) -> Vec<Step> {
         let mut steps = Steps::new(promise);
         steps.forges = self.between == Between::Forged;
@@ -84,10 +140,10 @@ impl Course {
     }
 }
 
-/// The edges of words and of the window, each also one less and one more.
+/// Word and window boundaries, and their neighbours.
 fn edges(n: u64) -> Vec<u64> {
     let of_words = [1, 8, 16, 32, 64, 128, 256, 1 << 16, 1 << 32];
-    // Many windows are a power of two, and promise a little less.
+    // Many windows are a power of two in size but promise slightly less.
     let rounded = n.checked_next_power_of_two().unwrap_or(n);
     let of_window = [n, rounded, n.saturating_add(64), n.saturating_mul(2)];
     let edges = of_words.into_iter().chain(of_window);
@@ -98,9 +154,9 @@ fn edges(n: u64) -> Vec<u64> {
     edges
 }
 
-/// Fill a window with one item, all or every other; jump; offer everything around it, upwards and downwards.
-fn jumps(promise: &Promise, n: u64) -> Vec<Course> {
-    let mut courses = Vec::new();
+/// Fills a window with one, all or alternate items, jumps, and then scans it in both directions.
+fn jumps(promise: &Promise, n: u64) -> Vec<Pattern> {
+    let mut patterns = Vec::new();
     for between in betweens(promise) {
         for (filled, every) in [(1, 1), (n, 1), (n, 2)] {
             for jump in edges(n).into_iter().filter(|jump| *jump <= promise.longest_jump()) {
@@ -115,17 +171,17 @@ fn jumps(promise: &Promise, n: u64) -> Vec<Course> {
                     let orders = if start == promise.first { &orders[..] } else { &orders[..1] };
                     for (after, [one, other]) in orders.iter().enumerate() {
                         let phases = [opening.clone(), vec![top], one.to_vec(), other.to_vec()];
-                        courses.push(Course { phases, between, after });
+                        patterns.push(Pattern { phases, between, after });
                     }
                 }
             }
         }
     }
-    courses
+    patterns
 }
 
-/// Where a course begins that is `length` long and ends with a jump: at the first number, 63 above it, and so that the jump
-/// reaches the last number, or crosses the wrap or the end of 32 bits.
+/// Starting positions for a pattern that spans `length` numbers and ends with a jump: the first number, 63 above it,
+/// and positions from which the jump reaches the last number, wraps, or crosses 2^32.
 fn starts(promise: &Promise, length: u64, jump: u64, between: Between) -> Vec<u64> {
     let mut starts = vec![promise.first, promise.first.saturating_add(63)];
     if between == Between::Nothing {
@@ -135,12 +191,12 @@ fn starts(promise: &Promise, length: u64, jump: u64, between: Between) -> Vec<u6
         starts.extend(beyond(u32::MAX.into()).filter(|_| !promise.wraps));
     }
     starts.retain(|start| {
-        promise.uses(*start) && (start - promise.first) / promise.longest_jump() < MOST_LEADING
+        promise.uses(*start) && (start - promise.first) / promise.longest_jump() < MAX_LEADING
     });
     starts
 }
 
-/// The items by which a sender comes to a position where it cannot begin.
+/// The jumps that take a sender to a position at which it cannot start.
 fn lead(promise: &Promise, start: u64) -> Vec<u64> {
     let jump = promise.longest_jump();
     if promise.may_begin(start) {
@@ -149,10 +205,10 @@ fn lead(promise: &Promise, start: u64) -> Vec<u64> {
     (0..=(start - promise.first) / jump).map(|jumps| promise.first + jumps * jump).collect()
 }
 
-/// All positions from `lowest` to `highest`; of a long way its ends, and the edges of some words between.
+/// All positions from `lowest` to `highest`. A long range is reduced to its ends and some word boundaries.
 fn around(highest: u64, lowest: u64) -> Vec<u64> {
     let length = highest - lowest;
-    if length < 400 {
+    if length < MAX_SCANNED {
         return (lowest..=highest).collect();
     }
     let words = (0..32).map(|part| (lowest + length / 32 * part) / 64 * 64);
@@ -164,11 +220,11 @@ fn around(highest: u64, lowest: u64) -> Vec<u64> {
     positions
 }
 
-/// Fill a log and offer all again, oldest or newest first. A log that is just full then gets as many new items, and all again.
-fn fills(promise: &Promise, n: u64) -> Vec<Course> {
-    let counts = if n > MOST_FILLED { vec![1, MOST_FILLED] } else { vec![1, n - 1, n, n + 1, 2 * n] };
-    let full = n.min(MOST_FILLED);
-    let mut courses = Vec::new();
+/// Fills a log and replays it, oldest or newest first. A full log then receives a second batch and a replay of both.
+fn fills(promise: &Promise, n: u64) -> Vec<Pattern> {
+    let counts = if n > MAX_FILLED { vec![1, MAX_FILLED] } else { vec![1, n - 1, n, n + 1, 2 * n] };
+    let full = n.min(MAX_FILLED);
+    let mut patterns = Vec::new();
     let mut add = |count: u64, more: u64, between: Between| {
         let (first, second) = (promise.first, promise.first + count);
         let [old, new, all] =
@@ -176,16 +232,16 @@ fn fills(promise: &Promise, n: u64) -> Vec<Course> {
         let all = if more > 0 { all } else { Vec::new() };
         let newest_first = |positions: &[u64]| positions.iter().rev().copied().collect();
         let phases = [old.clone(), newest_first(&old), new.clone(), newest_first(&all)];
-        courses.push(Course { phases: [old.clone(), old, new, all], between, after: 0 });
-        courses.push(Course { phases, between, after: 2 });
+        patterns.push(Pattern { phases: [old.clone(), old, new, all], between, after: 0 });
+        patterns.push(Pattern { phases, between, after: 2 });
     };
     counts.into_iter().for_each(|count| add(count, 0, Between::Nothing));
     betweens(promise).into_iter().for_each(|between| add(full, full, between));
-    courses
+    patterns
 }
 
-/// A sequence at random: new items a little above, copies, and what lies around the edges.
-fn random(promise: &Promise, seed: u64) -> Vec<Step> {
+/// A random mix of new items, duplicates and items near boundaries.
+fn random(promise: &Promise, seed: u64, sender: u32) -> Vec<Step> {
     let mut draws = 0;
     let mut below = move |end: u64| {
         draws += 1;
@@ -195,12 +251,17 @@ fn random(promise: &Promise, seed: u64) -> Vec<Step> {
     let (edges, starts) = (edges(n), starts(promise, 64, 0, Between::Nothing));
     let start = *one_of(&starts, &mut below);
     let mut steps = Steps::new(promise);
+    steps.sender = sender;
     steps.offer_all(&lead(promise, start));
     let (mut newest, mut highest, mut offered) = (0, start, vec![(0, start)]);
     for _ in 0..RANDOM_STEPS {
         if let Some(Lifetime { ms, unit_ms }) = promise.lifetime {
             let half = ms / 2 / unit_ms * unit_ms;
             steps.delay_ms = *one_of(&[0, 0, 0, unit_ms, ms - unit_ms, ms, ms + unit_ms], &mut below);
+            if promise.future_ms > 0 {
+                steps.skew_ms =
+                    *one_of(&[0, unit_ms, promise.future_ms - unit_ms, promise.future_ms], &mut below);
+            }
             if below(4) == 0 {
                 steps.now_ms += one_of(&[unit_ms, half, ms - unit_ms, ms], &mut below);
             }
@@ -236,15 +297,18 @@ fn one_of<'v, V>(values: &'v [V], below: &mut impl FnMut(u64) -> u64) -> &'v V {
     &values[usize::try_from(below(values.len() as u64)).expect("below a length")]
 }
 
-/// A sequence that grows: each copy of an item is the same, and time only moves forwards.
+/// Builds a sequence in which duplicates keep their timestamps and time never goes backwards.
 struct Steps<'a> {
     promise: &'a Promise,
     done: Vec<Step>,
+    sender: u32,
     epoch: u32,
     /// Whether forged items come with each item.
     forges: bool,
-    /// How long a new item was on its way.
+    /// The time that a new item spends in flight.
     delay_ms: u64,
+    /// How far the sender's clock is ahead.
+    skew_ms: u64,
     now_ms: u64,
     issued_ms: BTreeMap<(u32, u64), u64>,
 }
@@ -252,10 +316,20 @@ struct Steps<'a> {
 impl<'a> Steps<'a> {
     fn new(promise: &'a Promise) -> Self {
         let (now_ms, issued_ms) = (promise.start_ms(), BTreeMap::new());
-        Self { promise, done: Vec::new(), epoch: 0, forges: false, delay_ms: 0, now_ms, issued_ms }
+        Self {
+            promise,
+            done: Vec::new(),
+            sender: 0,
+            epoch: 0,
+            forges: false,
+            delay_ms: 0,
+            skew_ms: 0,
+            now_ms,
+            issued_ms,
+        }
     }
 
-    /// Offers the items of these positions.
+    /// Offers the items at these positions.
     fn offer_all(&mut self, positions: &[u64]) {
         let (Memory::Window(n) | Memory::Capacity(n, _)) = self.promise.memory;
         for position in positions {
@@ -267,7 +341,7 @@ impl<'a> Steps<'a> {
         }
     }
 
-    /// Offers the item of this position, unless no sender uses it.
+    /// Offers the item at this position if the position is valid.
     fn push(&mut self, position: u64, authentic: bool) {
         if !self.promise.uses(position) {
             return;
@@ -276,8 +350,8 @@ impl<'a> Steps<'a> {
         if self.promise.lifetime.is_some() {
             item.now_ms = self.now_ms;
             let issued_ms = self.issued_ms.entry((self.epoch, position));
-            item.issued_ms = *issued_ms.or_insert(self.now_ms - self.delay_ms);
+            item.issued_ms = *issued_ms.or_insert(self.now_ms + self.skew_ms - self.delay_ms);
         }
-        self.done.push(Step::Offer(item));
+        self.done.push(Step::Offer(self.sender, item));
     }
 }
