@@ -1,6 +1,4 @@
-//! Replay protections as they are published, tested on what they promise: `cargo test`.
-//!
-//! Each test can serve as a template for another library.
+//! Tests the replay filters of three published crates against their documented guarantees.
 
 #![cfg(test)]
 
