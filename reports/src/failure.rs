@@ -51,12 +51,18 @@ impl Exit {
         }
     }
 
+    /// Whether the verdict is `FAILED`, as opposed to passed or inconclusive.
+    pub const fn is_failed(self) -> bool {
+        matches!(self, Self::Broken | Self::NotDeterministic | Self::Slow | Self::Uncovered)
+    }
+
     /// The word on a terminal: green, red or yellow where there are colours.
     pub fn coloured(self, colour: bool) -> String {
-        let (word, code) = match self.verdict() {
-            word @ "PASSED" => (word, 32),
-            word @ "FAILED" => (word, 31),
-            word => (word, 33),
+        let word = self.verdict();
+        let code = match self {
+            Self::Passed => 32,
+            _ if self.is_failed() => 31,
+            _ => 33,
         };
         if colour { format!("\x1b[1;{code}m{word}\x1b[0m") } else { word.to_owned() }
     }

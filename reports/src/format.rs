@@ -4,12 +4,46 @@ pub use groundhog_sim::words::{count, counted};
 
 use groundhog_sim::plan::swarm::{Level, Levels};
 use std::collections::BTreeSet;
+use std::fmt;
 use std::time::Duration;
+
+/// The number `scaled / 10^decimals`, displayed with thousands separators.
+struct FixedPoint {
+    scaled: u128,
+    decimals: usize,
+}
+
+impl FixedPoint {
+    fn without_trailing_zeros(mut self) -> Self {
+        while self.decimals > 0 && self.scaled.is_multiple_of(10) {
+            self.scaled /= 10;
+            self.decimals -= 1;
+        }
+        self
+    }
+}
+
+impl fmt::Display for FixedPoint {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { scaled, decimals } = *self;
+        let scale = 10_u128.pow(decimals as u32);
+        formatter.write_str(&count(u64::try_from(scaled / scale).unwrap_or(u64::MAX)))?;
+        if decimals > 0 {
+            write!(formatter, ".{:0decimals$}", scaled % scale)?;
+        }
+        Ok(())
+    }
+}
 
 /// Three figures and a unit: `412 ns`, `8.21 us`, `1.23 ms`, `48.2 s`.
 pub fn duration(ns: u64) -> String {
+    let (number, unit) = scaled_duration(ns);
+    format!("{number} {unit}")
+}
+
+fn scaled_duration(ns: u64) -> (FixedPoint, &'static str) {
     let (unit_ns, unit) = match ns {
-        0..1_000 => return format!("{ns} ns"),
+        0..1_000 => return (FixedPoint { scaled: ns.into(), decimals: 0 }, "ns"),
         1_000..1_000_000 => (1_000, "us"),
         1_000_000..1_000_000_000 => (1_000_000, "ms"),
         _ => (1_000_000_000_u64, "s"),
@@ -21,9 +55,7 @@ pub fn duration(ns: u64) -> String {
     };
     let scale = 10_u128.pow(decimals as u32);
     let scaled = (u128::from(ns) * scale + u128::from(unit_ns / 2)) / u128::from(unit_ns);
-    let (whole, rest) = (scaled / scale, scaled % scale);
-    let rest = if decimals == 0 { String::new() } else { format!(".{rest:0decimals$}") };
-    format!("{}{rest} {unit}", count(u64::try_from(whole).unwrap_or(u64::MAX)))
+    (FixedPoint { scaled, decimals }, unit)
 }
 
 /// A length of real time, in the same form.
@@ -42,31 +74,35 @@ pub fn simulated(ms: u64) -> String {
     ];
     let (unit_ms, unit) = units.into_iter().find(|(unit_ms, _)| ms >= *unit_ms).unwrap_or((1_000, "seconds"));
     let tenths = u128::from(ms) * 10 / u128::from(unit_ms);
-    format!("{}.{} {unit}", count(u64::try_from(tenths / 10).unwrap_or(u64::MAX)), tenths % 10)
+    format!("{} {unit}", FixedPoint { scaled: tenths, decimals: 1 })
 }
 
 /// The same without decimals that say nothing, for round numbers: `5 ms`, `1.5 s`.
 pub(crate) fn round_duration(ns: u64) -> String {
-    match duration(ns).split_once(' ') {
-        _ if ns == 0 => "0 s".to_owned(),
-        Some((number, unit)) if number.contains('.') => {
-            format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
-        }
-        _ => duration(ns),
+    if ns == 0 {
+        return "0 s".to_owned();
     }
+    let (number, unit) = scaled_duration(ns);
+    format!("{} {unit}", number.without_trailing_zeros())
 }
 
-/// A number with four significant digits, or all of its integer digits: `0.0125`, `5.55`, `90,050`.
+/// Formats a measured value with three significant digits.
+pub fn measurement(value: f64) -> String {
+    significant(value, 3)
+}
+
+/// Formats a setting or an axis tick. Four significant digits distinguish the neighbouring trials of a search.
 pub(crate) fn decimal(value: f64) -> String {
-    let decimals = (3.0 - value.abs().log10().floor()).clamp(0.0, 9.0) as usize;
-    let digits = format!("{:.decimals$}", value.abs());
-    let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
-    let whole = whole.parse().map_or_else(|_| whole.to_owned(), count);
-    let sign = if value < 0.0 { "-" } else { "" };
-    match fraction.trim_end_matches('0') {
-        "" => format!("{sign}{whole}"),
-        fraction => format!("{sign}{whole}.{fraction}"),
-    }
+    significant(value, 4)
+}
+
+/// Rounds to `digits` significant digits, but keeps every integer digit: `0.0125`, `5.55`, `90,050`.
+fn significant(value: f64, digits: u8) -> String {
+    const MAX_DECIMALS: f64 = 15.0;
+    let decimals = (f64::from(digits - 1) - value.abs().log10().floor()).clamp(0.0, MAX_DECIMALS) as usize;
+    let scaled = (value.abs() * 10_f64.powi(decimals as i32)).round() as u128;
+    let sign = if value < 0.0 && scaled > 0 { "-" } else { "" };
+    format!("{sign}{}", FixedPoint { scaled, decimals }.without_trailing_zeros())
 }
 
 /// A share in tenths of a percent, rounded to the nearest: `12.3 %`, and `0.1 %` for anything that is not nothing, and
@@ -105,6 +141,15 @@ pub(crate) fn unused(taken: &mut BTreeSet<String>, mut name: String) -> String {
     name
 }
 
+/// The first few, and how many there are beside them.
+pub fn first_of<T: ToString>(all: &[T], most: usize) -> String {
+    let shown = all.iter().take(most).map(T::to_string).collect::<Vec<_>>().join(", ");
+    match all.len().saturating_sub(most) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
 /// Bytes as lower-case hexadecimal digits.
 pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -113,6 +158,14 @@ pub fn hex(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn small_values_are_not_rounded_to_zero() {
+        let cases = [(0.0, "0"), (0.001_234, "0.00123"), (10.0, "10"), (99.99, "100"), (90_050.0, "90,050")];
+        for (value, text) in cases {
+            assert_eq!(measurement(value), text);
+        }
+    }
 
     #[test]
     fn numbers_read_as_written_here() {

@@ -32,7 +32,7 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
     let passed: Vec<_> = parts.chain(scenarios).map(|(class, what, ms)| (class, name(what), ms)).collect();
     let causes = report.failures.iter().chain(&unfinished);
     let causes: Vec<_> = causes.map(|failure| (name(&failure.what), failure)).collect();
-    let is_failed = |failure: &Failure| failure.exit.verdict() == "FAILED";
+    let is_failed = |failure: &Failure| failure.exit.is_failed();
     let failures = causes.iter().filter(|(_, failure)| is_failed(failure)).count();
     let (tests, errors) = (passed.len() + causes.len(), causes.len() - failures);
     let time = seconds(report.real.as_millis());

@@ -1,18 +1,57 @@
-//! What a run leaves behind: a folder with a page, a summary for machines, the plan, and latency files; and the summary
-//! that a terminal shows.
+//! Renders Groundhog results as terminal text, JSON, JUnit XML and HTML reports.
 //!
-//! Promise: every figure comes from the outcome, every file is whole or absent, and equal outcomes give equal bytes, but for
-//! the real time that a [`Report`] brings, which is labelled wherever it stands.
+//! The `groundhog` command uses this crate for its output. Use it directly if you run simulations from your own code.
+//! Add the outcome of each run to [`Totals`], describe the result in a [`Report`], and render it:
+//!
+//! ```
+//! use groundhog_reports::{Exit, Report, ScenarioFacts, Totals, summary, write};
+//! use groundhog_sim::plan::Crypto;
+//! use groundhog_sim::run::{RunOptions, run};
+//! use groundhog_sim::streams::yardstick;
+//!
+//! let started = std::time::Instant::now();
+//! let plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+//! let outcome = run(&plan, RunOptions::default())?;
+//!
+//! let totals = Totals::of_run(&plan, &outcome, false);
+//! let report = Report {
+//!     command: "cargo test",
+//!     real: started.elapsed(),
+//!     exit: totals.exit(),
+//!     scenarios: &[ScenarioFacts { totals, coverage: Default::default(), not_judged: None }],
+//!     parts: &[],
+//!     failures: &[],
+//!     run: Some((&plan, &outcome)),
+//!     trace: None,
+//! };
+//! assert_eq!(report.exit, Exit::Passed);
+//! assert!(summary(&report).contains(r#""verdict": "PASSED""#));
+//!
+//! let folder = tempfile::tempdir()?;
+//! let html = write(folder.path(), &report, false)?;
+//! assert!(html.is_file());
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! | Task | Use |
+//! |---|---|
+//! | Print a summary | [`terminal()`], then [`block`] for the failures |
+//! | Produce JSON | [`summary()`] |
+//! | Write all report files | [`write()`], with a [`RunFolder`] to archive earlier results |
+//! | Export events for Perfetto | [`Trace`] |
+//! | Compare two versions | [`measured`] and [`compare()`] |
+//!
+//! Equal outcomes produce identical bytes, apart from [`Report::real`]. Each file is written atomically.
 
-mod adjusted;
-mod cases;
 mod compare;
 mod compat;
 mod csv;
+mod curves;
 mod failure;
 mod folder;
 mod format;
 mod histograms;
+#[doc(hidden)]
 pub mod history;
 mod junit;
 mod overview;
@@ -20,33 +59,46 @@ mod page;
 mod plot;
 mod report;
 mod sections;
+#[doc(hidden)]
 pub mod sizing;
 mod story;
 mod summary;
 mod terminal;
 mod text;
+#[doc(hidden)]
+pub mod timeline;
 mod totals;
 mod trace;
 mod write;
 
-pub use adjusted::adjustment_lines;
 pub use compare::{CompareError, Comparison, Measured, compare, measured};
-pub use compat::*;
-pub use csv::csv;
-pub use failure::{Exit, Failure, block, exit, worst_first};
-pub use folder::{EARLIER, ReportError, RunFolder, moved, write_files};
-pub use format::{count, counted, duration, file_stem, hex, real, simulated};
-pub use groundhog_sim::latency::{LADDER, percentile};
-
-pub use page::{CurvePoints, Sizing, of_nights as nights_page, of_sizing as sizing_page};
+pub use failure::{Exit, Failure, block, exit};
+pub use folder::{ReportError, RunFolder};
 pub use report::{Part, PointRate, Report, Run, ScenarioFacts, Standing};
-pub use story::{Mark, Place, Step, Story};
 pub use summary::{FORMAT, summary};
-pub use terminal::{Look, terminal, terminal_about};
-pub use text::{labelled, table, wrapped};
-pub use totals::{Broken, Cause, CutTotal, DeviationUse, FigureTotal, Totals, cut_id};
+pub use terminal::{Look, terminal};
+pub use totals::{Broken, Cause, CutTotal, DeviationUse, FigureTotal, Totals};
 pub use trace::Trace;
-pub use write::{PLAN, write, write_nights, write_sizing};
+pub use write::write;
+
+// Public for the `groundhog` command and for programs written against a release.
+#[doc(hidden)]
+pub use {
+    compat::*,
+    csv::csv,
+    curves::{CurvePoints, Sizing},
+    failure::worst_first,
+    folder::{EARLIER, moved, write_files},
+    format::{count, counted, duration, file_stem, first_of, hex, measurement, real, simulated},
+    groundhog_sim::latency::{LADDER, percentile},
+    page::{of_nights as nights_page, of_sizing as sizing_page},
+    sections::adjusted::adjustment_lines,
+    story::{Mark, Place, Step, Story},
+    terminal::terminal_about,
+    text::{labelled, table, wrapped},
+    totals::cut_id,
+    write::{PLAN, write_nights, write_sizing},
+};
 
 /// The version of Groundhog.
 const VERSION: &str = env!("CARGO_PKG_VERSION");

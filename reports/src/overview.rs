@@ -1,6 +1,7 @@
 //! The opening lines of a scenario's summary: stalls, throughput, refusals, backlog and limits.
 
 use crate::format::{count, counted, duration};
+use crate::sizing::Unit;
 use crate::totals::Totals;
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape, Span};
 use groundhog_sim::metrics::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
@@ -22,7 +23,7 @@ pub(crate) fn findings(totals: &Totals) -> Vec<(String, String)> {
     let mut lines = Vec::new();
     for (id, total) in &totals.figures {
         if let Shape::Spans(spans) = &total.figure.shape
-            && *id != crate::adjusted::ENTRY
+            && *id != crate::totals::adjusted::ENTRY
             && let Some(longest @ Span { label, .. }) = spans.iter().max_by_key(|span| span.length_ns())
         {
             let length = period(longest.length_ns());
@@ -94,14 +95,8 @@ fn period(ns: u64) -> String {
     if ns < DAY_NS { duration(ns) } else { format!("{:.2} days", ns as f64 / DAY_NS as f64) }
 }
 
-/// Formats a rate with at least three significant digits.
 fn per_second(messages: u64, window_us: u64) -> String {
-    let rate = messages as f64 * 1e6 / window_us as f64;
-    if messages == 0 || rate >= 100.0 {
-        return format!("{}/s", count(rate.round() as u64));
-    }
-    let decimals = (2.0 - rate.log10().floor()) as usize;
-    format!("{rate:.decimals$}/s")
+    Unit::PerSecond.format(messages as f64 * 1e6 / window_us as f64)
 }
 
 fn throughput(totals: &Totals) -> Option<String> {

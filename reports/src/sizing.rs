@@ -1,6 +1,6 @@
 //! The results of a capacity search, as input for its HTML report.
 
-use crate::format::{decimal, round_duration};
+use crate::format::{measurement, round_duration};
 use std::collections::BTreeMap;
 
 /// A capacity question, its answer and all trials.
@@ -89,9 +89,9 @@ impl Unit {
         match self {
             _ if value.is_infinite() => "infinite".to_owned(),
             Self::Nanoseconds => round_duration(value.round() as u64),
-            Self::PerSecond => format!("{}/s", decimal(value)),
-            Self::Percent => format!("{}%", decimal(value)),
-            Self::Count => decimal(value),
+            Self::PerSecond => format!("{}/s", measurement(value)),
+            Self::Percent => format!("{}%", measurement(value)),
+            Self::Count => measurement(value),
         }
     }
 }

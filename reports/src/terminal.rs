@@ -3,13 +3,12 @@
 //! Promise: no line is longer than the width, down to [`LEAST_WIDTH`], but for the fingerprint, which tools look for on a
 //! line of its own; nothing depends on the terminal.
 
-use crate::adjusted::adjustment_lines;
-use crate::cases;
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, hex, real, swarm_words};
 use crate::overview;
 use crate::report::Report;
-use crate::sections::{Section, counts, coverage_of, sections, swarm};
+use crate::sections::adjusted::adjustment_lines;
+use crate::sections::{Section, cases, counts, coverage_of, sections, swarm};
 use crate::text::{LABEL, labelled, table, wrapped};
 use crate::totals::{Totals, cut_id};
 use groundhog_sim::metrics::STEADY_LATENCY;
@@ -96,7 +95,7 @@ impl Lines {
         if section.rows.is_empty() {
             self.item(&label, "none");
         } else if section.is_small() {
-            let words: Vec<String> = section.rows.iter().map(|row| row[..2].join(" ")).collect();
+            let words: Vec<String> = section.text_rows().iter().map(|row| row[..2].join(" ")).collect();
             self.item(&label, &words.join(", "));
             if !section.note.is_empty() {
                 self.item("", &format!("({})", section.note));
@@ -104,7 +103,7 @@ impl Lines {
         } else {
             self.text.push('\n');
             self.paragraph(section.title);
-            self.text.push_str(&table(&section.head, &section.rows, self.width));
+            self.text.push_str(&table(&section.head, &section.text_rows(), self.width));
             if !section.note.is_empty() {
                 self.paragraph(&section.note);
             }

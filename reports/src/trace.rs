@@ -61,7 +61,7 @@ impl Trace {
         self.next_ns = at.0.saturating_add(SPACING_NS);
         let track = self.track(line);
         let word = line.event.word();
-        let what = line.text.split_once(word).map_or("", |(_, what)| what.trim());
+        let what = line.description();
         match *line.event {
             Event::Booted { life, .. } => _ = self.lasting.insert(track, (at, format!("life {}", life.0))),
             Event::Commit { event: CommitEvent::BatchClosed { batch, .. }, .. } => {

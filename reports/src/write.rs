@@ -1,11 +1,12 @@
 //! The files that a run or a campaign leaves.
 
+use crate::curves::Sizing;
 use crate::folder::{ReportError, write_files};
 use crate::format::hex;
 use crate::histograms::histograms;
 use crate::history::Night;
 use crate::junit::junit;
-use crate::page::{Sizing, curves_page, history_page, page_of, search_page};
+use crate::page::{Attachment, curves_page, history_page, page_of, search_page};
 use crate::plot::Charts;
 use crate::report::Report;
 use crate::sizing::SearchReport;
@@ -22,9 +23,6 @@ pub(crate) const SUMMARY: &str = "summary.json";
 
 /// The checkpoints of a run, in its folder.
 pub(crate) const CHECKPOINTS: &str = "checkpoints.txt";
-
-/// A file beside the page: its name, what it is for, and what is in it.
-pub(crate) type Beside = (&'static str, &'static str, String);
 
 /// Writes a report: `report.html`, and beside it what that page says. While it `is_running` there are no latencies. Gives the path of
 /// the page.
@@ -49,7 +47,7 @@ pub fn write(folder: &Path, report: &Report<'_>, is_running: bool) -> Result<Pat
         ("junit.xml", "the verdicts, for a CI server", Some(junit(report))),
     ];
     let beside = beside.into_iter().filter_map(|(name, what, text)| Some((name, what, text?)));
-    let beside: Vec<Beside> = beside.collect();
+    let beside: Vec<Attachment> = beside.collect();
     let mut charts = Charts::default();
     let mut files = vec![(PAGE.to_owned(), page_of(report, &beside, &mut charts))];
     if !is_running {

@@ -12,6 +12,7 @@
 //! }
 //! ```
 
+#[cfg(feature = "builtin")]
 mod builtin;
 mod cli;
 mod compat;
@@ -25,6 +26,7 @@ use std::process::ExitCode;
 use support::registration::BROUGHT;
 
 /// The command with Groundhog's own protections, scenarios and regression cases.
+#[cfg(feature = "builtin")]
 pub fn main() -> ExitCode {
     cli::main()
 }

@@ -3,6 +3,7 @@
 //! Promise: every figure of a summary is there, but for real time and what follows from others. A baseline has those that tell how
 //! well a scenario does.
 
+use super::key::{MetricKey, UNCORRECTED};
 use crate::compat::summary_format_1;
 use crate::summary::FORMAT;
 use crate::write::{CHECKPOINTS, PLAN, SUMMARY};
@@ -140,16 +141,8 @@ impl Measured {
     /// Never: all of it has a form in JSON.
     pub fn baseline(&self, reason: &str) -> String {
         let mut baseline = Self { reason: Some(reason.to_owned()), ..self.clone() };
-        baseline.figures.retain(|figure, value| is_in_baselines(figure) && !value.is_null());
+        baseline.figures.retain(|figure, value| MetricKey::new(figure).is_in_baselines() && !value.is_null());
         serde_json::to_string_pretty(&baseline).expect("it has a form in JSON") + "\n"
-    }
-}
-
-/// Whether a figure tells how well a scenario does: sums, latencies, and what became of messages.
-pub(super) fn is_in_baselines(figure: &str) -> bool {
-    match figure.split_once(' ') {
-        None | Some(("bugs" | "invariants_broken" | "losses", _)) => true,
-        Some((id, rest)) => id == "latency" && !rest.contains(" uncorrected "),
     }
 }
 
@@ -183,7 +176,7 @@ fn of_figure(id: &str, figure: &Value, into: &mut Map<String, Value>) {
             "title" | "unit" | "note" | "seed" => {}
             "latency" => {
                 for (class, latency) in value.as_object().into_iter().flatten() {
-                    for (clock, more) in [("from_intended", ""), ("from_sent", " uncorrected")] {
+                    for (clock, more) in [("from_intended", ""), ("from_sent", &format!(" {UNCORRECTED}"))] {
                         flatten(&format!("{id} {class}{more}"), &latency[clock], into);
                         // It differs wherever anything does.
                         into.shift_remove(&format!("{id} {class}{more} digest"));

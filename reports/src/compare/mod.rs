@@ -3,8 +3,9 @@
 //! Promise: every figure that differs is there with both of its values, and where runs part is told as closely as their folders
 //! know it.
 
+mod key;
 mod measured;
-mod told;
+mod render;
 
 pub use measured::{CompareError, Measured, measured};
 
@@ -14,12 +15,11 @@ use crate::format::share;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::ledger::compare::first_unlike_interval;
 use groundhog_sim::plan::Plan;
-use measured::is_in_baselines;
+use key::MetricKey;
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::Range;
-use told::figure_name;
 
 /// Why nothing is judged of two sides that have no seeds in common, or not all.
 const OTHER_SEEDS: &str = "cannot be compared: both sides must run the same seeds";
@@ -72,11 +72,6 @@ pub struct Comparison<'a> {
     alone: Vec<&'a str>,
 }
 
-/// Whether a summary omits this metric when it is zero. Its appearance is then a change, not a new metric.
-fn is_omitted_when_zero(metric: &str) -> bool {
-    matches!(metric.split_once(' '), Some(("bugs" | "invariants_broken" | "losses", _)))
-}
-
 /// Whether two single runs had different plans. Releases write the same plan as different text.
 fn plans_differ(before: &Measured, after: &Measured) -> bool {
     let (Some(before), Some(after)) = (&before.plan, &after.plan) else { return false };
@@ -92,10 +87,8 @@ impl Pair<'_> {
         Some((self.before.as_u64()?, self.after.as_u64()?))
     }
 
-    /// Whether it is this percentile of how long messages took, from the time when they were to be sent.
-    fn is_latency(&self, label: &str) -> bool {
-        let class = self.figure.strip_suffix(&format!(" {}_ns", label.replace('.', "_")));
-        class.is_some_and(|class| !class.ends_with(" uncorrected"))
+    fn key(&self) -> MetricKey<'_> {
+        MetricKey::new(self.figure)
     }
 }
 
@@ -108,7 +101,7 @@ impl<'a> ScenarioPair<'a> {
         let is_whole = before.reason.is_none() && after.reason.is_none();
         let gone = before.figures.keys().filter(|figure| !after.figures.contains_key(*figure));
         let figures = after.figures.keys().chain(gone);
-        let figures = figures.filter(|figure| is_whole || is_in_baselines(figure));
+        let figures = figures.filter(|figure| is_whole || MetricKey::new(figure).is_in_baselines());
         let differs = |(seed, digest): (&u64, &String)| {
             before.fingerprints.get(seed).is_some_and(|before| before != digest).then_some(*seed)
         };
@@ -122,7 +115,7 @@ impl<'a> ScenarioPair<'a> {
         let same_events = same_seeds && has_fingerprints && before.fingerprints == after.fingerprints;
         let (new_metrics, figures): (Vec<_>, Vec<_>) = figures.map(pair).partition(|pair| {
             let is_added = !before.figures.contains_key(pair.figure) && !pair.after.is_null();
-            same_events && is_added && !is_omitted_when_zero(pair.figure)
+            same_events && is_added && !pair.key().is_omitted_when_zero()
         });
         Self {
             scenario: &after.scenario,
@@ -162,8 +155,10 @@ impl<'a> ScenarioPair<'a> {
 
     /// Both values of one percentile of each kind of message that has it on both sides. Of other seeds they say nothing about versions.
     fn latencies<'s>(&'s self, label: &'s str) -> impl Iterator<Item = (&'s Pair<'a>, u64, u64)> {
-        let of_label =
-            self.figures.iter().filter(move |pair| self.other_seeds.is_none() && pair.is_latency(label));
+        let of_label = self
+            .figures
+            .iter()
+            .filter(move |pair| self.other_seeds.is_none() && pair.key().percentile() == Some(label));
         of_label.filter_map(|pair| pair.numbers().map(|(before, after)| (pair, before, after)))
     }
 
@@ -172,7 +167,7 @@ impl<'a> ScenarioPair<'a> {
         let mut known = BTreeSet::new();
         let steps = LADDER.iter().rev().filter(|step| step.per_100_000 <= 99_000);
         let all = steps.flat_map(|step| self.latencies(step.label));
-        all.filter(move |(pair, ..)| known.insert(pair.figure.rsplit_once(' ').map(|(kind, _)| kind)))
+        all.filter(move |(pair, ..)| known.insert(pair.key().parent()))
     }
 
     /// What rose by more than the scenario allows, and what could not be judged. A single run is looked at to see where it parts from
@@ -180,7 +175,7 @@ impl<'a> ScenarioPair<'a> {
     fn failures(&self, after: &Measured) -> Vec<Failure> {
         let mut failures = Vec::new();
         for (label, percent) in &after.may_rise_percent {
-            let what = |figure: &str| format!("{} {}", self.scenario, figure_name(figure));
+            let what = |metric: &str| format!("{} {metric}", self.scenario);
             if after.plan.is_none() && self.latencies(label).next().is_none() {
                 let saw = match self.other_seeds {
                     Some(_) => OTHER_SEEDS.to_owned(),
@@ -191,7 +186,7 @@ impl<'a> ScenarioPair<'a> {
             for (pair, before, now) in self.latencies(label) {
                 if u128::from(now) * 100 > u128::from(before) * (100 + u128::from(*percent)) {
                     let saw = format!("rose by {}, and may rise by {percent} %", share(now - before, before));
-                    failures.push(Failure::new(Exit::Slow, what(pair.figure), saw));
+                    failures.push(Failure::new(Exit::Slow, what(&pair.key().label()), saw));
                 }
             }
         }

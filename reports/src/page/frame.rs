@@ -5,6 +5,7 @@ use crate::failure::{Failure, worst_first};
 use crate::format::count;
 use crate::plot::style_sheet;
 use crate::sections::Section;
+use crate::sections::style::{StyledCell, Tone};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 const STYLE: &str = include_str!("style.css");
@@ -28,19 +29,9 @@ pub(super) fn page(title: &str, body: &Markup) -> String {
 }
 
 /// The line under the title.
-pub(super) fn verdict_line(verdict: &str, words: &str) -> Markup {
-    html! { p.verdict.(class(verdict)) { b { (verdict) } (words) } }
-}
-
-/// The colour of a verdict, and of what is missing.
-fn class(words: &str) -> &'static str {
-    match words {
-        "PASSED" => "passed",
-        "FAILED" => "failed",
-        stale if stale.starts_with("stale") => "failed",
-        "INCOMPLETE" | "NOTHING CHECKED" | "not reached" | "below its share" => "incomplete",
-        _ => "",
-    }
+pub(super) fn verdict_line(verdict: &StyledCell, words: &str) -> Markup {
+    let class = verdict.tone.map_or("", Tone::css_class);
+    html! { p.verdict.(class) { b { (verdict.text) } (words) } }
 }
 
 /// What kept it from passing, the worst first: what was seen, how to see it again, what else is known, and how it came to it.
@@ -50,7 +41,7 @@ pub(super) fn failures(failures: &[Failure]) -> Markup {
     let first = sorted.iter().position(|failure| failure.story.is_some());
     html! {
         @for (place, failure) in sorted.into_iter().enumerate() {
-            div.alarm.(class(failure.exit.verdict())) {
+            div.alarm.(Tone::of(failure.exit).css_class()) {
                 h2 { (failure.exit.verdict()) " " code { (failure.what) } }
                 p { (failure.saw) }
                 @if let Some(repeat) = &failure.repeat { pre { (repeat) } }
@@ -86,20 +77,32 @@ pub(super) fn section(section: &Section) -> Markup {
 }
 
 /// A table in which percentages have a bar and verdicts have a colour.
-pub(super) fn table(head: &[&str], rows: &[Vec<String>]) -> Markup {
-    // Only a number may reach the style attribute: a cell can hold a user's text.
-    let percentage = |cell: &str| cell.strip_suffix(" %")?.parse::<f64>().ok();
+pub(super) fn table(head: &[&str], rows: &[Vec<StyledCell>]) -> Markup {
     let is_wide = head.len() >= MANY_COLUMNS;
     html! {
         @if rows.is_empty() { p.none { "None." } } @else {
             table.stacked[is_wide] {
                 thead { tr { @for name in head { th { (name) } } } }
                 tbody { @for row in rows.iter().take(MOST_ROWS) { tr { @for (cell, name) in row.iter().zip(head) {
-                    td class=[Some(class(cell)).filter(|class| !class.is_empty())] data-head=[is_wide.then_some(name)]
-                        style=[percentage(cell).map(|share| format!("--share:{share}%"))] { (cell) }
+                    td class=[cell.tone.map(Tone::css_class)] data-head=[is_wide.then_some(name)]
+                        style=[cell.bar_percent.map(|share| format!("--share:{share:.1}%"))] { (cell.text) }
                 } } } }
             }
             @if rows.len() > MOST_ROWS { p.note { "The first " (MOST_ROWS) " of " (count(rows.len() as u64)) "." } }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn style_does_not_depend_on_the_text_of_a_cell() {
+        let row = ["stale", "FAILED", "5 %"].map(str::to_owned).to_vec();
+        let html = section(&Section::of(vec!["a", "b", "c"], vec![row])).into_string();
+        assert!(html.contains("<td>stale</td><td>FAILED</td><td>5 %</td>"), "{html}");
+        let html = table(&["a"], &[vec![StyledCell::percentage(1, 4)]]).into_string();
+        assert!(html.contains("--share:25.0%"), "{html}");
     }
 }

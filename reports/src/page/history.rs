@@ -1,10 +1,12 @@
 //! The page of many nights: what broke since when, what moved, what was not tried for long.
 
 use super::frame::{facts, page, section, verdict_line};
+use crate::failure::Exit;
 use crate::format::{count, counted, simulated};
 use crate::history::{Night, OfScenario, Trouble, figure_words};
 use crate::plot::{self, Charts};
 use crate::sections::Section;
+use crate::sections::style::{StyledCell, Tone};
 use maud::{Markup, PreEscaped, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,7 +44,7 @@ pub(crate) fn history_page(nights: &[Night], charts: &mut Charts) -> String {
     let body = html! {
         header {
             h1 { (title) }
-            (verdict_line(&last.verdict, "the last of them"))
+            (verdict_line(&stored_verdict(last), "the last of them"))
             p.verdict.failed #age data-at=(last.at) {}
             (facts(&known))
         }
@@ -59,13 +61,18 @@ pub(crate) fn history_page(nights: &[Night], charts: &mut Charts) -> String {
     page(&title, &body)
 }
 
+fn stored_verdict(night: &Night) -> StyledCell {
+    let exit = [Exit::Passed, Exit::Broken].into_iter().find(|exit| exit.verdict() == night.verdict);
+    StyledCell::coloured(&night.verdict, exit.map_or(Tone::Incomplete, Tone::of))
+}
+
 /// How many nights ago something was last so, in words that are red where it was long ago.
-fn ago(nights: &[Night], is_so: impl Fn(&Night) -> bool) -> String {
+fn ago(nights: &[Night], is_so: impl Fn(&Night) -> bool) -> StyledCell {
     match nights.iter().rev().position(is_so) {
-        None => "stale: never".to_owned(),
-        Some(0) => "last night".to_owned(),
-        Some(ago) if ago < STALE_NIGHTS => format!("{} ago", counted(ago as u64, "night")),
-        Some(ago) => format!("stale: {ago} nights ago"),
+        None => StyledCell::coloured("stale: never", Tone::Failed),
+        Some(0) => "latest run".to_owned().into(),
+        Some(ago) if ago < STALE_NIGHTS => format!("{} ago", counted(ago as u64, "run")).into(),
+        Some(ago) => StyledCell::coloured(format!("stale: {ago} runs ago"), Tone::Failed),
     }
 }
 
@@ -133,8 +140,8 @@ fn coverage(nights: &[Night]) -> Section {
     let last = nights.last().map(|night| &night.coverage);
     let reached = |point: &String| ago(nights, |night| night.coverage.get(point) > Some(&0));
     let missed = last.into_iter().flatten().filter(|(_, times)| **times == 0);
-    let rows = missed.map(|(point, _)| vec![point.clone(), reached(point)]).collect();
-    Section::of(vec!["point", "reached"], rows)
+    let rows = missed.map(|(point, _)| vec![point.clone().into(), reached(point)]).collect();
+    Section::styled(vec!["point", "last reached"], rows)
         .noted("Those that the last night did not reach, and when one last did.")
 }
 
@@ -158,7 +165,13 @@ fn scenarios(nights: &[Night]) -> Section {
         let sum = |of: fn(&OfScenario) -> u64| all().map(of).fold(0, u64::saturating_add);
         let run = ago(nights, |night| night.scenarios.contains_key(name));
         let (seeds, failed) = (sum(|scenario| scenario.seeds), sum(|scenario| scenario.failed));
-        vec![name.clone(), count(seeds), count(failed), simulated(sum(|scenario| scenario.simulated_ms)), run]
+        StyledCell::row(
+            [name.clone(), count(seeds), count(failed), simulated(sum(|scenario| scenario.simulated_ms))],
+            run,
+        )
     };
-    Section::of(vec!["scenario", "seeds", "failed", "simulated", "run"], names.into_iter().map(row).collect())
+    Section::styled(
+        vec!["scenario", "seeds", "failed", "simulated", "last run"],
+        names.into_iter().map(row).collect(),
+    )
 }

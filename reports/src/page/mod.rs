@@ -10,14 +10,15 @@ mod search;
 mod story;
 
 use crate::VERSION;
+use crate::curves::Sizing;
 use crate::format::{count, counted, file_stem, hex, real, swarm_words, unused};
 use crate::overview::{self, capitalised};
 use crate::plot::{self, Charts};
 use crate::report::{Part, Report, Run, ScenarioFacts};
+use crate::sections::style::StyledCell;
 use crate::sections::{Section, coverage_of, coverage_of_run, spans, swarm};
 use crate::terminal::{message_words, size};
 use crate::totals::{Broken, Totals};
-use crate::write::Beside;
 use frame::{facts, failures, page, section, verdict_line};
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Crypto;
@@ -28,11 +29,14 @@ use maud::{Markup, html};
 pub(crate) use search::search_page;
 use std::collections::BTreeSet;
 
+/// A file beside the page: its name, what it is for, and what is in it.
+pub(crate) type Attachment = (&'static str, &'static str, String);
+
 /// What the list of contents leads to: a title, and what stands under it.
 type Chapter<'r> = (&'r str, Markup);
 
 /// The page of a report, as HTML.
-pub(crate) fn page_of(report: &Report<'_>, beside: &[Beside], charts: &mut Charts) -> String {
+pub(crate) fn page_of(report: &Report<'_>, beside: &[Attachment], charts: &mut Charts) -> String {
     let ((seeds, passed), scenarios) = (report.seeds_and_passed(), report.scenarios);
     let (title, words) = match (report.run, scenarios) {
         (Some((plan, outcome)), _) => {
@@ -70,7 +74,7 @@ pub(crate) fn page_of(report: &Report<'_>, beside: &[Beside], charts: &mut Chart
     let body = html! {
         header {
             h1 { (title) }
-            (verdict_line(report.exit.verdict(), &words))
+            (verdict_line(&report.exit.into(), &words))
             (failures(report.failures))
             nav aria-label="Contents" { @for (id, title, _) in &chapters { a href=(format!("#{id}")) { (title) } } }
         }
@@ -85,7 +89,7 @@ pub(crate) fn page_of(report: &Report<'_>, beside: &[Beside], charts: &mut Chart
 }
 
 /// How to get the same again, and what lies beside the page.
-fn about(report: &Report<'_>, beside: &[Beside]) -> Markup {
+fn about(report: &Report<'_>, beside: &[Attachment]) -> Markup {
     let mut known = vec![("Command", html! { code { (report.command) } })];
     if let Some((plan, outcome)) = report.run {
         known.push(("Schedule seed", html! { (plan.schedule_seed) }));
@@ -157,22 +161,22 @@ fn simulated(totals: &Totals, run: Option<Run<'_>>) -> Markup {
 /// A row for each part and each scenario.
 fn checked(report: &Report<'_>) -> Section {
     let part = |part: &Part| {
-        let verdict = part.verdict.verdict().to_owned();
-        vec![part.what.to_owned(), count(part.passed), count(part.of), String::new(), String::new(), verdict]
+        let texts = [part.what.to_owned(), count(part.passed), count(part.of), String::new(), String::new()];
+        StyledCell::row(texts, part.verdict.into())
     };
     let scenario = |scenario: &ScenarioFacts| {
         let totals = &scenario.totals;
-        vec![
+        let texts = [
             totals.scenario.clone(),
             count(totals.passed),
             counted(totals.seeds, "seed"),
             totals.broken.len().to_string(),
             scenario.missed().len().to_string(),
-            scenario.exit().verdict().to_owned(),
-        ]
+        ];
+        StyledCell::row(texts, scenario.exit().into())
     };
     let rows = report.parts.iter().map(part).chain(report.scenarios.iter().map(scenario)).collect();
-    Section::of(vec!["", "passed", "of", "invariants broken", "coverage missed", "verdict"], rows)
+    Section::styled(vec!["", "passed", "of", "invariants broken", "coverage missed", "verdict"], rows)
 }
 
 fn of_scenario<'r>(
@@ -185,7 +189,7 @@ fn of_scenario<'r>(
     if !totals.broken.is_empty() {
         chapters.push(("Broken invariants", broken(totals, outcome)));
     }
-    if let Some(table) = crate::adjusted::table(totals) {
+    if let Some(table) = crate::sections::adjusted::table(totals) {
         chapters.push(("Adjusted settings", section(&table)));
     }
     chapters.extend(figures::figures(totals, outcome, charts));
@@ -224,28 +228,6 @@ fn broken(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
             }
         }
     }
-}
-
-/// Points of a curve: load, simulated, by the formula.
-pub type CurvePoints = Vec<(u64, u64, u64)>;
-
-/// What a question about sizes was answered with.
-#[derive(Clone, Debug)]
-pub struct Sizing<'a> {
-    /// The question.
-    pub title: &'a str,
-    /// The answer, in one sentence.
-    pub answer: &'a str,
-    /// What the plot shows over what.
-    pub plotted: &'a str,
-    /// The name and the points of each curve.
-    pub curves: Vec<(String, CurvePoints)>,
-    /// What is never passed.
-    pub limit: Option<(&'a str, u64)>,
-    /// The head of the table.
-    pub head: Vec<&'static str>,
-    /// Its rows.
-    pub rows: Vec<Vec<String>>,
 }
 
 /// The page, as HTML. `repeat` is the command that gives it again.

@@ -1,6 +1,7 @@
 //! The HTML report of a capacity search.
 
 use super::frame::{facts, page, table};
+use crate::failure::Exit;
 use crate::format::decimal;
 use crate::plot::{self, Charts};
 use crate::sizing::{Metric, Search, SearchReport, Trial};
@@ -41,8 +42,9 @@ pub(crate) fn search_page(report: &SearchReport, charts: &mut Charts) -> String 
 }
 
 fn answers(by: &str, searches: &[Search]) -> Markup {
-    let cell = |value: Option<f64>| value.map_or_else(|| "none".to_owned(), decimal);
-    let row = |search: &Search| vec![search.label.clone(), cell(search.last_good), cell(search.first_bad)];
+    let cell = |value: Option<f64>| value.map_or_else(|| "none".to_owned(), decimal).into();
+    let row =
+        |search: &Search| vec![search.label.clone().into(), cell(search.last_good), cell(search.first_bad)];
     table(&[by, "last good", "first bad"], &searches.iter().map(row).collect::<Vec<_>>())
 }
 
@@ -51,10 +53,12 @@ fn trials(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Markup {
     head.extend(metrics.iter().map(|metric| metric.name.as_str()));
     let row = |trial: &Trial| {
         let kind = if trial.is_confirmation { " (confirmation)" } else { "" };
-        let result = if trial.passed { "PASSED" } else { "FAILED" };
-        let mut cells = vec![format!("{}{kind}", decimal(trial.value)), result.to_owned()];
+        let result = if trial.passed { Exit::Passed } else { Exit::Slow };
+        let mut cells = vec![format!("{}{kind}", decimal(trial.value)).into(), result.into()];
         for metric in metrics {
-            cells.push(trial.get(metric).map_or_else(|| "-".to_owned(), |value| metric.unit.format(value)));
+            cells.push(
+                trial.get(metric).map_or_else(|| "-".to_owned(), |value| metric.unit.format(value)).into(),
+            );
         }
         cells
     };

@@ -2,8 +2,8 @@
 
 use super::theme::{Colour, FAILED};
 use super::{Axis, Line, Marker, Plot, place};
+use crate::curves::{CurvePoints, Sizing};
 use crate::format::count;
-use crate::page::{CurvePoints, Sizing};
 use std::collections::BTreeSet;
 
 /// Lines up to `most` over things with these names, of which as many are named as there is room for.

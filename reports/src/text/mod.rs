@@ -4,7 +4,7 @@ mod table;
 
 pub use table::table;
 
-use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
 /// `text` in lines of at most `width` columns, each after the first indented by `indent`. A word that fits no line is cut.
 /// Control characters become spaces.
@@ -14,29 +14,20 @@ pub fn wrapped(text: &str, width: usize, indent: usize) -> String {
 
 /// The same where the first line has `used` columns already, which a gap parts from the text.
 pub(crate) fn wrapped_after(used: usize, text: &str, width: usize, indent: usize) -> String {
-    let (width, next_line) = (width.max(indent + 1), format!("\n{:indent$}", ""));
-    let (mut lines, mut column) = (String::new(), used);
-    let mut gap = if used > indent { "   " } else { "" };
-    let words = text.split(|letter: char| letter.is_whitespace() || letter.is_control());
-    for word in words.filter(|word| !word.is_empty()) {
-        if column > indent && column + gap.len() + word.width() > width {
-            lines.push_str(&next_line);
-            (column, gap) = (indent, "");
-        }
-        lines.push_str(gap);
-        column += gap.len();
-        for letter in word.chars() {
-            let letter_width = letter.width().unwrap_or(0);
-            if column > indent && column + letter_width > width {
-                lines.push_str(&next_line);
-                column = indent;
-            }
-            lines.push(letter);
-            column += letter_width;
-        }
-        gap = " ";
-    }
-    lines
+    const GAP: usize = 3;
+    let first_indent = " ".repeat(if used > indent { used + GAP } else { used });
+    let later_indent = " ".repeat(indent);
+    // The defaults depend on textwrap's features, which another crate may enable. Ids must not break at their hyphens.
+    let options = Options::new(width.max(indent + 1))
+        .initial_indent(&first_indent)
+        .subsequent_indent(&later_indent)
+        .wrap_algorithm(WrapAlgorithm::FirstFit)
+        .word_separator(WordSeparator::AsciiSpace)
+        .word_splitter(WordSplitter::NoHyphenation);
+    let text = text.replace(char::is_control, " ").split_whitespace().collect::<Vec<_>>().join(" ");
+    let mut lines = textwrap::wrap(&text, options);
+    lines[0] = lines[0].get(used..).unwrap_or_default().trim_end().to_owned().into();
+    lines.join("\n")
 }
 
 /// Columns of most labels, their indent included.

@@ -4,3 +4,8 @@ pub mod guard;
 pub mod receipts;
 pub mod registry;
 pub mod streams;
+
+/// Installs the hooks through which the lower layers call this one.
+pub fn register() {
+    crate::runner::timeline::DESCRIBER.get_or_init(|| streams::timeline::describe);
+}

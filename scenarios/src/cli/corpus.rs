@@ -9,7 +9,7 @@ use crate::support::invocation::{command, this_call};
 use crate::support::print::text;
 use crate::support::registration::BROUGHT;
 use crate::support::simulate::{self, Manner};
-use crate::support::target::{self, unknown};
+use crate::support::target::{self, unknown_in};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use groundhog_reports::{Exit, count, counted, file_stem, labelled};
@@ -69,7 +69,7 @@ fn run(arguments: &Run) -> Result<Exit> {
     let mut corpus = corpus::all(&arguments.folders.corpus)?;
     let names = || corpus.cases.iter().map(|case| case.name.as_str());
     if let Some(name) = arguments.names.iter().find(|name| !names().any(|known| known == *name)) {
-        return Err(unknown("regression case", name, names()).into());
+        return Err(unknown_in("corpus list", "regression case", name, names()).into());
     }
     corpus.cases.retain(|case| arguments.names.is_empty() || arguments.names.contains(&case.name));
     let monitor = Monitor::listen(Limits::NONE)?;

@@ -7,6 +7,7 @@ mod compare;
 mod corpus;
 mod explain;
 mod history;
+#[cfg(feature = "builtin")]
 mod judge;
 mod list;
 mod merge;
@@ -20,7 +21,9 @@ mod shrink;
 mod size;
 mod sweep;
 
-use crate::builtin::streams::bench::{admissions, retained, world};
+#[cfg(feature = "builtin")]
+use crate::builtin::streams::bench::admissions;
+#[cfg(feature = "builtin")]
 use crate::builtin::streams::store;
 use crate::compat::command_line;
 use crate::runner::campaign::check;
@@ -101,9 +104,11 @@ enum Command {
     /// Print everything that will happen in a run, as data.
     Plan(plan::Arguments),
     /// What would the right answer to recorded traffic have been?
+    #[cfg(feature = "builtin")]
     Judge(judge::Arguments),
     /// Look into the store of a real node, check it, or clear one stream.
     #[command(subcommand)]
+    #[cfg(feature = "builtin")]
     Store(store::What),
     /// List scenarios, invariants, injected bugs, and everything else that has a name.
     List(list::Arguments),
@@ -121,6 +126,7 @@ enum Command {
     },
     /// Work until it is killed: the other process of `bench admissions --kill`.
     #[command(hide = true)]
+    #[cfg(feature = "builtin")]
     BenchWorker(admissions::kill::worker::Arguments),
     /// Run the plan on the standard input and say its checkpoints: the other process of `run --check`.
     #[command(hide = true)]
@@ -139,6 +145,8 @@ pub fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
         text::err(format_args!("error: groundhog has a defect, please report it: {panic}\n"));
     }));
+    #[cfg(feature = "builtin")]
+    crate::builtin::register();
     let called = parse_arguments();
     invocation::record(Cli::command(), called.clone());
     if let Some(limit) = command_line::shrink_time(&called) {
@@ -159,24 +167,22 @@ pub fn main() -> ExitCode {
         Some(Command::Compare(arguments)) => compare::main(&arguments),
         Some(Command::Baseline(what)) => baseline::main(&what),
         Some(Command::Size(arguments)) => size::main(&arguments),
-        Some(Command::Bench(Bench::Admissions(arguments))) => admissions::main(&arguments),
-        Some(Command::Bench(Bench::Retained(arguments))) => retained::main(&arguments),
-        Some(Command::Bench(Bench::Swarm(arguments))) => bench::swarm::main(&arguments),
-        Some(Command::Bench(Bench::World(arguments))) => world::main(&arguments),
+        Some(Command::Bench(benchmark)) => bench::main(&benchmark),
         Some(Command::Calibrate(arguments)) => calibrate::main(&arguments),
         Some(Command::SelfTest(arguments)) => self_test::main(&arguments),
         Some(Command::Nightly(arguments)) => nightly::main(&arguments),
         Some(Command::RandomSettings(arguments)) => random_settings::main(&arguments),
         Some(Command::Merge(arguments)) => merge::main(&arguments),
         Some(Command::History(arguments)) => history::main(&arguments),
+        #[cfg(feature = "builtin")]
         Some(Command::Judge(arguments)) => judge::main(&arguments),
-        Some(Command::Store(store::What::List(look))) => store::list(&look),
-        Some(Command::Store(store::What::Check(look))) => store::check(&look),
-        Some(Command::Store(store::What::Clear(arguments))) => store::clear(&arguments),
+        #[cfg(feature = "builtin")]
+        Some(Command::Store(action)) => store::main(&action),
         Some(Command::List(arguments)) => list::main(&arguments),
         Some(Command::Explain(arguments)) => explain::main(&arguments),
         Some(Command::Completions { shell }) => completions(shell),
         Some(Command::Man { folder }) => manual(&folder),
+        #[cfg(feature = "builtin")]
         Some(Command::BenchWorker(arguments)) => admissions::kill::worker::main(&arguments),
         Some(Command::SayCheckpoints(arguments)) => check::main(&arguments),
         None => {

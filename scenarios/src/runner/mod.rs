@@ -2,10 +2,10 @@
 
 pub mod calibration;
 pub mod campaign;
-pub mod columns;
 pub mod corpus;
 pub mod exit;
 pub mod incidents;
+#[cfg(feature = "builtin")]
 pub mod judge;
 pub mod night;
 pub mod options;
@@ -14,3 +14,4 @@ pub mod results;
 pub mod scratch_directory;
 pub mod self_test;
 pub mod shrinking;
+pub mod timeline;

@@ -6,10 +6,11 @@
 
 use crate::runner::campaign::monitor::{GiveUp, watched};
 use crate::runner::campaign::{check, pool, signals};
-use crate::runner::columns::{self, Until};
 use crate::runner::results::failures::saw;
+use crate::runner::timeline;
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
+use groundhog_reports::timeline::{Until, picture};
 use groundhog_reports::{Failure, ReportError, Story, counted, write_files};
 use groundhog_sim::explore::shrink::{self, Over, Plans, Runner, Seen, ShrinkError, Shrunk, Size};
 use groundhog_sim::invariants::InvariantSelection;
@@ -169,9 +170,9 @@ impl Small {
             text::err(format_args!("note: the simulator failed at a candidate, please report it: {why}\n"));
         }
         let Shrunk { plan, violation, .. } = &self.shrunk;
-        let story = columns::story(plan, Until::Invariant(violation.invariant.to_owned()), TEXT_COLUMNS);
+        let story = timeline::story(plan, Until::Invariant(violation.invariant.to_owned()), TEXT_COLUMNS);
         let picture = match &story {
-            Ok(story) => columns::picture(story, TEXT_COLUMNS),
+            Ok(story) => picture(story, TEXT_COLUMNS),
             Err(error) => format!("{error}\n"),
         };
         let name = file.file_stem().unwrap_or_default().to_string_lossy();

@@ -100,7 +100,11 @@ impl Target {
 
 /// That nothing of a kind is called so, and what was probably meant.
 pub fn unknown<'n>(kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
-    let list = if kind == "regression case" { "corpus list" } else { "list" };
+    unknown_in("list", kind, name, names)
+}
+
+/// Like [`unknown`], for names that the subcommand `list` prints.
+pub fn unknown_in<'n>(list: &str, kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
     let near = nearest(name, names).map(|near| format!("the nearest is `{near}`"));
     let near = near.unwrap_or_else(|| format!("`groundhog {list}` has them all"));
     format!("no {kind} is called `{name}`; {near}")

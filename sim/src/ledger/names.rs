@@ -9,7 +9,6 @@ use crate::plan::Plan;
 use crate::units::{FaultId, Lane, Life, NodeId, SimTime};
 use groundhog_engine::identity::Did;
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
 /// Columns of a line before what happened: time, place, kind.
 pub const HEAD_COLUMNS: usize = 35;
@@ -41,17 +40,8 @@ impl Names {
 
     /// The line of one event.
     pub fn line(&self, at: SimTime, event: &Event<'_>) -> String {
-        let micros = at.as_us();
-        let place = match event.place() {
-            (Some(NodeId(node)), Some(Life(life))) => format!("n{node}.{life}"),
-            (Some(NodeId(node)), None) => format!("n{node}"),
-            (None, _) => String::new(),
-        };
-        let (seconds, micros, word) = (micros / 1_000_000, micros % 1_000_000, event.word());
-        let mut line = String::with_capacity(160);
-        write!(line, "{seconds:>4}.{micros:06} s {place:<7} {word:<12} ")
-            .and_then(|()| event.say(&mut line, self))
-            .expect("a string takes every text");
+        let mut line = line_head(at, event);
+        event.say(&mut line, self).expect("writing to a string cannot fail");
         line.truncate(line.trim_end().len());
         line
     }
@@ -62,4 +52,16 @@ pub fn without_time_and_place(line: &str) -> &str {
     let after_time = line.split_once(" s ").map_or(line, |(_, rest)| rest);
     // A place, or nothing, stands before the first space.
     after_time.split_once(' ').map_or(after_time, |(_, rest)| rest).trim_start()
+}
+
+/// The start of an event's line: its time, node and kind.
+pub(super) fn line_head(at: SimTime, event: &Event<'_>) -> String {
+    let place = match event.place() {
+        (Some(NodeId(node)), Some(Life(life))) => format!("n{node}.{life}"),
+        (Some(NodeId(node)), None) => format!("n{node}"),
+        (None, _) => String::new(),
+    };
+    let seconds = at.as_us() / 1_000_000;
+    let micros = at.as_us() % 1_000_000;
+    format!("{seconds:>4}.{micros:06} s {place:<7} {:<12} ", event.word())
 }

@@ -4,7 +4,7 @@
 
 use super::actor::Doer;
 use super::event::Event;
-use super::names::Names;
+use super::names::{Names, line_head};
 use crate::outcome::Violation;
 use crate::units::{Lane, Life, NodeId, SimTime};
 
@@ -34,6 +34,16 @@ pub struct Line<'a> {
 }
 
 impl Line<'_> {
+    /// The start of [`text`](Self::text): the time, node and kind of the event, padded to columns.
+    pub fn head(&self) -> String {
+        line_head(self.at, self.event)
+    }
+
+    /// The rest of [`text`](Self::text), which describes the event.
+    pub fn description(&self) -> &str {
+        self.text.get(self.head().len()..).unwrap_or_default().trim()
+    }
+
     /// What the lane of some traffic is called.
     pub fn lane(&self, subject: &Subject) -> &'static str {
         self.lanes.get(usize::from(subject.lane.0)).copied().unwrap_or("traffic")

@@ -6,9 +6,9 @@ mod printer;
 pub use filter::plan_node;
 
 use crate::cli::run::failures_of_one;
-use crate::runner::columns::{self, Columns, Until};
 use crate::runner::exit::{at_once, print_failures};
 use crate::runner::options::Polls;
+use crate::runner::timeline;
 use crate::support::durations::seconds;
 use crate::support::invocation::{command, given};
 use crate::support::print::text::{self, wrapped};
@@ -16,11 +16,12 @@ use crate::support::simulate::{self, Manner};
 use crate::support::{Result, target};
 use clap::Args;
 use filter::{Filter, Streams, Traffic};
+use groundhog_reports::timeline::{Diagram, Until, picture};
 use groundhog_reports::{Exit, count, counted, hex};
 use groundhog_sim::ledger::onlooker::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
-use printer::Teller;
+use printer::Printer;
 
 #[derive(Args)]
 pub struct Arguments {
@@ -97,29 +98,29 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         let (filter, until) = arguments.asked(&plan, &manner)?;
         let again = arguments.again(&filter.streams);
         let outcome = match arguments.columns {
-            true => picture(&plan, &manner, filter, until),
-            false => timeline(arguments, &plan, &manner, filter, until),
+            true => print_diagram(&plan, &manner, filter, until),
+            false => print_listing(arguments, &plan, &manner, filter, until),
         };
         outcome.map(|outcome| failures_of_one(&plan, &outcome, &again))
     });
     Ok(print_failures(&shown??, arguments.json))
 }
 
-fn picture(plan: &Plan, manner: &Manner, filter: Filter, until: Until) -> Result<Outcome> {
-    let columns = Columns::new(plan, until, filter.columns().clone());
-    let take = |(columns, filter): &mut (Columns, Filter), line: &Line<'_>| {
+fn print_diagram(plan: &Plan, manner: &Manner, filter: Filter, until: Until) -> Result<Outcome> {
+    let columns = timeline::diagram(plan, until, filter.columns().clone());
+    let take = |(columns, filter): &mut (Diagram, Filter), line: &Line<'_>| {
         columns.take(line, filter.wants(line));
     };
     let (outcome, (columns, filter)) = simulate::gather(plan, manner, (columns, filter), take)?;
     let width = text::width();
     let mut told = outcome.clone();
     told.violations.retain(|violation| filter.is_near(violation.at));
-    let picture = columns::picture(&columns.story(&told, width), width);
+    let picture = picture(&columns.story(&told, width), width);
     text::out(&format!("{picture}\n{}", ending(&outcome)));
     Ok(outcome)
 }
 
-fn timeline(
+fn print_listing(
     arguments: &Arguments,
     plan: &Plan,
     manner: &Manner,
@@ -127,13 +128,13 @@ fn timeline(
     until: Until,
 ) -> Result<Outcome> {
     let words = filter.words();
-    let teller = Teller::new(filter, until.clone(), arguments.last, arguments.json);
-    let (outcome, mut teller) = simulate::gather(plan, manner, teller, Teller::take)?;
-    teller.finish(outcome.events, &outcome.violations);
+    let printer = Printer::new(filter, until.clone(), arguments.last, arguments.json);
+    let (outcome, mut printer) = simulate::gather(plan, manner, printer, Printer::take)?;
+    printer.finish(outcome.events, &outcome.violations);
     if arguments.json {
         text::out(&last_object(&outcome));
     } else {
-        let said = said(&outcome, teller.counts, &words, &until);
+        let said = said(&outcome, printer.counts, &words, &until);
         text::out(&format!("\n{}\n{}", wrapped(&said, text::width(), 0), ending(&outcome)));
     }
     Ok(outcome)

@@ -3,10 +3,9 @@
 //! Promise: what is not shown between two that are is counted, where it is enough to matter.
 
 use super::filter::{Filter, name};
-use crate::runner::columns::{Until, abbreviated, what};
 use crate::support::print::escape::escape;
-use crate::support::print::text::{self, wrapped};
-use groundhog_sim::ledger::names::HEAD_COLUMNS;
+use crate::support::print::text;
+use groundhog_reports::timeline::{Until, event_line, violation_lines};
 use groundhog_sim::ledger::onlooker::Line;
 use groundhog_sim::outcome::Violation;
 use std::collections::VecDeque;
@@ -15,11 +14,8 @@ use std::io::{BufWriter, Stdout, Write};
 /// Events that somebody filtered out are counted from so many in a row on: nobody needs to hear of each.
 const LEAST_GAP: u64 = 10;
 
-/// From this width on time, place and kind stand in columns, and what happened is wrapped beside them.
-const WIDE: usize = 72;
-
 /// Takes every event of a run and prints those that are wanted.
-pub struct Teller {
+pub struct Printer {
     filter: Filter,
     until: Until,
     /// How many are shown, where it ends before the run does.
@@ -41,7 +37,7 @@ pub struct Teller {
     next: u64,
 }
 
-impl Teller {
+impl Printer {
     /// Nothing is told yet.
     pub fn new(filter: Filter, until: Until, last: usize, json: bool) -> Self {
         let (width, colour, output) = (text::width(), text::colour(), BufWriter::new(std::io::stdout()));
@@ -116,68 +112,19 @@ impl Teller {
                 "kind": line.event.word(),
                 "stream": if let [stream] = &streams[..] { Some(stream) } else { None },
                 "streams": streams,
-                "text": what(line),
+                "text": line.description(),
                 "broken": line.broken.iter().map(|violation| violation.invariant).collect::<Vec<_>>(),
             });
             return format!("{event}\n");
         }
-        format!("{}\n{}", fitted(line.text, self.width), self.broken(line.broken.iter()))
+        format!(
+            "{}\n{}",
+            event_line(&line.head(), line.description(), self.width),
+            self.broken(line.broken.iter())
+        )
     }
 
     fn broken<'v>(&self, violations: impl Iterator<Item = &'v Violation>) -> String {
-        violations.map(|violation| broken(violation, self.width, self.colour)).collect()
-    }
-}
-
-/// An invariant that was broken, in lines that are seen.
-fn broken(violation: &Violation, width: usize, colour: bool) -> String {
-    let (on, off) = if colour { ("\x1b[1;31m", "\x1b[0m") } else { ("", "") };
-    let said = format!("{}: {}", violation.invariant, abbreviated(&violation.saw));
-    let lines = wrapped(&said, width.saturating_sub(4), 0);
-    lines.lines().map(|line| format!("{on}!!! {line}{off}\n")).collect()
-}
-
-fn fitted(text: &str, width: usize) -> String {
-    match text.split_at_checked(HEAD_COLUMNS) {
-        _ if text.chars().count() <= width => text.to_owned(),
-        Some((head, rest)) if width >= WIDE => format!("{head}{}", wrapped(rest, width, HEAD_COLUMNS)),
-        _ => wrapped(text, width, 4),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use groundhog_sim::units::{NodeId, SimTime};
-
-    #[test]
-    fn a_line_fits_any_width_and_loses_no_word() {
-        let text =
-            "   0.616381 s n5.1    arrive       n4->n5/application#1 honest wall 1767225600616 ms copy 12";
-        let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-        for width in 40..=200 {
-            let lines = fitted(text, width);
-            assert!(lines.lines().all(|line| line.chars().count() <= width), "{width}\n{lines}");
-            assert_eq!(words(&lines), words(text), "{width}");
-        }
-        let expected = "   0.616381 s n5.1    arrive       n4->n5/application#1 honest wall\n\
-                        \x20                                  1767225600616 ms copy 12";
-        assert_eq!(fitted(text, 80), expected);
-    }
-
-    #[test]
-    fn a_broken_invariant_is_marked_on_every_line_and_its_digests_are_short() {
-        let saw = "node 3 returned the result of transition 0 computed from batch 1 of record \
-                   26077901945eea56cb884075f689debe8900d5cd; a power failure then could leave nothing whole";
-        let violation = Violation {
-            invariant: "commit/release",
-            at: SimTime(0),
-            node: Some(NodeId(3)),
-            saw: saw.to_owned(),
-        };
-        let expected = "!!! commit/release: node 3 returned the result of transition 0 computed from\n\
-                        !!! batch 1 of record 260779; a power failure then could leave nothing whole\n";
-        assert_eq!(broken(&violation, 80, false), expected);
-        assert_eq!(broken(&violation, 80, true).matches("\x1b[1;31m!!! ").count(), 2);
+        violations.map(|violation| violation_lines(violation, self.width, self.colour)).collect()
     }
 }

@@ -1,6 +1,6 @@
 //! A question checked against its scenario, and the scenario settings of each trial.
 
-use super::{Arguments, Ramp};
+use super::Arguments;
 use crate::runner::options::{Drawing, enough_seeds};
 use crate::support::Result;
 use crate::support::catalogue::{CATALOGUE, questions};
@@ -10,7 +10,7 @@ use crate::support::sizing::axis::Axis;
 use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::search::{Options, PRECISION_PERCENT};
 use crate::support::target::{self, Target};
-use clap::Subcommand;
+use clap::Args;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
 use groundhog_sim::traffic::AMOUNT_KEYS;
 use std::path::Path;
@@ -182,7 +182,7 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
             return Err(format!("{name}: expected one question, scenario or scenario file (.toml)").into());
         }
         None => {
-            let ramps = Ramp::augment_subcommands(clap::Command::new("size"));
+            let ramps = Arguments::augment_args(clap::Command::new("size"));
             let mut names: Vec<&str> = entries().map(|entry| entry.name).collect();
             names.extend(ramps.get_subcommands().map(clap::Command::get_name));
             let hint = match nearest(name, names.into_iter()) {

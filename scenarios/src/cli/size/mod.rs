@@ -8,14 +8,13 @@ mod output;
 mod summary;
 mod trials;
 
-use crate::builtin::streams::size::{custody, slot_floor};
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::{Unwritten, print_failures, taken};
 use crate::runner::options::{Drawing, Jobs, Polls};
 use crate::support::Result;
 use crate::support::print::text;
 use crate::support::scenario_file::question::Question;
-use clap::{Args, Subcommand};
+use clap::Args;
 use experiment::Experiment;
 use groundhog_reports::Exit;
 use output::Results;
@@ -30,7 +29,8 @@ use trials::{Runner, stopped};
 )]
 pub struct Arguments {
     #[command(subcommand)]
-    ramp: Option<Ramp>,
+    #[cfg(feature = "builtin")]
+    ramp: Option<crate::builtin::streams::size::Ramp>,
     /// A question (`groundhog list questions`), a scenario, or a scenario file (.toml)
     #[arg(required = true)]
     scenario: Option<String>,
@@ -61,22 +61,14 @@ pub struct Arguments {
     limits: Limits,
 }
 
-/// Fixed series of runs that are compared with a formula.
-#[derive(Subcommand)]
-enum Ramp {
-    SlotFloor(slot_floor::Arguments),
-    Custody(custody::Arguments),
-}
-
 /// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    match (&arguments.ramp, &arguments.scenario) {
-        (Some(Ramp::SlotFloor(arguments)), _) => slot_floor::main(arguments),
-        (Some(Ramp::Custody(arguments)), _) => custody::main(arguments),
-        (None, Some(name)) if arguments.metrics => list_metrics(name, arguments),
-        (None, Some(name)) => answer(name, arguments),
-        (None, None) => unreachable!("clap requires a scenario"),
+    #[cfg(feature = "builtin")]
+    if let Some(ramp) = &arguments.ramp {
+        return ramp.run();
     }
+    let name = arguments.scenario.as_ref().expect("clap requires a scenario");
+    if arguments.metrics { list_metrics(name, arguments) } else { answer(name, arguments) }
 }
 
 fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {

@@ -1,7 +1,7 @@
 //! One cause, one story: runs in which the same invariant broke first are told together (design section 6).
 
 use crate::runner::campaign::tally::Lane;
-use crate::runner::columns::Until;
+use groundhog_reports::timeline::Until;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::protection;
 use std::collections::BTreeMap;

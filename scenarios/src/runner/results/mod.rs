@@ -16,11 +16,11 @@ pub mod saved;
 use crate::runner::campaign::monitor::{GiveUp, Monitor, Reason};
 use crate::runner::campaign::signals;
 use crate::runner::campaign::tally::Tally;
-use crate::runner::columns::{Columns, Until};
 use crate::runner::corpus::{self, Account};
 use crate::runner::exit::{Unwritten, now, print_failures};
 use crate::runner::random_settings::RandomTally;
 use crate::runner::shrinking::{Budget, TEXT_COLUMNS, shrink};
+use crate::runner::timeline;
 use crate::support::Result;
 use crate::support::file_names::stem_among;
 use crate::support::invocation::this_call;
@@ -30,6 +30,7 @@ use crate::support::target::{Source, Target};
 use causes::Cause;
 use failures::Smallest;
 use groundhog_engine::bugs::Bug;
+use groundhog_reports::timeline::Until;
 use groundhog_reports::{
     Exit, Failure, Look, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Story, Totals, Trace, exit, hex,
     summary, terminal_about, write, write_files,
@@ -311,22 +312,23 @@ impl<'a> Results<'a> {
         }
     }
 
-    /// Writes the files of the folder that was asked for.
-    fn write(&self, state: State<'_>) -> Result<()> {
-        let Some(folder) = &self.out else { return Ok(()) };
+    /// Writes the output folder, if there is one, and returns the path of the HTML report.
+    fn write(&self, state: State<'_>) -> Result<Option<PathBuf>> {
+        let Some(folder) = &self.out else { return Ok(None) };
         let is_running = matches!(state, State::Running);
         // The monitor gives up while workers write, and has the last word.
         let mut is_last = self.writing.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         if is_running && *is_last {
-            return Ok(());
+            return Ok(None);
         }
         *is_last = !is_running;
         let told = self.told(state);
         let report = self.report(&told);
         let exit = if is_running { Exit::Incomplete } else { report.exit };
         self.write_random(folder.path())?;
-        write(folder.path(), &Report { exit, ..report }, is_running)?;
-        self.save(folder.path(), state)
+        let path = write(folder.path(), &Report { exit, ..report }, is_running)?;
+        self.save(folder.path(), state)?;
+        Ok(Some(path))
     }
 
     /// Writes and prints everything, and why it was stopped, if it was; gives how the command ends.
@@ -334,14 +336,15 @@ impl<'a> Results<'a> {
         let state = stopped.map_or(State::Done, State::Stopped);
         let mut unwritten = std::mem::take(&mut self.more().unwritten);
         let only = self.tally().only.take();
+        let mut report_path = None;
         if let Some((plan, outcome)) = &only {
             let failures = self.told(state).2;
-            if self.out.is_some() || self.writes() && exit(&failures).verdict() == "FAILED" {
+            if self.out.is_some() || self.writes() && exit(&failures).is_failed() {
                 let retold = self.more().only.take().unwrap_or_default();
                 unwritten.take(self.page((plan, outcome), 0, failures, retold));
             }
         } else {
-            unwritten.take(self.write(state));
+            report_path = unwritten.take(self.write(state)).flatten();
         }
         if let Some(history) = &self.history {
             self.remember(history, state, &mut unwritten);
@@ -370,6 +373,11 @@ impl<'a> Results<'a> {
             // How far a night gets is a matter of time.
             if only.is_none() && self.share.is_none() {
                 text::out(&self.fingerprints());
+            }
+            if let Some(path) = report_path
+                && self.share.is_some()
+            {
+                text::out(&format!("report   {}\n", path.display()));
             }
             if self.shown.invariants != Invariants::All {
                 text::out(&format!("checked only {} invariants\n", text::id(&self.shown.invariants)));
@@ -463,7 +471,7 @@ impl<'a> Results<'a> {
 
 /// Runs a plan and tells it: every event for the trace, and where an invariant was broken the way to `until`.
 fn retold(plan: &Plan, manner: &Manner, until: Until) -> Result<(Outcome, Retold), RunError> {
-    let both = (Trace::default(), Columns::new(plan, until, BTreeSet::new()));
+    let both = (Trace::default(), timeline::diagram(plan, until, BTreeSet::new()));
     let (outcome, (trace, columns)) = gather(plan, manner, both, |(trace, columns), line| {
         trace.take(line);
         columns.take(line, true);

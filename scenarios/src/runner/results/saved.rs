@@ -7,11 +7,12 @@ use super::run_identity::{SAME_RUN_WINDOW, Share};
 use super::{Results, State};
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::Lane;
-use crate::runner::columns::{self, Until};
 use crate::runner::random_settings::RandomTally;
 use crate::runner::shrinking::TEXT_COLUMNS;
+use crate::runner::timeline;
 use crate::support::Result;
 use crate::support::target::{read_text, unusable};
+use groundhog_reports::timeline::Until;
 use groundhog_reports::{Exit, Failure, Part, Story, write_files};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
@@ -175,7 +176,7 @@ impl Results<'_> {
             let small = Plan::from_json(&files[0].1)?;
             // Only now: what lies there is moved when the folder is taken.
             let path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
-            Ok((path, columns::story(&small, Until::Invariant(invariant.to_owned()), TEXT_COLUMNS).ok()))
+            Ok((path, timeline::story(&small, Until::Invariant(invariant.to_owned()), TEXT_COLUMNS).ok()))
         };
         let (path, story, why) = match bring() {
             Ok((path, story)) => (Some(path), story, String::new()),

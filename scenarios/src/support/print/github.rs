@@ -29,7 +29,7 @@ const MOST: usize = 10;
 /// A line for each failure, the worst first.
 fn annotations(failures: &[Failure]) -> String {
     let line = |failure: &&Failure| {
-        let level = if failure.exit.verdict() == "FAILED" { "error" } else { "warning" };
+        let level = if failure.exit.is_failed() { "error" } else { "warning" };
         let repeat = failure.repeat.iter().map(|repeat| format!("\nrepeat: {repeat}")).collect::<String>();
         let title = escaped(&failure.what).replace(':', "%3A").replace(',', "%2C");
         format!("::{level} title={title}::{}\n", escaped(&format!("{}{repeat}", failure.saw)))

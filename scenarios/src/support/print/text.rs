@@ -1,6 +1,6 @@
 //! Text to a terminal: its width, whether it has colours, and what becomes of an output that is gone.
 
-pub use groundhog_reports::wrapped;
+pub use groundhog_reports::{first_of, wrapped};
 
 use super::escape::escape;
 use clap::ValueEnum;
@@ -63,15 +63,6 @@ pub fn as_json(value: &impl Serialize) -> String {
 /// One of several values of an option, as the command line spells it.
 pub fn id(value: &impl ValueEnum) -> String {
     value.to_possible_value().expect("every value has a name").get_name().to_owned()
-}
-
-/// The first few, and how many there are beside them.
-pub fn first_of<T: ToString>(all: &[T], most: usize) -> String {
-    let shown = all.iter().take(most).map(T::to_string).collect::<Vec<_>>().join(", ");
-    match all.len().saturating_sub(most) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
 }
 
 /// Whether something that was to be read is lost.

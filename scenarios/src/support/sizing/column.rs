@@ -4,7 +4,7 @@ use super::metrics::{Metric, Metrics, metric_name};
 use crate::support::names;
 use crate::support::registration::BROUGHT;
 use crate::support::scenario_file::nearest;
-use groundhog_reports::{count, duration, simulated};
+use groundhog_reports::{duration, measurement, simulated};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -27,22 +27,13 @@ impl Unit {
         let Some(value) = value else { return "-".to_owned() };
         match self {
             _ if value.is_infinite() => "infinite".to_owned(),
-            Self::Number => number(value),
-            Self::Percent => format!("{}%", number(value)),
-            Self::PerSecond => format!("{}/s", number(value)),
+            Self::Number => measurement(value),
+            Self::Percent => format!("{}%", measurement(value)),
+            Self::PerSecond => format!("{}/s", measurement(value)),
             Self::Nanoseconds if value >= HOUR_NS => simulated((value / 1e6) as u64),
             Self::Nanoseconds => duration(value as u64),
         }
     }
-}
-
-/// Formats at least three significant digits, so that a small value never appears as 0.
-fn number(value: f64) -> String {
-    if value >= 100.0 || value <= 0.0 {
-        return count(value.round() as u64);
-    }
-    let decimals = (2.0 - value.log10().floor()) as usize;
-    format!("{value:.decimals$}").trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 /// A metric as the user names it.
@@ -170,18 +161,5 @@ impl Column {
     /// Whether this is a percentile with too few samples above it to be reliable.
     pub fn is_sparse(&self, metrics: &Metrics) -> bool {
         matches!(metrics.get(&self.name), Some(Metric::Time { ns: Some(_), is_sparse: true }))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn small_values_are_not_rounded_to_zero() {
-        let cases = [(0.0, "0"), (0.001_234, "0.00123"), (10.0, "10"), (99.99, "100"), (90_050.0, "90,050")];
-        for (value, text) in cases {
-            assert_eq!(number(value), text);
-        }
     }
 }

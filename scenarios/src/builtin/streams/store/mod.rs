@@ -45,8 +45,16 @@ pub struct Look {
     json: bool,
 }
 
+pub fn main(action: &What) -> Result<Exit> {
+    match action {
+        What::List(look) => list(look),
+        What::Check(look) => check(look),
+        What::Clear(arguments) => clear(arguments),
+    }
+}
+
 /// Lists the records.
-pub fn list(look: &Look) -> Result<Exit> {
+fn list(look: &Look) -> Result<Exit> {
     let inspection = directory::inspected(&look.directory)?;
     if look.json {
         text::json(&json!({ "records": inspection.records.iter().map(describe::data).collect::<Vec<_>>() }));
@@ -57,7 +65,7 @@ pub fn list(look: &Look) -> Result<Exit> {
 }
 
 /// Says what an open would say.
-pub fn check(look: &Look) -> Result<Exit> {
+fn check(look: &Look) -> Result<Exit> {
     let (inspection, foreign) = (directory::inspected(&look.directory)?, directory::foreign(&look.directory));
     let (records, temporaries) = (&inspection.records, inspection.temporaries);
     let bad = || records.iter().filter(|record| record.finding.is_err());
@@ -149,7 +157,7 @@ fn named<T: DeserializeOwned>(text: &str) -> Result<T, String> {
 }
 
 /// Clears one stream, or says what that would cost.
-pub fn clear(arguments: &Clear) -> Result<Exit> {
+fn clear(arguments: &Clear) -> Result<Exit> {
     let Clear { directory, yes, .. } = arguments;
     let records = directory::inspected(directory)?.records;
     let (name, table) = record(arguments, &records)?;

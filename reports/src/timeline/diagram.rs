@@ -2,20 +2,16 @@
 //!
 //! Promise: what is told is what the ledger saw; what is left out is counted.
 
-mod layout;
-mod rows;
-
-pub use rows::what;
-
-use crate::support::print::text::{first_of, wrapped};
-use crate::support::simulate::{self, Manner};
-use groundhog_reports::{Mark, Place, Story, count};
+use super::caption::Describer;
+use super::layout;
+use super::rows::{self, Row, Rows};
+use crate::format::{count, first_of};
+use crate::story::{Mark, Place, Story};
+use crate::text::wrapped;
 use groundhog_sim::ledger::onlooker::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::RunError;
 use groundhog_sim::units::NodeId;
-use rows::{Row, Rows};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,10 +23,6 @@ const MOST_PLANNED: usize = 12;
 
 /// Nodes named at most that have no column.
 const MOST_NAMED: usize = 8;
-
-/// Digits of a digest that are shown, and hexadecimal digits in a row that are a digest and no number.
-const DIGITS: usize = 6;
-const LEAST_DIGEST: usize = 16;
 
 /// Where what is shown of a run ends.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,7 +49,7 @@ impl Until {
 
 /// Takes a run's events and chooses what is told of them.
 #[derive(Default)]
-pub struct Columns {
+pub struct Diagram {
     planned: Vec<String>,
     rows: Rows,
     until: Until,
@@ -72,12 +64,12 @@ pub struct Columns {
     others: BTreeSet<&'static str>,
 }
 
-impl Columns {
+impl Diagram {
     /// Of a run of `plan` that has not begun.
-    pub fn new(plan: &Plan, until: Until, wanted: BTreeSet<NodeId>) -> Self {
+    pub fn new(plan: &Plan, until: Until, wanted: BTreeSet<NodeId>, describer: Option<Describer>) -> Self {
         let is_short = plan.actions.len() + plan.faults.len() <= MOST_PLANNED;
         let planned = if is_short { plan.sentences() } else { Vec::new() };
-        Self { planned, rows: Rows::new(plan), until, wanted, ..Self::default() }
+        Self { planned, rows: Rows::new(plan, describer), until, wanted, ..Self::default() }
     }
 
     /// Takes the next event; one that is not `shown` has no place in the picture.
@@ -178,105 +170,10 @@ impl Columns {
     }
 }
 
-/// What an invariant saw, with each digest cut short.
-pub fn abbreviated(saw: &str) -> String {
-    let short = |word: &str| {
-        let digits = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
-        let ends = word[digits..].chars().all(|letter| !letter.is_ascii_alphanumeric());
-        let shown = if digits >= LEAST_DIGEST && ends { DIGITS } else { digits };
-        format!("{}{}", &word[..shown], &word[digits..])
-    };
-    saw.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()).map(short).collect()
-}
-
-/// Runs a plan and tells it until its story ends, as it fits a page of lines of at most `width` columns.
-///
-/// # Errors
-/// When the plan cannot be run.
-pub fn story(plan: &Plan, until: Until, width: usize) -> Result<Story, RunError> {
-    let columns = Columns::new(plan, until, BTreeSet::new());
-    let take = |columns: &mut Columns, line: &Line<'_>| columns.take(line, true);
-    let (outcome, columns) = simulate::gather(plan, &Manner::default(), columns, take)?;
-    Ok(columns.story(&outcome, width))
-}
-
 /// A story as a picture, in lines of at most `width` columns.
 pub fn picture(story: &Story, width: usize) -> String {
     let legend = "X death, o boot, * fault, ! failure, !!! broken invariant, --> arrival";
     let notes = [&story.notes, legend].map(|note| wrapped(note, width, 0));
     let notes = notes.iter().filter(|note| !note.is_empty()).map(|note| format!("\n{note}\n"));
     layout::text(story, width) + &notes.collect::<String>()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::support::target;
-
-    fn drawn(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
-        story(plan, until, width).map(|story| picture(&story, width))
-    }
-
-    fn of_plan(plan: &Plan, width: usize) -> Result<String, RunError> {
-        drawn(plan, Until::Broken, width)
-    }
-
-    /// Few nodes and few messages, and what breaks invariants in every run of them.
-    fn plan(bugs: &[&str]) -> Plan {
-        let settings = ["nodes=3", "load.bursts=3", "crypto=keyed-hash"];
-        let settings = settings.map(|setting| target::setting(setting).expect("it is a setting"));
-        let bugs: Vec<_> = bugs.iter().map(|bug| target::bug(bug).expect("it is an injected bug")).collect();
-        target::find("crash-mid-batch", &settings).expect("it is in the catalogue")[0].plan(0, &bugs)
-    }
-
-    #[test]
-    fn the_picture_of_a_plan_ends_with_the_invariant_that_it_breaks_and_fits_a_page() {
-        let plan = plan(&["early-release"]);
-        for width in [40, 80, 120] {
-            let picture = of_plan(&plan, width).expect("the plan runs");
-            let lines: Vec<&str> = picture.lines().collect();
-            let told =
-                lines.iter().rposition(|line| line.starts_with("!!! ")).expect("an invariant is broken");
-            let after: Vec<&&str> = lines[told + 1..].iter().filter(|line| !line.is_empty()).collect();
-            assert!(
-                after.iter().all(|line| line.starts_with(|letter: char| letter.is_alphanumeric())),
-                "{picture}"
-            );
-            assert!(lines.len() <= 70, "{picture}");
-            assert!(lines.iter().all(|line| line.chars().count() <= width), "{picture}");
-            assert!(picture.contains("!!! commit/release:") && picture.contains("reserves "), "{picture}");
-            assert_eq!(picture, of_plan(&plan, width).expect("the plan runs"));
-        }
-    }
-
-    #[test]
-    fn a_picture_told_for_one_invariant_goes_on_to_it_past_others() {
-        let plan = plan(&["early-release"]);
-        let first = of_plan(&plan, 80).expect("the plan runs");
-        let later = drawn(&plan, Until::Invariant("streams/lease".to_owned()), 80).expect("the plan runs");
-        assert!(!first.contains("streams/lease"), "{first}");
-        let broken: Vec<&str> =
-            later.lines().filter(|line| line.starts_with("!!! ") && line.contains(": ")).collect();
-        assert!(broken.last().is_some_and(|last| last.starts_with("!!! streams/lease:")), "{later}");
-    }
-
-    #[test]
-    fn a_run_that_holds_is_told_to_its_end() {
-        let picture = of_plan(&plan(&[]), 80).expect("the plan runs");
-        assert!(!picture.contains("!!! s") && !picture.contains("after this point"), "{picture}");
-        assert!(picture.contains("all faults have ended"), "{picture}");
-    }
-
-    #[test]
-    fn digests_are_cut_short_and_numbers_are_not() {
-        for (saw, short) in [
-            ("of record 888392bba05886073c16e6215515fd5fa486aac8; a", "of record 888392; a"),
-            ("at 1767225600205 ms", "at 1767225600205 ms"),
-            ("(0123456789abcdef)", "(012345)"),
-            ("deadbeefdeadbeefx \u{2026}\u{e9}", "deadbeefdeadbeefx \u{2026}\u{e9}"),
-            ("", ""),
-        ] {
-            assert_eq!(abbreviated(saw), short);
-        }
-    }
 }

@@ -2,7 +2,8 @@
 //!
 //! Promise: what is kept does not grow with the number of seeds, and does not depend on the order in which they finish.
 
-use crate::adjusted;
+pub(crate) mod adjusted;
+
 use crate::failure::Exit;
 use crate::format::hex;
 use groundhog_sim::figures::{ByName, Figure, Shape, Span, add_row};

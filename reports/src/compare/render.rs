@@ -1,5 +1,6 @@
 //! A comparison in words, and for machines. Its first line says whether messages take longer now.
 
+use super::key::MetricKey;
 use super::{Comparison, Pair, ScenarioPair};
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, share};
@@ -19,7 +20,7 @@ impl Comparison<'_> {
             None if self.is_known() => "Not slower.".to_owned(),
             None => "Slower or not is not known: that takes the same seeds, and enough of them.".to_owned(),
             Some((scenario, (pair, before, after))) if before < after => {
-                let (figure, rise) = (figure_name(pair.figure), share(after - before, before));
+                let (figure, rise) = (pair.key().label(), share(after - before, before));
                 format!("Slower: {figure} of {scenario} rose by {rise}.")
             }
             Some(_) => format!("Not slower: no latency rose (looked at: {}).", self.looked_at()),
@@ -33,7 +34,7 @@ impl Comparison<'_> {
         };
         let alone = (!self.alone.is_empty()).then(|| format!("Only one side has {}.", self.alone.join(", ")));
         let broken = self.scenarios.iter().flat_map(ScenarioPair::differences).filter_map(|pair| {
-            let invariant = pair.figure.strip_prefix("invariants_broken ")?.strip_suffix(" violations")?;
+            let invariant = pair.key().violated_invariant()?;
             pair.before.is_null().then_some(invariant)
         });
         let broken = Vec::from_iter(broken.collect::<BTreeSet<_>>()).join(", ");
@@ -47,8 +48,8 @@ impl Comparison<'_> {
     /// The percentiles that the answer is about: of few messages there is no 99th.
     fn looked_at(&self) -> String {
         let all = self.scenarios.iter().flat_map(ScenarioPair::highest);
-        let labels = all.filter_map(|(pair, ..)| pair.figure.rsplit_once(' ').map(|(_, label)| label));
-        labels.collect::<BTreeSet<_>>().into_iter().map(figure_name).collect::<Vec<_>>().join(", ")
+        let labels = all.filter_map(|(pair, ..)| pair.key().percentile());
+        labels.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
     }
 
     /// The answer, and below it every difference, in lines of at most `width` columns.
@@ -99,8 +100,8 @@ impl ScenarioPair<'_> {
                 }
                 _ => String::new(),
             };
-            let value = |value| told(pair.figure, value);
-            vec![figure_name(pair.figure), value(pair.before), value(pair.after), change]
+            let value = |value| with_unit(&pair.key(), value);
+            vec![pair.key().label(), value(pair.before), value(pair.after), change]
         };
         let rows: Vec<Vec<String>> = self.differences().map(row).collect();
         let head = format!("{}: {}", self.scenario, self.parting());
@@ -125,24 +126,13 @@ impl ScenarioPair<'_> {
     }
 }
 
-/// The name of a figure for people: without its unit, which stands with its values.
-pub(super) fn figure_name(figure: &str) -> String {
-    let word = |word: &str| {
-        let word = word.strip_suffix("_ns").unwrap_or(word);
-        let is_percentile =
-            word.strip_prefix('p').is_some_and(|rest| rest.starts_with(|digit: char| digit.is_ascii_digit()));
-        word.replace('_', if is_percentile { "." } else { " " })
-    };
-    figure.split(' ').map(word).collect::<Vec<_>>().join(" ")
-}
-
 /// A value with its unit.
-fn told(figure: &str, value: &Value) -> String {
+fn with_unit(key: &MetricKey<'_>, value: &Value) -> String {
     match value {
         Value::Null => "none".to_owned(),
         Value::String(text) => text.clone(),
         value => match value.as_u64() {
-            Some(ns) if figure.ends_with("_ns") || figure.ends_with(" ns") => duration(ns),
+            Some(ns) if key.is_nanoseconds() => duration(ns),
             Some(number) => count(number),
             None => value.to_string(),
         },

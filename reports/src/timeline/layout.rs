@@ -4,8 +4,8 @@
 //! invariant's own words are not.
 
 use super::rows::Row;
-use crate::support::print::text::wrapped;
-use groundhog_reports::{Mark, Place, Step, Story};
+use crate::story::{Mark, Place, Step, Story};
+use crate::text::wrapped;
 use groundhog_sim::units::{NodeId, SimTime};
 use std::collections::BTreeSet;
 
@@ -103,7 +103,7 @@ impl<'n> Sheet<'n> {
 
     fn gap(&mut self, events: u64) {
         if events > 0 {
-            self.push(&format!("{:TIME$}... {} not shown", "", groundhog_reports::counted(events, "event")));
+            self.push(&format!("{:TIME$}... {} not shown", "", crate::format::counted(events, "event")));
         }
     }
 

@@ -1,7 +1,10 @@
 //! What was counted, as tables that a page and a terminal show alike: each shape of figure in one form, whatever it is about.
 
-use crate::cases;
-use crate::format::{count, counted, duration, share};
+pub(crate) mod adjusted;
+pub(crate) mod cases;
+pub(crate) mod style;
+
+use crate::format::{count, counted, duration};
 use crate::overview;
 use crate::report::{PointRate, ScenarioFacts, Standing};
 use crate::totals::{DeviationUse, FigureTotal, Totals};
@@ -14,6 +17,7 @@ use groundhog_sim::units::SimTime;
 use hdrhistogram::Histogram;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use style::{StyledCell, Tone};
 
 /// A table. Its first column names things, the others hold numbers.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +26,9 @@ pub(crate) struct Section {
     pub title: &'static str,
     pub note: String,
     pub head: Vec<&'static str>,
-    pub rows: Vec<Vec<String>>,
+    pub rows: Vec<Vec<StyledCell>>,
+    /// Whether each row is just a name, its count and its share.
+    is_tally: bool,
     /// Whether it is shown where not everything is asked for.
     pub is_main: bool,
 }
@@ -30,7 +36,16 @@ pub(crate) struct Section {
 impl Section {
     /// One that stands under a title of its own.
     pub(crate) fn of(head: Vec<&'static str>, rows: Vec<Vec<String>>) -> Self {
+        let plain = |row: Vec<String>| row.into_iter().map(StyledCell::from).collect();
+        Self::styled(head, rows.into_iter().map(plain).collect())
+    }
+
+    pub(crate) fn styled(head: Vec<&'static str>, rows: Vec<Vec<StyledCell>>) -> Self {
         Self { head, rows, ..Self::default() }
+    }
+
+    pub(crate) fn text_rows(&self) -> Vec<Vec<String>> {
+        self.rows.iter().map(|row| row.iter().map(|cell| cell.text.clone()).collect()).collect()
     }
 
     /// The same, with names for machines and for people.
@@ -45,7 +60,7 @@ impl Section {
 
     /// Whether a few words can say it.
     pub(crate) fn is_small(&self) -> bool {
-        self.rows.is_empty() || matches!(self.head[..], ["", _, "share"])
+        self.rows.is_empty() || self.is_tally
     }
 }
 
@@ -63,7 +78,7 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
         }
     }
     let limits = totals.figures.values().filter_map(|total| limit(total, totals.seeds)).collect();
-    sections.push(Section::of(vec!["", "most", "limit", "used"], limits).named("limits", "Limits"));
+    sections.push(Section::styled(vec!["", "peak", "limit", "used"], limits).named("limits", "Limits"));
     sections.extend(cases::section(totals));
     let deviation = |met: &DeviationUse| {
         let ceiling = met.ceiling.map_or_else(|| "none stated".to_owned(), count);
@@ -92,17 +107,17 @@ pub(crate) fn coverage_of(scenario: &ScenarioFacts) -> Section {
     let row = |point: &PointRate<'_>| {
         let due = point.due_per_thousand.map_or_else(|| "-".to_owned(), count);
         let missing = match point.standing {
-            Standing::Unreached => "not reached",
-            Standing::BelowShare => "below its share",
-            Standing::Reached | Standing::NotDue => "",
+            Standing::Unreached => StyledCell::coloured("not reached", Tone::Incomplete),
+            Standing::BelowShare => StyledCell::coloured("below target", Tone::Incomplete),
+            Standing::Reached | Standing::NotDue => StyledCell::default(),
         };
-        vec![point.id.to_owned(), count(point.reached), point.rate(), due, missing.to_owned()]
+        StyledCell::row([point.id.to_owned(), count(point.reached), point.rate(), due], missing)
     };
     let why_not = scenario.not_judged.iter().map(|why| format!("; {why}")).collect::<String>();
     let seeds = counted(scenario.totals.seeds, "seed");
     let head = vec!["point", "times", "in 1,000 seeds", "due in 1,000", ""];
     let rows = scenario.point_rates().iter().map(row).collect();
-    Section::of(head, rows).named("coverage", "Coverage points").noted(format!(
+    Section::styled(head, rows).named("coverage", "Coverage points").noted(format!(
         "Places and states that the seeds should reach, so that what holds was also tried. Counted over {seeds}{why_not}."
     ))
 }
@@ -121,24 +136,32 @@ pub(crate) fn counts(unit: &'static str, counts: &BTreeMap<&'static str, u64>) -
     let all = counts.values().sum();
     let mut sorted: Vec<_> = counts.iter().filter(|(_, number)| **number > 0).collect();
     sorted.sort_by_key(|(name, number)| (Reverse(**number), **name));
-    let row = |(name, number): (&&str, &u64)| vec![(*name).to_owned(), count(*number), share(*number, all)];
-    Section::of(vec!["", unit, "share"], sorted.into_iter().map(row).collect())
+    let row = |(name, number): (&&str, &u64)| {
+        StyledCell::row([(*name).to_owned(), count(*number)], StyledCell::percentage(*number, all))
+    };
+    Section {
+        is_tally: true,
+        ..Section::styled(vec!["", unit, "share"], sorted.into_iter().map(row).collect())
+    }
 }
 
-fn limit(FigureTotal { figure, seed }: &FigureTotal, seeds: u64) -> Option<Vec<String>> {
+fn limit(FigureTotal { figure, seed }: &FigureTotal, seeds: u64) -> Option<Vec<StyledCell>> {
     let Shape::Limit { used: LimitUse { most, limit }, .. } = figure.shape else { return None };
     let seed = seed.filter(|_| seeds > 1).map_or_else(String::new, |seed| format!(" (seed {seed})"));
     let of = format!("{} {}", count(limit), figure.unit);
-    Some(vec![format!("{}{seed}", figure.title), count(most), of, share(most, limit)])
+    Some(StyledCell::row(
+        [format!("{}{seed}", figure.title), count(most), of],
+        StyledCell::percentage(most, limit),
+    ))
 }
 
 fn of_figure(id: &'static str, FigureTotal { figure, .. }: &FigureTotal) -> Option<Section> {
     let section = match &figure.shape {
         _ if cases::shows(id) || overview::shows(id, figure) => return None,
-        _ if id == crate::adjusted::ENTRY => return None,
+        _ if id == crate::totals::adjusted::ENTRY => return None,
         Shape::Limit { .. } | Shape::Rates(_) | Shape::Longest(_) => return None,
         Shape::Counts(all) => counts(figure.unit, all),
-        Shape::Sizes(sizes) => Section::of(vec![figure.unit, "times", "share"], doublings(sizes)),
+        Shape::Sizes(sizes) => Section::styled(vec![figure.unit, "times", "share"], doublings(sizes)),
         Shape::Latency(latencies) => latency_table(latencies, |latency| &latency.from_intended),
         Shape::Spans(all) => spans(figure.unit, all.iter().map(|span| (&span.label, span.from, span.until))),
         Shape::Table { columns, rows } if id == FOOTPRINT => {
@@ -202,7 +225,7 @@ pub(crate) fn latency_table(latencies: &ByName<Latency>, side: fn(&Latency) -> &
 }
 
 /// A row for each doubling of the size.
-fn doublings(sizes: &BTreeMap<u32, u64>) -> Vec<Vec<String>> {
+fn doublings(sizes: &BTreeMap<u32, u64>) -> Vec<Vec<StyledCell>> {
     let mut doublings: BTreeMap<(u64, u64), u64> = BTreeMap::new();
     for (size, times) in sizes {
         let (size, until) = (u64::from(*size), u64::from(*size).next_power_of_two());
@@ -212,7 +235,7 @@ fn doublings(sizes: &BTreeMap<u32, u64>) -> Vec<Vec<String>> {
     let row = |((from, until), times): (&(u64, u64), &u64)| {
         let range =
             if from == until { count(*from) } else { format!("{}\u{2013}{}", count(*from), count(*until)) };
-        vec![range, count(*times), share(*times, all)]
+        StyledCell::row([range, count(*times)], StyledCell::percentage(*times, all))
     };
     doublings.iter().map(row).collect()
 }
@@ -225,7 +248,8 @@ mod tests {
     fn every_size_is_in_one_doubling() {
         let sizes =
             BTreeMap::from([(0, 2), (1, 5), (2, 4), (3, 3), (4, 3), (5, 1), (64, 9), (65, 1), (u32::MAX, 1)]);
-        let rows: Vec<String> = doublings(&sizes).iter().map(|row| row[..2].join(" ")).collect();
+        let rows: Vec<String> =
+            doublings(&sizes).iter().map(|row| format!("{} {}", row[0].text, row[1].text)).collect();
         let expected =
             ["0 2", "1 5", "2 4", "3\u{2013}4 6", "5\u{2013}8 1", "33\u{2013}64 9", "65\u{2013}128 1"];
         assert_eq!(rows[..7], expected);

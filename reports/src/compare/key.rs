@@ -1,0 +1,69 @@
+//! Decodes the keys under which baselines store metrics.
+//!
+//! A key is the metric's path in `summary.json`, joined with spaces, such as `latency control p99_ns`. Keys are part of the
+//! baseline format and never reworded. Text for people comes from [`MetricKey::label`].
+
+use groundhog_sim::latency::LADDER;
+
+/// The path segment of latencies that are measured from the actual send time.
+pub(super) const UNCORRECTED: &str = "uncorrected";
+
+pub(super) struct MetricKey<'a>(Vec<&'a str>);
+
+impl<'a> MetricKey<'a> {
+    pub fn new(stored: &'a str) -> Self {
+        Self(stored.split(' ').collect())
+    }
+
+    /// Whether a summary omits this metric when it is zero. Its appearance is then a change, not a new metric.
+    pub fn is_omitted_when_zero(&self) -> bool {
+        matches!(self.0[..], ["bugs" | "invariants_broken" | "losses", _, ..])
+    }
+
+    /// Baselines keep totals, corrected latencies, violations and losses.
+    pub fn is_in_baselines(&self) -> bool {
+        match self.0[..] {
+            [_] => true,
+            ["latency", .., UNCORRECTED, _] => false,
+            ["latency", ..] => true,
+            _ => self.is_omitted_when_zero(),
+        }
+    }
+
+    /// The invariant whose violations this metric counts.
+    pub fn violated_invariant(&self) -> Option<String> {
+        let ["invariants_broken", invariant @ .., "violations"] = &self.0[..] else { return None };
+        Some(invariant.join(" "))
+    }
+
+    /// The label of the percentile, if this is a corrected latency.
+    pub fn percentile(&self) -> Option<&'static str> {
+        match self.0[..] {
+            [.., class, field] if class != UNCORRECTED => percentile_label(field),
+            _ => None,
+        }
+    }
+
+    /// The path without its last segment.
+    pub fn parent(mut self) -> Vec<&'a str> {
+        self.0.pop();
+        self.0
+    }
+
+    pub fn is_nanoseconds(&self) -> bool {
+        self.0.last().is_some_and(|field| *field == "ns" || field.ends_with("_ns"))
+    }
+
+    /// The name for people. It omits the unit, which is shown with the values.
+    pub fn label(&self) -> String {
+        let word = |field: &&str| {
+            percentile_label(field).or(field.strip_suffix("_ns")).unwrap_or(field).replace('_', " ")
+        };
+        self.0.iter().map(word).collect::<Vec<_>>().join(" ")
+    }
+}
+
+fn percentile_label(field: &str) -> Option<&'static str> {
+    let name = field.strip_suffix("_ns")?;
+    LADDER.iter().map(|step| step.label).find(|label| label.replace('.', "_") == name)
+}

@@ -1,0 +1,66 @@
+//! Table cells with the styling that the HTML report gives them.
+
+use crate::failure::Exit;
+use crate::format::share;
+
+/// The colour of a cell or a verdict.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Tone {
+    Passed,
+    Failed,
+    Incomplete,
+}
+
+impl Tone {
+    pub(crate) fn of(exit: Exit) -> Self {
+        match exit {
+            Exit::Passed => Self::Passed,
+            _ if exit.is_failed() => Self::Failed,
+            _ => Self::Incomplete,
+        }
+    }
+
+    pub(crate) fn css_class(self) -> &'static str {
+        match self {
+            Self::Passed => "passed",
+            Self::Failed => "failed",
+            Self::Incomplete => "incomplete",
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StyledCell {
+    pub text: String,
+    pub tone: Option<Tone>,
+    /// The length of a bar behind the text.
+    pub bar_percent: Option<f64>,
+}
+
+impl StyledCell {
+    pub(crate) fn coloured(text: impl Into<String>, tone: Tone) -> Self {
+        Self { text: text.into(), tone: Some(tone), bar_percent: None }
+    }
+
+    pub(crate) fn percentage(part: u64, whole: u64) -> Self {
+        let percent = if whole == 0 { 0.0 } else { 100.0 * part as f64 / whole as f64 };
+        Self { text: share(part, whole), tone: None, bar_percent: Some(percent) }
+    }
+
+    /// A row of plain cells that ends with a styled one.
+    pub(crate) fn row(texts: impl IntoIterator<Item = String>, last: Self) -> Vec<Self> {
+        texts.into_iter().map(Self::from).chain([last]).collect()
+    }
+}
+
+impl From<String> for StyledCell {
+    fn from(text: String) -> Self {
+        Self { text, ..Self::default() }
+    }
+}
+
+impl From<Exit> for StyledCell {
+    fn from(exit: Exit) -> Self {
+        Self::coloured(exit.verdict(), Tone::of(exit))
+    }
+}

@@ -1,0 +1,99 @@
+//! Formats events and violations as lines of text.
+
+use crate::text::wrapped;
+use groundhog_sim::outcome::Violation;
+
+/// From this width on time, place and kind stand in columns, and what happened is wrapped beside them.
+const WIDE: usize = 72;
+
+/// Digits of a digest that are shown, and hexadecimal digits in a row that are a digest and no number.
+const DIGITS: usize = 6;
+const LEAST_DIGEST: usize = 16;
+
+/// What an invariant saw, with each digest cut short.
+pub fn abbreviated(saw: &str) -> String {
+    let short = |word: &str| {
+        let digits = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
+        let ends = word[digits..].chars().all(|letter| !letter.is_ascii_alphanumeric());
+        let shown = if digits >= LEAST_DIGEST && ends { DIGITS } else { digits };
+        format!("{}{}", &word[..shown], &word[digits..])
+    };
+    saw.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()).map(short).collect()
+}
+
+/// An invariant that was broken, in lines that are seen.
+pub fn violation_lines(violation: &Violation, width: usize, colour: bool) -> String {
+    let (on, off) = if colour { ("\x1b[1;31m", "\x1b[0m") } else { ("", "") };
+    let said = format!("{}: {}", violation.invariant, abbreviated(&violation.saw));
+    let lines = wrapped(&said, width.saturating_sub(4), 0);
+    lines.lines().map(|line| format!("{on}!!! {line}{off}\n")).collect()
+}
+
+/// An event, wrapped to `width` columns.
+pub fn event_line(head: &str, description: &str, width: usize) -> String {
+    let line = format!("{head}{description}");
+    if line.chars().count() <= width {
+        line.trim_end().to_owned()
+    } else if width >= WIDE {
+        format!("{head}{}", wrapped(description, width, head.len()))
+    } else {
+        wrapped(&line, width, 4)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use groundhog_sim::units::{NodeId, SimTime};
+
+    #[test]
+    fn a_line_fits_any_width_and_loses_no_word() {
+        let text =
+            "   0.616381 s n5.1    arrive       n4->n5/application#1 honest wall 1767225600616 ms copy 12";
+        let (head, description) = text.split_at(35);
+        let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+        for width in 40..=200 {
+            let lines = event_line(head, description, width);
+            assert!(lines.lines().all(|line| line.chars().count() <= width), "{width}\n{lines}");
+            assert_eq!(words(&lines), words(text), "{width}");
+        }
+        let expected = "   0.616381 s n5.1    arrive       n4->n5/application#1 honest wall\n\
+                        \x20                                  1767225600616 ms copy 12";
+        assert_eq!(event_line(head, description, 80), expected);
+    }
+
+    #[test]
+    fn a_broken_invariant_is_marked_on_every_line_and_its_digests_are_short() {
+        let saw = "node 3 returned the result of transition 0 computed from batch 1 of record \
+                   26077901945eea56cb884075f689debe8900d5cd; a power failure then could leave nothing whole";
+        let violation = Violation {
+            invariant: "commit/release",
+            at: SimTime(0),
+            node: Some(NodeId(3)),
+            saw: saw.to_owned(),
+        };
+        let expected = "!!! commit/release: node 3 returned the result of transition 0 computed from\n\
+                        !!! batch 1 of record 260779; a power failure then could leave nothing whole\n";
+        assert_eq!(violation_lines(&violation, 80, false), expected);
+        assert_eq!(violation_lines(&violation, 80, true).matches("\x1b[1;31m!!! ").count(), 2);
+    }
+
+    #[test]
+    fn a_long_head_stays_separate_from_its_description() {
+        let head = "604800.000000 s n5.1    custody-stall ";
+        assert!(event_line(head, &"full ".repeat(20), 80).starts_with(&format!("{head}full full")));
+    }
+
+    #[test]
+    fn digests_are_cut_short_and_numbers_are_not() {
+        for (saw, short) in [
+            ("of record 888392bba05886073c16e6215515fd5fa486aac8; a", "of record 888392; a"),
+            ("at 1767225600205 ms", "at 1767225600205 ms"),
+            ("(0123456789abcdef)", "(012345)"),
+            ("deadbeefdeadbeefx \u{2026}\u{e9}", "deadbeefdeadbeefx \u{2026}\u{e9}"),
+            ("", ""),
+        ] {
+            assert_eq!(abbreviated(saw), short);
+        }
+    }
+}

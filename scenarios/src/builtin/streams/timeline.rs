@@ -1,0 +1,128 @@
+//! Captions for the events of streams in a sequence diagram.
+
+use groundhog_engine::streams::events::{Decision, EngineEvent};
+use groundhog_reports::Mark;
+use groundhog_reports::timeline::{Caption, Message, SequenceNumbers, spaced};
+use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::streams::event::{Event, Report, Seen};
+use groundhog_sim::streams::passing::{Answer, Transaction};
+use groundhog_sim::units::NodeId;
+
+pub fn describe(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {
+    match Event::read(line.event) {
+        Some(Event::Engine { node, event: Report::Own(event), .. }) => of_engine(line, node, &event),
+        Some(Event::Seen(event)) => of_node(line, &event, numbers),
+        _ => Some(Caption::verbatim(line, Mark::Plain)),
+    }
+}
+
+fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Caption> {
+    use EngineEvent::{CustodyStall, LimitMet, LinkLocal, Retired, Transition, Unrestorable};
+    Some(match *event {
+        Transition { decision: Decision::Verdict { verdict, sequence, .. }, staged, .. } => {
+            let batch = staged.map_or_else(String::new, |batch| format!(", batch {}", batch.0));
+            let message = Message::new(line, Some(sequence.0), 0);
+            Caption::of_message(node, message, "", &format!(": {}{batch}", verdict.id()))
+        }
+        Transition { decision: Decision::Reserved { lease, .. }, staged, .. } => {
+            Caption::new(line, Mark::Plain, format!("reserves up to #{lease} in batch {}", staged?.0))
+        }
+        Unrestorable { .. } | LimitMet { .. } => Caption::verbatim(line, Mark::Wrong),
+        Retired { .. } | CustodyStall { .. } | LinkLocal { .. } => Caption::verbatim(line, Mark::Plain),
+        _ => return None,
+    })
+}
+
+fn of_node(line: &Line<'_>, event: &Seen, numbers: &mut SequenceNumbers) -> Option<Caption> {
+    let message_of = |transaction: Transaction, copy| Message::new(line, Some(transaction.sequence.0), copy);
+    Some(match *event {
+        Seen::Exposed { message, node, transaction, .. } => {
+            numbers.insert(message, transaction.sequence.0);
+            let to = line.subjects.first().map(|stream| format!(" to n{}", stream.destination.0));
+            Caption::of_message(node, message_of(transaction, 0), "signs ", &to.unwrap_or_default())
+        }
+        Seen::Dispatched { node, transaction, .. } => {
+            Caption::of_message(node, message_of(transaction, 0), "dispatches ", "")
+        }
+        Seen::Answered { node, transaction, passage, answer, .. } => {
+            let answer = match answer {
+                // The engine's transition already shows the verdict.
+                Answer::Verdict(_) => return None,
+                Answer::Refused(reason) => format!(": refused: {}", spaced(reason)),
+                Answer::FailedBatch => ": failed with its batch".to_owned(),
+                Answer::Unscheduled => ": not started, the node is going down".to_owned(),
+            };
+            Caption::of_message(node, message_of(transaction, passage.copy), "", &answer)
+        }
+        Seen::ReserveAnswered { refusal: None, .. }
+        | Seen::ConnectionAdmitted { .. }
+        | Seen::ConnectionRetired { .. }
+        | Seen::Arrived { .. }
+        | Seen::Handled { .. } => return None,
+        _ => Caption::verbatim(line, Mark::Plain),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::runner::timeline::story;
+    use crate::support::target;
+    use groundhog_reports::timeline::{Until, picture};
+    use groundhog_sim::plan::Plan;
+    use groundhog_sim::run::RunError;
+
+    fn drawn(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
+        crate::builtin::register();
+        story(plan, until, width).map(|story| picture(&story, width))
+    }
+
+    fn of_plan(plan: &Plan, width: usize) -> Result<String, RunError> {
+        drawn(plan, Until::Broken, width)
+    }
+
+    /// Few nodes and few messages, and what breaks invariants in every run of them.
+    fn plan(bugs: &[&str]) -> Plan {
+        let settings = ["nodes=3", "load.bursts=3", "crypto=keyed-hash"];
+        let settings = settings.map(|setting| target::setting(setting).expect("it is a setting"));
+        let bugs: Vec<_> = bugs.iter().map(|bug| target::bug(bug).expect("it is an injected bug")).collect();
+        target::find("crash-mid-batch", &settings).expect("it is in the catalogue")[0].plan(0, &bugs)
+    }
+
+    #[test]
+    fn the_picture_of_a_plan_ends_with_the_invariant_that_it_breaks_and_fits_a_page() {
+        let plan = plan(&["early-release"]);
+        for width in [40, 80, 120] {
+            let picture = of_plan(&plan, width).expect("the plan runs");
+            let lines: Vec<&str> = picture.lines().collect();
+            let told =
+                lines.iter().rposition(|line| line.starts_with("!!! ")).expect("an invariant is broken");
+            let after: Vec<&&str> = lines[told + 1..].iter().filter(|line| !line.is_empty()).collect();
+            assert!(
+                after.iter().all(|line| line.starts_with(|letter: char| letter.is_alphanumeric())),
+                "{picture}"
+            );
+            assert!(lines.len() <= 70, "{picture}");
+            assert!(lines.iter().all(|line| line.chars().count() <= width), "{picture}");
+            assert!(picture.contains("!!! commit/release:") && picture.contains("reserves "), "{picture}");
+            assert_eq!(picture, of_plan(&plan, width).expect("the plan runs"));
+        }
+    }
+
+    #[test]
+    fn a_picture_told_for_one_invariant_goes_on_to_it_past_others() {
+        let plan = plan(&["early-release"]);
+        let first = of_plan(&plan, 80).expect("the plan runs");
+        let later = drawn(&plan, Until::Invariant("streams/lease".to_owned()), 80).expect("the plan runs");
+        assert!(!first.contains("streams/lease"), "{first}");
+        let broken: Vec<&str> =
+            later.lines().filter(|line| line.starts_with("!!! ") && line.contains(": ")).collect();
+        assert!(broken.last().is_some_and(|last| last.starts_with("!!! streams/lease:")), "{later}");
+    }
+
+    #[test]
+    fn a_run_that_holds_is_told_to_its_end() {
+        let picture = of_plan(&plan(&[]), 80).expect("the plan runs");
+        assert!(!picture.contains("!!! s") && !picture.contains("after this point"), "{picture}");
+        assert!(picture.contains("all faults have ended"), "{picture}");
+    }
+}
