@@ -22,10 +22,10 @@ pub enum ReportError {
     #[error("cannot write to folder {}: {}", .0.display(), .1)]
     Folder(PathBuf, #[source] io::Error),
     /// The folder holds what Groundhog did not write. Nothing was written.
-    #[error("{} holds files that groundhog did not write: name another folder, or an empty one", .0.display())]
+    #[error("{} contains files that groundhog did not write; use a new or empty folder", .0.display())]
     Foreign(PathBuf),
     /// Another command writes into the folder. Nothing was written.
-    #[error("another groundhog is writing into {}; wait for it, or name another folder", .0.display())]
+    #[error("another groundhog process is writing to {}; wait for it or use a different folder", .0.display())]
     Busy(PathBuf),
     /// A file could not be written; what stood there before still stands.
     #[error("cannot write {}: {}", .0.display(), .1)]

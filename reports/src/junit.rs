@@ -17,7 +17,7 @@ const WIDTH: usize = 100;
 /// The file: a case for each scenario and each part that passed, and one for each cause of failure.
 pub(crate) fn junit(report: &Report<'_>) -> String {
     // A command that is killed leaves the file as it stands.
-    let saw = "it was not over when this was written";
+    let saw = "the command was still running when this file was written";
     let unfinished =
         (exit(report.failures) != report.exit).then(|| Failure::new(report.exit, "the command", saw));
     let has_passed = |exit: Exit| exit == Exit::Passed;

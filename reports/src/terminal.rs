@@ -139,7 +139,7 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
     if let Some((plan, outcome)) = report.run {
         lines.text = format!("{verdict}   {}   seed {}\n", plan.scenario, plan.seed);
         if let Some(cut) = &outcome.cut {
-            lines.item("ended early", &format!("{}: what came after was not checked", cut_id(cut)));
+            lines.item("ended early", &format!("{}: the rest of the plan was not checked", cut_id(cut)));
         }
         if !plan.swarm.is_empty() {
             lines.item("swarm", &swarm_words(&plan.swarm));
@@ -186,7 +186,7 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
     let run = report.scenarios.iter().filter(|scenario| scenario.totals.seeds > 0).count() as u64;
     let how = if passed < seeds { " passed" } else { "" };
     let done = match seeds {
-        0 => "no seed was done".to_owned(),
+        0 => "no seed completed".to_owned(),
         _ => format!("{} of {} of {}{how}", count(passed), counted(seeds, "seed"), counted(run, "scenario")),
     };
     let words = wrapped(&format!("{done}{took}"), lines.width, report.exit.verdict().len() + 3);
@@ -209,7 +209,7 @@ pub(crate) fn message_words(totals: &Totals) -> String {
     }
     if totals.unexplained > 0 {
         let is_whole = totals.cuts.is_empty();
-        let why = if is_whole { "not delivered for no known cause" } else { "on their way at the end" };
+        let why = if is_whole { "not delivered, cause unknown" } else { "in flight at the end" };
         words.push_str(&format!(", {} {why}", count(totals.unexplained)));
     }
     words

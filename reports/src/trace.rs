@@ -1,5 +1,5 @@
 //! The events of a run in the Trace Event Format, which ui.perfetto.dev and chrome://tracing open: a process for each node, in it a
-//! thread for its lives, one for its disk and one for each lane, and a flow for each frame that arrives.
+//! thread for its lifecycle, one for its disk and one for each lane, and a flow for each frame that arrives.
 //!
 //! The trace holds every event of the run. A flow must connect slices, so a frame's send and delivery are 1 ns long. Perfetto nests
 //! simultaneous events and attaches a flow to the innermost, so events are spread at least [`SPACING_NS`] apart, in their order.
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Threads of a node; those of lanes follow.
-const LIVES: u64 = 1;
+const LIFECYCLE: u64 = 1;
 const DISK: u64 = 2;
 const LANES: u64 = 3;
 
@@ -63,7 +63,9 @@ impl Trace {
         let word = line.event.word();
         let what = line.description();
         match *line.event {
-            Event::Booted { life, .. } => _ = self.lasting.insert(track, (at, format!("life {}", life.0))),
+            Event::Booted { life, .. } => {
+                _ = self.lasting.insert(track, (at, format!("incarnation {}", life.0)))
+            }
             Event::Commit { event: CommitEvent::BatchClosed { batch, .. }, .. } => {
                 self.lasting.insert(track, (at, format!("batch {}", batch.0)));
             }
@@ -134,12 +136,12 @@ impl Trace {
         self.nodes.insert(node);
         let (thread, name) = match (line.event, line.subjects.first()) {
             (Event::DiskAnswered { .. } | Event::Commit { .. }, _) => (DISK, "disk"),
-            (Event::Booted { .. } | Event::Died { .. }, _) => (LIVES, "lives"),
+            (Event::Booted { .. } | Event::Died { .. }, _) => (LIFECYCLE, "lifecycle"),
             (Event::FrameSent { lane, .. }, _) => {
                 (LANES + u64::from(lane.0), line.lanes.get(usize::from(lane.0)).copied().unwrap_or("traffic"))
             }
             (_, Some(subject)) => (LANES + u64::from(subject.lane.0), line.lane(subject)),
-            (_, None) => (LIVES, "lives"),
+            (_, None) => (LIFECYCLE, "lifecycle"),
         };
         let track = (process(node), process(node) + thread);
         self.named.entry(track).or_insert_with(|| name.to_owned());

@@ -38,13 +38,13 @@ pub fn write(folder: &Path, report: &Report<'_>, is_running: bool) -> Result<Pat
     let plan = report.run.map(|(plan, _)| plan.to_json());
     let digests = |checkpoints: &[[u8; 8]]| checkpoints.iter().map(|digest| hex(digest) + "\n").collect();
     let checkpoints = report.run.map(|(_, outcome)| digests(&outcome.checkpoints));
-    let parting = "a digest after every 1,024 events; groundhog compare finds with them where two runs part";
+    let parting = "a digest every 1,024 events, which groundhog compare uses to find where two runs diverge";
     let beside = [
-        (PLAN, "everything that happens in this run; groundhog replay runs it again", plan),
+        (PLAN, "all actions and faults of this run; the input of groundhog replay", plan),
         (CHECKPOINTS, parting, checkpoints),
-        ("trace.json", "every event of the run: ui.perfetto.dev opens it", report.trace.map(str::to_owned)),
-        (SUMMARY, "every figure, for machines", Some(summary(report))),
-        ("junit.xml", "the verdicts, for a CI server", Some(junit(report))),
+        ("trace.json", "all events of the run; open it at ui.perfetto.dev", report.trace.map(str::to_owned)),
+        (SUMMARY, "all results and metrics as JSON", Some(summary(report))),
+        ("junit.xml", "the verdicts as JUnit XML, for CI", Some(junit(report))),
     ];
     let beside = beside.into_iter().filter_map(|(name, what, text)| Some((name, what, text?)));
     let beside: Vec<Attachment> = beside.collect();

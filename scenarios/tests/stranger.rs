@@ -93,7 +93,7 @@ fn main() -> ExitCode {
         // Plans and records of Groundhog's own protections are none of theirs.
         (&["list"][..], 0, "quiet, mistyped\n", "behaviours"),
         (&["list"], 0, "\n1 injected bug  ", "group-commit"),
-        (&["run", "group-commit"], 2, "no scenario or file is called `group-commit`", "idle"),
+        (&["run", "group-commit"], 2, "unknown scenario or file `group-commit`", "idle"),
         // An injected bug that no scenario detects is told.
         (&["explain", "no-directory-flush"], 0, "add `detects = [\"no-directory-flush\"]` to one", "docs/"),
         (&["self-test"], 2, "error: no scenario detects no-directory-flush: add", "defect"),
@@ -122,12 +122,12 @@ fn main() -> ExitCode {
             "not bracket",
         ),
         // Output of node code does not disturb the comparison of two processes.
-        (&["run", "chat", "--check"], 0, "run again in another process", "INCOMPLETE"),
+        (&["run", "chat", "--check"], 0, "a second process produced identical results", "INCOMPLETE"),
         (&["run", "chat", "--check", "--set", "chatty.leaks_pid=1"], 4, "there           send", "INCOMPLETE"),
         // Their words are theirs, and no others are.
         (&["explain", "idle"], 0, "idle   replay protection", "streams"),
         (&["explain", "replay"], 0, "replay   command", "verdict"),
-        (&["explain", "quarantined"], 2, "explained in its source alone", "sender"),
+        (&["explain", "quarantined"], 2, "see its source", "sender"),
     ] {
         let (printed, ended) = call(arguments);
         assert_eq!(ended, Some(code), "{arguments:?}: {printed}");

@@ -46,7 +46,7 @@ pub struct CompareError(PathBuf, String);
 
 /// That a file cannot be read.
 fn unread(path: &Path) -> impl Fn(io::Error) -> CompareError {
-    let what = "`groundhog run --out DIR` writes what can be compared";
+    let what = "expected a baseline or a folder written by `groundhog run --out DIR`";
     move |error| CompareError(path.to_owned(), format!("{error}; {what}"))
 }
 
@@ -79,7 +79,7 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
 fn baseline(path: &Path) -> Result<Measured, CompareError> {
     let text = fs::read_to_string(path).map_err(unread(path))?;
     serde_json::from_str(&text).map_err(|error| {
-        let what = format!("it is no baseline, and of a run the folder is wanted: {error}");
+        let what = format!("not a baseline (to compare a run, pass its folder): {error}");
         CompareError(path.to_owned(), what)
     })
 }
@@ -91,7 +91,7 @@ fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     let mut summary: Value = serde_json::from_str(&text).map_err(|error| malformed(error.to_string()))?;
     summary_format_1::migrate(&mut summary).map_err(|error| malformed(error.to_string()))?;
     if summary["format"] != FORMAT {
-        let what = format!("expected format {FORMAT}, which this version reads, found {}", summary["format"]);
+        let what = format!("expected format {FORMAT}, found {}", summary["format"]);
         return Err(malformed(what));
     }
     if summary["kind"] == "size" || summary["kind"] == "size-ramp" {

@@ -185,7 +185,7 @@ impl<'a> ScenarioPair<'a> {
             }
             for (pair, before, now) in self.latencies(label) {
                 if u128::from(now) * 100 > u128::from(before) * (100 + u128::from(*percent)) {
-                    let saw = format!("rose by {}, and may rise by {percent} %", share(now - before, before));
+                    let saw = format!("rose by {}; the limit is {percent} %", share(now - before, before));
                     failures.push(Failure::new(Exit::Slow, what(&pair.key().label()), saw));
                 }
             }

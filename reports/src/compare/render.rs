@@ -18,12 +18,13 @@ impl Comparison<'_> {
         };
         let slower = match all.max_by_key(rise) {
             None if self.is_known() => "Not slower.".to_owned(),
-            None => "Slower or not is not known: that takes the same seeds, and enough of them.".to_owned(),
+            None => "Latency cannot be compared: both sides must run the same seeds, and enough of them."
+                .to_owned(),
             Some((scenario, (pair, before, after))) if before < after => {
                 let (figure, rise) = (pair.key().label(), share(after - before, before));
                 format!("Slower: {figure} of {scenario} rose by {rise}.")
             }
-            Some(_) => format!("Not slower: no latency rose (looked at: {}).", self.looked_at()),
+            Some(_) => format!("Not slower: no latency rose (compared: {}).", self.looked_at()),
         };
         let all = self.scenarios.len() as u64;
         let differ = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged()).count() as u64;
@@ -38,7 +39,7 @@ impl Comparison<'_> {
             pair.before.is_null().then_some(invariant)
         });
         let broken = Vec::from_iter(broken.collect::<BTreeSet<_>>()).join(", ");
-        let broken = (!broken.is_empty()).then(|| format!("Broken now: {broken}."));
+        let broken = (!broken.is_empty()).then(|| format!("Newly violated: {broken}."));
         let new: BTreeSet<_> = self.scenarios.iter().flat_map(|scenario| &scenario.new_metrics).collect();
         let new =
             (!new.is_empty()).then(|| format!("Not compared: {}.", counted(new.len() as u64, "new metric")));
@@ -74,19 +75,19 @@ impl ScenarioPair<'_> {
         });
         let parts = match (self.first_seed, self.last_known) {
             (Some(seed), _) if self.other_plan => {
-                format!("seed {seed} has another plan: the scenario changed, or how plans are drawn from it")
+                format!("seed {seed} has a different plan: the scenario or the plan generator changed")
             }
             (Some(seed), _) => format!("seed {seed} is the first that differs{among}"),
-            (None, _) if !self.in_common => "no seed is known that both ran".to_owned(),
+            (None, _) if !self.in_common => "the two sides have no recorded seed in common".to_owned(),
             (None, _) if !self.has_fingerprints => {
                 "a format 1 summary has no fingerprints, so only metrics are compared".to_owned()
             }
-            (None, _) if self.other_seeds.is_some() => "the seeds that both ran are the same".to_owned(),
+            (None, _) if self.other_seeds.is_some() => "the common seeds are identical".to_owned(),
             (None, Some(last)) => format!("the first seed that differs comes after {last}"),
-            (None, _) => "all events are the same, and figures are counted in another way".to_owned(),
+            (None, _) => "the events are identical, but metrics are computed differently".to_owned(),
         };
         let others = self.other_seeds.map(|command| {
-            format!(". Other seeds were run before, so sums differ anyway. That was: {command}")
+            format!(". Totals are not comparable, because the first side ran different seeds: {command}")
         });
         parts + &others.unwrap_or_default()
     }
@@ -106,7 +107,7 @@ impl ScenarioPair<'_> {
         let rows: Vec<Vec<String>> = self.differences().map(row).collect();
         let head = format!("{}: {}", self.scenario, self.parting());
         let rows = match rows.is_empty() {
-            true => "  Every figure is the same.\n".to_owned(),
+            true => "  All metrics are identical.\n".to_owned(),
             false => table(&["", "before", "after", "change"], &rows, width),
         };
         format!("{}\n{rows}", wrapped(&head, width, 2))

@@ -27,9 +27,9 @@ pub(super) fn figures(totals: &Totals, run: Option<&Outcome>, charts: &mut Chart
     let counted = small.iter().chain([&faults]).filter(|one| !one.rows.is_empty());
     let counted = html! { div.columns { @for one in counted { div { h3 { (one.title) } (section(one)) } } } };
     let mut chapters: Vec<Chapter<'_>> = first.into_iter().map(|one| chapter(one, charts)).collect();
-    chapters.extend(run.map(|outcome| ("Over simulated time", over_time(outcome, charts))));
+    chapters.extend(run.map(|outcome| ("Metrics over time", over_time(outcome, charts))));
     chapters.extend(limits.into_iter().map(|one| chapter(one, charts)));
-    chapters.push(("What was counted", counted));
+    chapters.push(("Counters", counted));
     chapters.extend(rest.into_iter().map(|one| chapter(one, charts)));
     chapters
 }
@@ -43,9 +43,9 @@ fn latency(from_intended: &Section, latencies: &ByName<Latency>, charts: &mut Ch
     };
     html! {
         p.note {
-            "Simulated time is that of the protocol and of the modelled disk, network and processors, and no real processor time. "
+            "Times are simulated: they come from the protocol and the disk, network and CPU models. "
             "Both axes of the plots are logarithmic; the horizontal one shows 1 / (1 \u{2212} percentile). "
-            "A line ends where fewer than ten samples lie above it; the lone dot to its right is the maximum."
+            "A line ends when fewer than ten samples are above it; the dot to its right is the maximum."
         }
         (plot("from the intended send time (corrected)", |latency| &latency.from_intended))
         (section(from_intended))
@@ -57,7 +57,7 @@ fn latency(from_intended: &Section, latencies: &ByName<Latency>, charts: &mut Ch
 fn over_time(outcome: &Outcome, charts: &mut Charts) -> Markup {
     let plots = plot::over_time(outcome);
     html! {
-        @if plots.is_empty() { p.none { "Nothing happened." } }
+        @if plots.is_empty() { p.none { "No data." } }
         @for plot in plots { (charts.add(&plot)) }
     }
 }

@@ -49,7 +49,7 @@ pub(super) fn failures(failures: &[Failure]) -> Markup {
                     (facts(&failure.details.iter().map(|(label, text)| (*label, html! { (text) })).collect::<Vec<_>>()))
                 }
                 @if let Some(told) = &failure.story {
-                    details open[Some(place) == first] { summary { "step by step" } (story(told)) }
+                    details open[Some(place) == first] { summary { "Timeline" } (story(told)) }
                 }
             }
         }

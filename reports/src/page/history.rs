@@ -22,7 +22,7 @@ const MOST_ROWS: usize = 20;
 
 /// Whoever opens the page is told how old it is: a night that no longer runs writes no page that could say so.
 const AGE: &str = "const age = document.getElementById('age'), days = (Date.now() - Date.parse(age.dataset.at)) / 864e5;\
-    if (days > 1.5) age.textContent = `No night for ${Math.round(days)} days.`;";
+    if (days > 1.5) age.textContent = `No nightly run for ${Math.round(days)} days.`;";
 
 /// The page of these nights, the oldest first.
 pub fn of_nights(nights: &[Night]) -> String {
@@ -30,28 +30,28 @@ pub fn of_nights(nights: &[Night]) -> String {
 }
 
 pub(crate) fn history_page(nights: &[Night], charts: &mut Charts) -> String {
-    let title = counted(nights.len() as u64, "night");
+    let title = counted(nights.len() as u64, "nightly run");
     let Some(last) = nights.last() else { return page(&title, &html! { h1 { (title) } }) };
     let all = || nights.iter().flat_map(|night| night.scenarios.values());
     let sum = |of: fn(&OfScenario) -> u64| all().map(of).fold(0_u64, u64::saturating_add);
     let commits: BTreeSet<_> = nights.iter().filter_map(|night| night.commit.as_ref()).collect();
     let known = [
         ("Last", html! { (last.day()) ", " (last.commit_words()) }),
-        ("Seeds so far", html! { (count(sum(|scenario| scenario.seeds))) }),
-        ("Simulated so far", html! { (simulated(sum(|scenario| scenario.simulated_ms))) }),
+        ("Total seeds", html! { (count(sum(|scenario| scenario.seeds))) }),
+        ("Total simulated time", html! { (simulated(sum(|scenario| scenario.simulated_ms))) }),
         ("Commits", html! { (count(commits.len() as u64)) }),
     ];
     let body = html! {
         header {
             h1 { (title) }
-            (verdict_line(&stored_verdict(last), "the last of them"))
+            (verdict_line(&stored_verdict(last), "in the latest run"))
             p.verdict.failed #age data-at=(last.at) {}
             (facts(&known))
         }
         main {
-            h2 { "What kept nights from passing" } (section(&troubles(nights)))
+            h2 { "Failures" } (section(&troubles(nights)))
             h2 { "Trends" } (trends(nights, charts))
-            h2 { "Figures that moved most" } (section(&moved(nights)))
+            h2 { "Largest metric changes" } (section(&moved(nights)))
             h2 { "Coverage points" } (section(&coverage(nights)))
             h2 { "Slowest detections" } (section(&detections(nights)))
             h2 { "Scenarios" } (section(&scenarios(nights)))
@@ -87,9 +87,9 @@ fn troubles(nights: &[Night]) -> Section {
         let without = without.map_or("none", Night::commit_words).to_owned();
         vec![format!("{what}: {repeat}"), last.day().to_owned(), since.commit_words().to_owned(), without]
     };
-    let head = vec!["what, and how to see it", "last", "first bad commit", "last good"];
+    let head = vec!["failure and repeat command", "last", "first bad commit", "last good"];
     Section::of(head, found.iter().map(row).collect())
-        .noted("The first bad commit is the first that showed it after one that did not.")
+        .noted("The first bad commit is the first one with the failure after the last one without it.")
 }
 
 fn trends(nights: &[Night], charts: &mut Charts) -> Markup {
@@ -99,13 +99,13 @@ fn trends(nights: &[Night], charts: &mut Charts) -> Markup {
     let days: Vec<&str> = nights.iter().map(Night::day).collect();
     let mut chart = |title, lines| charts.add(&plot::by_night(title, &days, lines));
     html! {
-        (chart("Seeds each night", vec![line("seeds", &all(|scenario| scenario.seeds))]))
-        (chart("What failed each night", vec![
-            line("seeds that failed", &all(|scenario| scenario.failed)),
+        (chart("Seeds per nightly run", vec![line("seeds", &all(|scenario| scenario.seeds))]))
+        (chart("Failures per nightly run", vec![
+            line("failed seeds", &all(|scenario| scenario.failed)),
             line("causes", &|night| night.failures.len() as u64),
         ]))
-        (chart("Coverage points each night", vec![
-            line("reached", &reached), line("due", &|night| night.coverage.len() as u64),
+        (chart("Coverage points per nightly run", vec![
+            line("reached", &reached), line("required", &|night| night.coverage.len() as u64),
         ]))
     }
 }
@@ -131,8 +131,9 @@ fn moved(nights: &[Night]) -> Section {
     moved.retain(|(by, _)| by.0 > 0);
     moved.sort();
     let rows = moved.into_iter().take(MOST_ROWS).map(|(_, row)| row).collect();
-    Section::of(vec!["", "now", "before", "times as much"], rows).noted(format!(
-        "The last night beside the median of up to {BEFORE} before it. Latencies are in simulated time."
+    Section::of(vec!["", "now", "before", "ratio"], rows).noted(format!(
+        "The latest run compared with the median of up to {BEFORE} earlier runs. Latencies are in \
+         simulated time."
     ))
 }
 
@@ -141,8 +142,7 @@ fn coverage(nights: &[Night]) -> Section {
     let reached = |point: &String| ago(nights, |night| night.coverage.get(point) > Some(&0));
     let missed = last.into_iter().flatten().filter(|(_, times)| **times == 0);
     let rows = missed.map(|(point, _)| vec![point.clone().into(), reached(point)]).collect();
-    Section::styled(vec!["point", "last reached"], rows)
-        .noted("Those that the last night did not reach, and when one last did.")
+    Section::styled(vec!["point", "last reached"], rows).noted("Coverage points that the latest run missed.")
 }
 
 fn detections(nights: &[Night]) -> Section {
@@ -155,7 +155,8 @@ fn detections(nights: &[Night]) -> Section {
     seeds.sort_by_key(|(bug, (_, most))| (Reverse(*most), *bug));
     let row = |(bug, (last, most)): &(&str, (u64, u64))| vec![(*bug).to_owned(), count(*last), count(*most)];
     let rows = seeds.iter().take(MOST_ROWS).map(row).collect();
-    Section::of(vec!["injected bug", "last", "most"], rows).noted("Seeds until an injected bug was detected.")
+    Section::of(vec!["injected bug", "latest", "max"], rows)
+        .noted("Number of seeds needed to detect each injected bug.")
 }
 
 fn scenarios(nights: &[Night]) -> Section {

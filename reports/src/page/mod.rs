@@ -52,7 +52,7 @@ pub(crate) fn page_of(report: &Report<'_>, beside: &[Attachment], charts: &mut C
     let is_many = scenarios.len() > 1;
     let mut chapters = Vec::new();
     if is_many || !report.parts.is_empty() {
-        chapters.push(("What was checked", section(&checked(report))));
+        chapters.push(("Results", section(&checked(report))));
     }
     for scenario in scenarios {
         if is_many {
@@ -66,7 +66,7 @@ pub(crate) fn page_of(report: &Report<'_>, beside: &[Attachment], charts: &mut C
             chapters.extend(parts);
         }
     }
-    chapters.push(("How it was run", about(report, beside)));
+    chapters.push(("Run details", about(report, beside)));
     let mut taken = BTreeSet::new();
     let id = |(title, body)| (unused(&mut taken, file_stem(title).to_lowercase()), title, body);
     let chapters: Vec<(String, &str, Markup)> = chapters.into_iter().map(id).collect();
@@ -96,28 +96,29 @@ fn about(report: &Report<'_>, beside: &[Attachment]) -> Markup {
         known.push(("Fingerprint", html! { code { (hex(&outcome.fingerprint)) } }));
     }
     known.push(("Version", html! { "Groundhog " (VERSION) }));
-    known.push(("Real time", html! { (real(report.real)) " on the machine that ran it" }));
+    known.push(("Real time", html! { (real(report.real)) " elapsed" }));
     html! {
         (facts(&known))
-        h3 { "Files beside this page" }
+        h3 { "Output files" }
         dl.facts {
             @for (name, what, _) in beside { dt { code { (name) } } dd { (what) } }
             dt { code { "charts/" } }
-            dd { "each chart as an SVG file, once all runs are done" }
+            dd { "each chart as an SVG file, written when all runs have finished" }
             dt { code { "histograms/" } }
-            dd { "latencies, once all runs are done: the plotter of HdrHistogram reads .hgrm, its log analyzer .hlog" }
+            dd { "latencies for the HdrHistogram plotter (.hgrm) and log analyzer (.hlog), written when all runs \
+         have finished" }
         }
     }
 }
 
 fn verdict_words(outcome: &Outcome, totals: &Totals) -> String {
     if totals.differ > 0 {
-        "a second run of the same plan was not the same".to_owned()
+        "two runs of the same plan differed".to_owned()
     } else if !outcome.violations.is_empty() {
         let violations = counted(outcome.violations.len() as u64, "violation");
         format!("{violations} of {}", counted(totals.broken.len() as u64, "invariant"))
     } else if outcome.cut.is_some() {
-        "every invariant held as far as the run went".to_owned()
+        "no invariant was violated before the run was stopped".to_owned()
     } else if outcome.dispatched == 0 {
         "no message was delivered".to_owned()
     } else {
@@ -150,7 +151,7 @@ fn simulated(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     html! {
         @for id in &totals.bugs {
             p.note {
-                "Injected bug on: " code { (id) } ". "
+                "Injected bug: " code { (id) } ". "
                 @if let Some(bug) = protection::bug(id) { (bug.summary) }
             }
         }
@@ -176,7 +177,7 @@ fn checked(report: &Report<'_>) -> Section {
         StyledCell::row(texts, scenario.exit().into())
     };
     let rows = report.parts.iter().map(part).chain(report.scenarios.iter().map(scenario)).collect();
-    Section::styled(vec!["", "passed", "of", "invariants broken", "coverage missed", "verdict"], rows)
+    Section::styled(vec!["", "passed", "of", "invariants violated", "coverage missed", "verdict"], rows)
 }
 
 fn of_scenario<'r>(
@@ -185,9 +186,9 @@ fn of_scenario<'r>(
     charts: &mut Charts,
 ) -> Vec<Chapter<'r>> {
     let (totals, outcome) = (&scenario.totals, run.map(|(_, outcome)| outcome));
-    let mut chapters = vec![("What was simulated", simulated(totals, run))];
+    let mut chapters = vec![("Overview", simulated(totals, run))];
     if !totals.broken.is_empty() {
-        chapters.push(("Broken invariants", broken(totals, outcome)));
+        chapters.push(("Violated invariants", broken(totals, outcome)));
     }
     if let Some(table) = crate::sections::adjusted::table(totals) {
         chapters.push(("Adjusted settings", section(&table)));
@@ -200,7 +201,7 @@ fn of_scenario<'r>(
     }
     if let Some(outcome) = outcome.filter(|outcome| !outcome.fault_spans.is_empty()) {
         let all = outcome.fault_spans.iter().map(|span| (&span.label, span.from, span.until));
-        chapters.push(("Faults in order", section(&spans("fault", all))));
+        chapters.push(("Fault log", section(&spans("fault", all))));
     }
     chapters
 }
@@ -216,15 +217,15 @@ fn broken(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
         vec![format!("{}: {}", violation.invariant, violation.saw), violation.at.to_string()]
     };
     let first = Section::of(
-        vec!["invariant, and what it saw first", "times", "first"],
+        vec!["invariant and first violation", "times", "first"],
         totals.broken.values().map(row).collect(),
     );
     html! {
         (section(&first))
         @if let Some(all) = outcome.map(|outcome| &outcome.violations).filter(|all| all.len() > totals.broken.len()) {
             details {
-                summary { "all " (count(all.len() as u64)) " in order of time" }
-                (section(&Section::of(vec!["invariant, and what it saw", "time"], all.iter().map(by_time).collect())))
+                summary { "all " (count(all.len() as u64)) " violations in chronological order" }
+                (section(&Section::of(vec!["invariant and violation", "time"], all.iter().map(by_time).collect())))
             }
         }
     }
@@ -241,7 +242,7 @@ pub(crate) fn curves_page(sizing: &Sizing<'_>, repeat: &str, charts: &mut Charts
         header { h1 { (sizing.title) } p { (sizing.answer) } dl.facts { dt { "Repeat" } dd { code { (repeat) } } } }
         main {
             (charts.add(&plot::sizing(sizing)))
-            p.note { "Dots are simulated, lines are what the formula says." }
+            p.note { "Dots are simulated results. Lines are the formula's predictions." }
             (section(&table))
         }
     };

@@ -18,11 +18,11 @@ pub(super) fn story(story: &Story) -> Markup {
     };
     html! {
         @if !story.planned.is_empty() {
-            p { "This is all that was planned:" }
+            p { "The complete plan:" }
             ul { @for sentence in &story.planned { li { (sentence) } } }
         }
         table.story style=(format!("--nodes:{}", nodes.len())) {
-            thead { tr { th { "time" } th.lives { div { @for node in nodes { span { (name(*node)) } } } } th { "what happened" } } }
+            thead { tr { th { "time" } th.lives { div { @for node in nodes { span { (name(*node)) } } } } th { "event" } } }
             tbody {
                 @for (place, step) in story.steps.iter().enumerate() {
                     (gap(step.passed))

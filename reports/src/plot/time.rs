@@ -27,7 +27,7 @@ fn longest(figure: &Figure, outcome: &Outcome) -> Option<Plot> {
     let Shape::Longest(lines) = &figure.shape else { return None };
     let all = || lines.values().flatten().copied().filter(|ns| *ns > 0);
     let y = Axis::logarithmic(all().min()?, all().max()?, round_duration);
-    let mut plot = plot(format!("{} at each time", figure.title), lines, y, outcome);
+    let mut plot = plot(format!("{} over time", figure.title), lines, y, outcome);
     for line in &mut plot.lines {
         let dots = std::mem::take(&mut line.points).into_iter().filter(|(_, ns)| *ns > 0.0);
         line.dots = dots.map(|(at, ns)| (at, ns.log10())).collect();

@@ -81,13 +81,14 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     sections.push(Section::styled(vec!["", "peak", "limit", "used"], limits).named("limits", "Limits"));
     sections.extend(cases::section(totals));
     let deviation = |met: &DeviationUse| {
-        let ceiling = met.ceiling.map_or_else(|| "none stated".to_owned(), count);
+        let ceiling = met.ceiling.map_or_else(|| "none".to_owned(), count);
         vec![met.deviation.to_owned(), count(met.times), count(met.seeds), count(met.most), ceiling]
     };
-    let head = vec!["deviation", "times", "seeds", "most a seed", "ceiling a seed"];
+    let head = vec!["deviation", "times", "seeds", "max per seed", "ceiling per seed"];
     let tolerated = Section::of(head, totals.deviations.values().map(deviation).collect());
     sections.push(tolerated.named("tolerated", "Tolerated deviations").noted(
-        "What an invariant tolerates because an act of the plan licensed it. One beyond the ceiling breaks the invariant.",
+        "Known exceptions to an invariant, each caused by an action or fault in the plan. Exceeding the \
+         ceiling violates the invariant.",
     ));
     sections
 }
@@ -99,7 +100,10 @@ pub(crate) fn swarm(totals: &Totals) -> Section {
     };
     Section::of(vec!["kind", "off", "light", "heavy"], totals.swarm.iter().map(row).collect())
         .named("swarm", "Swarm")
-        .noted("Seeds in which each kind of fault was off, light (what the scenario says) and heavy (several times that).")
+        .noted(
+            "Number of seeds in which each fault kind was off, light (the scenario's rate) or heavy (a \
+         multiple of it).",
+        )
 }
 
 /// How often the seeds of a scenario reached each coverage point.
@@ -115,10 +119,10 @@ pub(crate) fn coverage_of(scenario: &ScenarioFacts) -> Section {
     };
     let why_not = scenario.not_judged.iter().map(|why| format!("; {why}")).collect::<String>();
     let seeds = counted(scenario.totals.seeds, "seed");
-    let head = vec!["point", "times", "in 1,000 seeds", "due in 1,000", ""];
+    let head = vec!["point", "times", "in 1,000 seeds", "target per 1,000", ""];
     let rows = scenario.point_rates().iter().map(row).collect();
     Section::styled(head, rows).named("coverage", "Coverage points").noted(format!(
-        "Places and states that the seeds should reach, so that what holds was also tried. Counted over {seeds}{why_not}."
+        "States that the seeds must reach for a pass to be meaningful. Counted over {seeds}{why_not}."
     ))
 }
 
@@ -126,9 +130,8 @@ pub(crate) fn coverage_of(scenario: &ScenarioFacts) -> Section {
 pub(crate) fn coverage_of_run(totals: &Totals) -> Section {
     let reached = totals.coverage.iter().filter(|(_, times)| **times > 0);
     let rows = reached.map(|(point, times)| vec![(*point).to_owned(), count(*times)]).collect();
-    Section::of(vec!["point", "times"], rows).noted(
-        "Places and states that this run reached. Which of them must be reached is judged over many seeds.",
-    )
+    Section::of(vec!["point", "times"], rows)
+        .noted("States that this run reached. Coverage targets are checked only over many seeds.")
 }
 
 /// How often what happened, the most frequent first.
@@ -189,7 +192,7 @@ fn cell(cell: &Cell) -> String {
 
 /// How long something lasted.
 fn lasted(from: SimTime, until: SimTime) -> String {
-    if from == until { "at once".to_owned() } else { duration(until.0 - from.0) }
+    if from == until { "instantaneous".to_owned() } else { duration(until.0 - from.0) }
 }
 
 /// A fault in a line: what, for how long, from when.

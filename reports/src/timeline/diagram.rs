@@ -116,7 +116,7 @@ impl Diagram {
         let others: Vec<String> = others.iter().map(|node| format!("n{}", node.0)).collect();
         let after = outcome.events.saturating_sub(self.taken);
         let notes = [
-            (!broken.is_empty()).then(|| format!("Also broken by then: {broken}.")),
+            (!broken.is_empty()).then(|| format!("Also violated by then: {broken}.")),
             (!others.is_empty()).then(|| format!("Nodes not shown: {}.", first_of(&others, MOST_NAMED))),
             (after > 0).then(|| format!("Events after this point: {}.", count(after))),
         ];
@@ -172,7 +172,7 @@ impl Diagram {
 
 /// A story as a picture, in lines of at most `width` columns.
 pub fn picture(story: &Story, width: usize) -> String {
-    let legend = "X death, o boot, * fault, ! failure, !!! broken invariant, --> arrival";
+    let legend = "X crash, o boot, * fault, ! error, !!! violated invariant, --> delivery";
     let notes = [&story.notes, legend].map(|note| wrapped(note, width, 0));
     let notes = notes.iter().filter(|note| !note.is_empty()).map(|note| format!("\n{note}\n"));
     layout::text(story, width) + &notes.collect::<String>()

@@ -159,7 +159,7 @@ impl Rows {
             }
             Event::Booted { life: Life(0), .. } | Event::Ready { .. } | Event::Intended { .. } => None,
             Event::Booted { life, .. } => {
-                Some(Caption::new(line, Mark::Boot, format!("boots, life {}", life.0)))
+                Some(Caption::new(line, Mark::Boot, format!("boots, incarnation {}", life.0)))
             }
             Event::Died { node, death, during, .. } => {
                 let step = during.map_or_else(String::new, |LastStep(step, batch, _)| match batch.0 {

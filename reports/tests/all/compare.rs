@@ -63,7 +63,7 @@ fn judged(before: &[Measured], after: &[Measured]) -> (Exit, Vec<Failure>) {
 fn the_first_line_says_whether_messages_take_longer_and_how_much_differs() {
     let both = [held(0), held(1)];
     let before = campaign(&[("a", &both), ("b", &both)]);
-    let same = "Not slower: no latency rose (looked at: p50, p99).";
+    let same = "Not slower: no latency rose (compared: p50, p99).";
     assert_eq!(first_line(&before, &before), format!("{same} Nothing differs in 2 scenarios."));
     assert_eq!(judged(&before, &before).0, Exit::Passed);
 
@@ -83,7 +83,7 @@ fn a_latency_that_rises_further_than_its_scenario_allows_fails() {
     let after = campaign(&[("a", &[slower(held(0), "storage", 900, 4_000_000_000)])]);
     let (exit, failures) = judged(&before, &after);
     assert_eq!((exit, failures.len(), failures[0].what.as_str()), (Exit::Slow, 1, "a latency storage p99"));
-    assert!(failures[0].saw.ends_with("and may rise by 5 %"), "{}", failures[0].saw);
+    assert!(failures[0].saw.ends_with("the limit is 5 %"), "{}", failures[0].saw);
     assert_eq!(judged(&after, &before).0, Exit::Passed, "it may fall");
 
     let mut quiet = held(0);
@@ -123,7 +123,7 @@ fn a_new_metric_is_not_a_difference_but_a_new_violation_is() {
     assert!(!first_line(&after, &before).contains("Nothing differs"), "a removed metric is a difference");
 
     after[0].figures.insert("invariants_broken world/new violations".to_owned(), 1.into());
-    assert!(first_line(&before, &after).starts_with("Broken now: world/new."));
+    assert!(first_line(&before, &after).starts_with("Newly violated: world/new."));
 }
 
 #[test]
@@ -137,8 +137,8 @@ fn where_two_versions_part_is_told_as_far_as_it_is_known() {
     assert!(text.contains("\na: the first seed that differs comes after 99\n"), "{text}");
     assert!(text.lines().next().unwrap().ends_with(" Only one side has new."), "{text}");
     let fewer = told(&campaign(&[("a", &many[..9])]), &campaign(&[("a", &many[..8])]));
-    let both = "\na: the seeds that both ran are the same. Other seeds were run before, so sums differ anyway. That was:";
-    assert!(fewer.contains(both) && fewer.starts_with("Slower or not is not known: "), "{fewer}");
+    let both = "\na: the common seeds are identical. Totals are not comparable, because the first side ran different seeds:";
+    assert!(fewer.contains(both) && fewer.starts_with("Latency cannot be compared: "), "{fewer}");
     let (exit, failures) = judged(&campaign(&[("a", &many[..9])]), &campaign(&[("a", &many[..8])]));
     assert!(exit == Exit::NothingChecked && failures[0].saw.ends_with("the same seeds"), "{failures:?}");
     let mut without_thresholds = campaign(&[("a", &many[..8])]);
@@ -146,7 +146,7 @@ fn where_two_versions_part_is_told_as_far_as_it_is_known() {
     assert_eq!(judged(&campaign(&[("a", &many[..9])]), &without_thresholds).0, Exit::NothingChecked);
     let counted = told(&campaign(&[("a", &many[..1])]), &campaign(&[("a", &late[100..])]));
     assert!(
-        counted.contains("\na: all events are the same, and figures are counted in another way\n"),
+        counted.contains("\na: the events are identical, but metrics are computed differently\n"),
         "{counted}"
     );
 }
@@ -212,5 +212,5 @@ fn a_folder_that_no_run_wrote_is_named() {
     let error = |folder: &Path| measured(folder).unwrap_err().to_string();
     assert!(error(folder.path()).contains("summary.json: ") && error(folder.path()).contains("run --out"));
     fs::write(folder.path().join("summary.json"), "{\"format\": 2}").unwrap();
-    assert!(error(folder.path()).ends_with("expected format 3, which this version reads, found 2"));
+    assert!(error(folder.path()).ends_with("expected format 3, found 2"));
 }

@@ -137,19 +137,19 @@ fn the_page_begins_with_how_it_came_to_it_and_refers_to_nothing_outside() {
     let page = fs::read_to_string(page).unwrap();
     refers_to_nothing_outside(&page);
     let chapters = [
-        "what-was-simulated",
-        "broken-invariants",
+        "overview",
+        "violated-invariants",
         "latency",
-        "over-simulated-time",
+        "metrics-over-time",
         "limits",
-        "what-was-counted",
+        "counters",
         "batches--by-their-size",
         "attackers",
         "custody-refuses-mail",
         "tolerated-deviations",
         "coverage-points",
-        "faults-in-order",
-        "how-it-was-run",
+        "fault-log",
+        "run-details",
     ];
     assert_eq!(contents(&page), chapters);
     let place = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text} is missing"));
@@ -162,7 +162,7 @@ fn the_page_begins_with_how_it_came_to_it_and_refers_to_nothing_outside() {
         "a part of the picture a step"
     );
     assert!(page.contains("of &lt;record &amp; name&gt; was"), "what an invariant saw is escaped");
-    assert!(page.contains("412 ms on the machine that ran it"), "real time is said to be real");
+    assert!(page.contains("412 ms elapsed"), "real time is said to be real");
     let figures = page.matches("<svg role=\"img\"").count();
     assert_eq!(figures, 2 * 6, "two latency plots, three over time and the faults, each for two widths");
     assert_eq!(names(&folder.path().join("charts")).len(), 6, "each chart also has a file");
@@ -229,7 +229,7 @@ fn a_run_without_anything_has_a_page_too() {
     let page = write_run(folder.path(), &plan, &outcome, &failures).unwrap();
     let page = fs::read_to_string(page).unwrap();
     assert!(page.contains("INCOMPLETE") && page.contains("too many"));
-    assert!(page.contains("Nothing happened."));
+    assert!(page.contains("No data."));
     assert_eq!(summary(folder.path())["verdict"], "INCOMPLETE");
     assert_eq!(
         names(folder.path()),

@@ -62,7 +62,7 @@ fn a_percentile_without_ten_samples_above_is_a_dash() {
 fn lost_messages_without_a_cause_are_cried_out() {
     let outcome = Outcome { losses: BTreeMap::from([("link-loss", 1)]), ..crate::samples::held(7) };
     let text = shown(&crate::samples::plan("a", 7), &outcome, Exit::Passed, LOOK);
-    assert!(text.contains("not delivered for no known cause"), "{text}");
+    assert!(text.contains("not delivered, cause unknown"), "{text}");
 }
 
 #[test]

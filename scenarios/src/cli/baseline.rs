@@ -19,14 +19,14 @@ const FOLDER: &str = "scenarios/baselines";
 
 #[derive(Subcommand)]
 pub enum What {
-    /// Make what a run came to the new baselines, and tell what moved.
+    /// Save a run's results as the new baselines and print the changes.
     Update {
         /// The folder that `run --out` wrote.
         run: PathBuf,
-        /// Why figures moved, in a sentence.
+        /// Why the results changed; stored in each updated baseline.
         #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
         reason: String,
-        /// The folder of the baselines. Only at the root of Groundhog's repository its own command knows one: scenarios/baselines.
+        /// The baseline folder [default: scenarios/baselines, only at the root of Groundhog's repository]
         #[arg(long, value_name = "DIR")]
         baselines: Option<PathBuf>,
     },
@@ -35,10 +35,10 @@ pub enum What {
 /// Writes the baselines that moved.
 pub fn main(What::Update { run, reason, baselines }: &What) -> Result<Exit> {
     let folder = baselines.clone().or_else(|| own_folder(FOLDER));
-    let folder = folder.ok_or("name the folder of the baselines with --baselines")?;
+    let folder = folder.ok_or("specify the baseline folder with --baselines")?;
     let after = measured(run)?;
     if let Some(one) = after.iter().find(|one| one.has_bugs()) {
-        return Err(format!("an injected bug was on in {}, so it is no baseline", one.scenario).into());
+        return Err(format!("{} ran with an injected bug, so it cannot be a baseline", one.scenario).into());
     }
     let mut file_names = BTreeMap::new();
     for one in &after {
@@ -54,7 +54,9 @@ pub fn main(What::Update { run, reason, baselines }: &What) -> Result<Exit> {
     if let Some(one) = after.iter().find(has_others) {
         let again = command(["run", &one.scenario, "--seeds", "10", "--out", "out/today"]);
         let scenario = &one.scenario;
-        return Err(format!("{scenario} has other seeds than its baseline: make one with `{again}`").into());
+        return Err(
+            format!("{scenario} ran different seeds than its baseline; rerun it with `{again}`").into()
+        );
     }
     let (comparison, _) = compare(&before, &after);
     if !before.is_empty() {

@@ -14,15 +14,14 @@ use std::process::Command;
 
 #[derive(Args)]
 pub struct Arguments {
-    /// What the older version gave: the folder that its `run --out` wrote, a baseline, or the folder of all baselines.
+    /// The old results: a folder written by `run --out`, a baseline, or a folder of baselines.
     before: PathBuf,
-    /// What the newer one gave.
+    /// The new results, in any of the same forms.
     after: PathBuf,
-    /// The program of the older version. It runs the first seed that differs once more, beside this version, to name the first
-    /// event that differs.
+    /// The old version's executable. Both versions rerun the first differing seed to find the first differing event.
     #[arg(long = "with", value_name = "PROGRAM")]
     program: Option<PathBuf>,
-    /// As JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
@@ -69,7 +68,7 @@ fn parting(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> R
     let failed = |error: std::io::Error| format!("--with {}: {error}", program.display());
     let version = Command::new(program).arg("--version").output().map_err(failed)?;
     if !version.stdout.starts_with(b"groundhog ") {
-        return Err(format!("--with {}: it is no groundhog", program.display()).into());
+        return Err(format!("--with {}: not a groundhog executable", program.display()).into());
     }
     let written = after.iter().find(|one| one.scenario == scenario).and_then(|one| one.plan.as_ref());
     let plan = match written {
@@ -81,12 +80,12 @@ fn parting(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> R
     match compared.map_err(failed)? {
         None => {
             let saw =
-                "the same plan gives the same events in both versions, so it is their plans that differ";
+                "both versions produce the same events from the same plan, so their generated plans differ";
             Ok((format!("{whose}: {saw}. `groundhog plan` prints them."), Vec::new()))
         }
         Some(told) => {
-            let sides = format!("here is this version, there is {}", program.display());
-            Ok((format!("The versions part in {} ({sides}).", told.saw), told.details))
+            let sides = format!("here: this version; there: {}", program.display());
+            Ok((format!("The versions diverge in {} ({sides}).", told.saw), told.details))
         }
     }
 }

@@ -29,17 +29,17 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum What {
-    /// Run regression cases: each must still show what it was added for.
+    /// Run regression cases and check the invariant of each.
     Run(Run),
-    /// List them with what each shows and why it was added.
+    /// List regression cases with their invariants and reasons.
     List(Folders),
-    /// Add a plan that failed, with the reason.
+    /// Add a failing plan as a regression case.
     Add(Add),
 }
 
 #[derive(Args)]
 struct Run {
-    /// Regression cases to run, by name; all of them when none is named.
+    /// Names of the regression cases to run [default: all]
     names: Vec<String>,
     #[command(flatten)]
     folders: Folders,
@@ -47,10 +47,10 @@ struct Run {
     jobs: Jobs,
 }
 
-/// Where more regression cases lie.
+/// The `--corpus` option.
 #[derive(Args, Clone, Debug, Default)]
 pub struct Folders {
-    /// A folder with more regression cases, beside those that come with the command. May be given more than once.
+    /// A folder of regression cases to use in addition to the built-in ones; repeatable
     #[arg(long, value_name = "DIR")]
     pub corpus: Vec<PathBuf>,
 }
@@ -98,21 +98,21 @@ fn listed(corpus: &Corpus) -> String {
 
 #[derive(Args)]
 pub struct Add {
-    /// The plan; one that was cut down is worth most.
+    /// The plan file, preferably a shrunk one.
     plan: String,
-    /// What it shows, in a sentence.
+    /// A sentence that describes the bug.
     #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
     reason: String,
-    /// The invariant that it shows; left out, the one that the plan was cut down for, or the only one that it breaks.
+    /// The invariant to check [default: the one that the plan was shrunk for, or the only one that it violates]
     #[arg(long, value_name = "ID", value_parser = target::invariant)]
     invariant: Option<String>,
-    /// The name of the regression case; what is neither letter, digit, - nor _ in it becomes a -.
+    /// The name of the case. Characters other than letters, digits, - and _ are replaced with -.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     name: Option<String>,
-    /// The folder that it goes to. Only at the root of Groundhog's repository its own command knows one: scenarios/corpus.
+    /// The destination folder [default: scenarios/corpus, only at the root of Groundhog's repository]
     #[arg(long, value_name = "DIR")]
     corpus: Option<PathBuf>,
-    /// Take the place of another regression case with the same name.
+    /// Overwrite an existing case with the same name.
     #[arg(long)]
     replace: bool,
 }
@@ -120,7 +120,7 @@ pub struct Add {
 /// Adds it.
 fn add(arguments: &Add) -> Result<Exit> {
     let here = corpus::folder_here();
-    let nowhere = "name a folder for regression cases, such as --corpus corpus";
+    let nowhere = "specify a folder for regression cases, such as --corpus corpus";
     let folder = arguments.corpus.clone().or_else(|| here.clone()).ok_or(nowhere)?;
     let plan = target::plan(&arguments.plan)?;
     if plan.actions.is_empty() {
@@ -132,12 +132,15 @@ fn add(arguments: &Add) -> Result<Exit> {
     let regression = Some(Regression { added, reason: arguments.reason.clone() });
     let plan = Plan { shows: Some(invariant.clone()), regression, ..plan };
     let path = corpus::add(&folder, &name, &plan, arguments.replace)?;
-    let must =
-        if plan.bugs.is_empty() { "hold" } else { "break with its injected bugs and hold without them" };
+    let must = if plan.bugs.is_empty() {
+        "hold"
+    } else {
+        "be violated with its injected bugs and hold without them"
+    };
     let runs = if here.is_some_and(|here| path.starts_with(here)) {
-        "in every build from the next on, and until then with"
+        "automatically after the next build, or now with"
     } else if BROUGHT.get().is_some() {
-        "in every build once `Own.corpus` lists it, and until then with"
+        "automatically once `Own.corpus` lists it, or now with"
     } else {
         "with"
     };
@@ -155,14 +158,15 @@ fn invariant(plan: &Plan, arguments: &Add) -> Result<String> {
     let broken: BTreeSet<&str> = outcome.violations.iter().map(|violation| violation.invariant).collect();
     let broken: Vec<&str> = broken.into_iter().collect();
     let named = arguments.invariant.clone().or_else(|| plan.shows.clone());
-    let nothing = "breaks no invariant; where it did before a change, name the invariant with --invariant";
+    let nothing =
+        "violates no invariant; if the bug is already fixed, specify the invariant with --invariant";
     let what = match (named, &broken[..]) {
         // What was mended breaks nothing any more, and is worth having all the same.
         (Some(shows), _) if plan.bugs.is_empty() || broken.contains(&shows.as_str()) => return Ok(shows),
-        (Some(shows), _) => format!("does not break {shows}"),
+        (Some(shows), _) => format!("does not violate {shows}"),
         (None, [only]) => return Ok((*only).to_owned()),
         (None, []) => nothing.to_owned(),
-        (None, _) => format!("breaks {}; name with --invariant the one that it shows", broken.join(", ")),
+        (None, _) => format!("violates {}; choose one with --invariant", broken.join(", ")),
     };
     Err(format!("{} {what}", arguments.plan).into())
 }

@@ -13,7 +13,7 @@ use groundhog_reports::{Exit, table};
 
 #[derive(Args)]
 pub struct Arguments {
-    /// Any word of any output: a name that `groundhog list` knows, a label, a verdict, a cause of loss, a refusal, a fault.
+    /// A name from `groundhog list`, or a label, verdict, loss cause, refusal or fault from any output.
     #[arg(required = true)]
     word: Vec<String>,
 }
@@ -51,8 +51,8 @@ fn plain(name: &str) -> String {
 
 /// That a word is none that is known here, and who may know it.
 fn not_known(asked: &str, known: &[Named]) -> String {
-    let unknown = unknown("word of an output", asked, known.iter().map(|named| named.name));
-    let reasons = "the reasons that a protection of your own gives are explained in its source alone";
+    let unknown = unknown("term", asked, known.iter().map(|named| named.name));
+    let reasons = "for the refusal reasons of a third-party protection, see its source";
     if BROUGHT.get().is_some() { format!("{unknown}; {reasons}") } else { unknown }
 }
 
@@ -80,7 +80,7 @@ fn happened(incident: &Incident) -> Result<String> {
         ["", "published with bug", "simulated with bug", "published without bug", "simulated without bug"];
     Ok(format!(
         "{}\n\n{}\npublished in      {}\ntolerance         {tolerance_percent} %\nsimulated by      {shown}\n",
-        wrapped(&format!("This has happened: {about}"), width, 0),
+        wrapped(&format!("Published incident: {about}"), width, 0),
         table(&head, &rows, width),
         wrapped(source, width, 18),
     ))

@@ -12,11 +12,11 @@ use std::path::PathBuf;
 
 #[derive(Args)]
 pub struct Arguments {
-    /// The file that `groundhog nightly --history` adds to.
+    /// The file written by `groundhog nightly --history`.
     file: PathBuf,
-    /// What to look for: an invariant, or whatever else kept a night from passing; or a scenario. Left out, everything in short.
+    /// An invariant, another failure name, or a scenario [default: an overview]
     name: Option<String>,
-    /// A figure of the scenario, such as "latency control p99", night by night.
+    /// A metric of the scenario to show for each run, such as "latency control p99".
     figure: Option<String>,
 }
 
@@ -30,9 +30,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let notes = truncation_notes(&history);
     let nights = history.into_nights();
     let Some(last) = nights.last() else {
-        let (file, whole) = (arguments.file.display(), if is_cut { "whole " } else { "" });
+        let (file, whole) = (arguments.file.display(), if is_cut { "complete " } else { "" });
         return Err(
-            format!("{file} has no {whole}night: `groundhog nightly --history {file}` adds one").into()
+            format!("{file} has no {whole}entry; `groundhog nightly --history {file}` adds one").into()
         );
     };
     let is_scenario = |name: &str| nights.iter().any(|night| night.scenarios.contains_key(name));
@@ -41,7 +41,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         (Some(name), Some(figure)) if is_scenario(name) => trend(&nights, name, figure)?,
         (Some(name), None) if is_scenario(name) => of_scenario(&nights, name),
         (Some(name), Some(figure)) => {
-            let none = "only a scenario has figures, and these nights ran none called";
+            let none = "only scenarios have metrics, and the history has no scenario";
             return Err(format!("`{figure}`: {none} `{name}`").into());
         }
         (Some(name), None) => of_failures(&nights, name)?,
@@ -54,7 +54,7 @@ fn truncation_notes(history: &History) -> String {
     let note = |line: &usize| {
         let is_last = history.ends_truncated && history.truncated_lines.last() == Some(line);
         let entry = if is_last { "The last entry".to_owned() } else { format!("Line {line}") };
-        let note = format!("{entry} of the file is incomplete, and was left out.");
+        let note = format!("{entry} of the file is incomplete and was skipped.");
         format!("\n{}\n", text::wrapped(&note, text::width(), 0))
     };
     history.truncated_lines.iter().map(note).collect()
@@ -74,10 +74,10 @@ fn of_failures(nights: &[Night], name: &str) -> Result<String> {
         return Ok(all.join("\n"));
     }
     if crate::support::target::invariant(name).is_err() {
-        return Err(format!("these nights ran no scenario `{name}`, and nothing of that name failed").into());
+        return Err(format!("the history has no scenario or failure named `{name}`").into());
     }
-    let nights = counted(nights.len() as u64, "night");
-    Ok(format!("{name} was not seen to break in {nights}. Not every night may have checked it.\n"))
+    let nights = counted(nights.len() as u64, "nightly run");
+    Ok(format!("No violation of {name} in {nights}. Some runs may not have checked it.\n"))
 }
 
 fn item(label: &str, words: &str) -> String {
@@ -93,7 +93,7 @@ fn everything(nights: &[Night], last: &Night) -> String {
     let sum = |of: fn(&OfScenario) -> u64| {
         nights.iter().flat_map(|night| night.scenarios.values()).map(of).fold(0, u64::saturating_add)
     };
-    let mut lines = format!("{}\n", counted(nights.len() as u64, "night"));
+    let mut lines = format!("{}\n", counted(nights.len() as u64, "nightly run"));
     lines += &item("last", &format!("{} on {}", last.verdict, when(last)));
     lines += &item("seeds run", &count(sum(|scenario| scenario.seeds)));
     lines += &item("simulated", &simulated(sum(|scenario| scenario.simulated_ms)));
@@ -113,7 +113,7 @@ fn told(what: &str, Trouble { last, since, without }: &Trouble<'_>, nights: usiz
     let seen = last.saw(what).expect("it was found there");
     let mut lines = format!("{what}\n") + &item("last", &when(last)) + &item("", &seen.saw);
     lines += &item("first bad commit", &when(since));
-    let good = without.map_or_else(|| format!("none in {}", counted(nights as u64, "night")), when);
+    let good = without.map_or_else(|| format!("none in {}", counted(nights as u64, "nightly run")), when);
     lines += &item("last good", &good);
     // What is pasted stands on one line.
     let repeat = seen.repeat.iter().map(|repeat| format!("  {:<1$}{repeat}\n", "repeat", LABEL - 2));
@@ -128,7 +128,7 @@ fn of_scenario(nights: &[Night], name: &str) -> String {
     let (night, last) = all.next_back().expect("a night ran it");
     let row = |(figure, value): (&String, &u64)| vec![figure.clone(), figure_words(figure, *value)];
     let figures =
-        table(&["figure", "last"], &last.figures.iter().map(row).collect::<Vec<_>>(), text::width());
+        table(&["metric", "last"], &last.figures.iter().map(row).collect::<Vec<_>>(), text::width());
     format!("{name}\n{seeds}{}\n{figures}", item("last", &when(night)))
 }
 
@@ -143,7 +143,7 @@ fn trend(nights: &[Night], scenario: &str, figure: &str) -> Result<String> {
     if rows.is_empty() {
         let known: BTreeSet<_> = all.flat_map(|(_, one)| one.figures.keys()).map(String::as_str).collect();
         let known = known.into_iter().collect::<Vec<_>>().join(", ");
-        return Err(format!("{scenario} has no figure `{figure}`, but {known}").into());
+        return Err(format!("{scenario} has no metric `{figure}`; available metrics: {known}").into());
     }
-    Ok(format!("{scenario}: {figure}\n{}", table(&["night", "commit", "value"], &rows, text::width())))
+    Ok(format!("{scenario}: {figure}\n{}", table(&["date", "commit", "value"], &rows, text::width())))
 }

@@ -12,9 +12,9 @@ use groundhog_sim::protection;
 
 #[derive(Args)]
 pub struct Arguments {
-    /// What to list; left out, the scenarios, and what else there is.
+    /// The topic to list [default: scenario names and an index of topics]
     kind: Option<Kind>,
-    /// As JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
@@ -50,7 +50,10 @@ fn overview(kinds: &[Kind], width: usize) -> String {
     };
     let (explain, run) = (command(["explain", "NAME"]), command(["run", "NAME"]));
     let lines: String = kinds.iter().map(line).collect();
-    format!("{lines}\n{}\n", wrapped(&format!("{explain} says what it is; {run} runs a scenario."), width, 0))
+    format!(
+        "{lines}\n{}\n",
+        wrapped(&format!("{explain} describes an entry; {run} runs a scenario."), width, 0)
+    )
 }
 
 fn plural(kind: Kind) -> String {
@@ -76,16 +79,16 @@ fn lines(kinds: &[Kind], width: usize) -> String {
 /// What a reader of a whole list is told once, and what with each name: a coverage point says little without how often it is due.
 const fn read_together(kind: Kind) -> (&'static str, &'static [&'static str]) {
     match kind {
-        Kind::Bugs => (
-            "(groundhog explain BUG: the invariant that detects it, where, and the command that shows it)",
-            &[],
-        ),
+        Kind::Bugs => {
+            ("(groundhog explain BUG prints the invariant, scenario and command that detect a bug)", &[])
+        }
         Kind::Behaviours => (
             "(accepted costs, and known defects of the modelled systems that are not simulated)",
             &["shown by", "counted as", "not shown"],
         ),
         Kind::Coverage => (
-            "(states that many seeds must reach; due: how many times in 1,000 seeds, of which one may count several)",
+            "(states that seeds must reach, with the required count per 1,000 seeds; a seed can count more \
+         than once)",
             &["due"],
         ),
         Kind::Faults => ("", &["key", "heavy"]),

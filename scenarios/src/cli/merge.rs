@@ -21,10 +21,10 @@ pub struct Arguments {
     /// The folders that the shards wrote, in any order.
     #[arg(required = true, value_name = "DIR")]
     folders: Vec<PathBuf>,
-    /// Where the page and the summary of all of them are written. What an earlier one left there is moved to DIR/earlier.
+    /// The output folder. Earlier results in it are moved to DIR/earlier.
     #[arg(long, value_name = "DIR", default_value = "out/merged")]
     out: PathBuf,
-    /// Add the night to this history. See `groundhog history`.
+    /// Append the merged results to this history file (see `groundhog history`).
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     #[command(flatten)]
@@ -38,7 +38,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     for folder in &arguments.folders {
         if is_within(folder, &arguments.out) {
             let (out, folder) = (arguments.out.display(), folder.display());
-            return Err(format!("--out {out} would move {folder} away: name another folder").into());
+            return Err(format!(
+                "--out {out} contains the input {folder}, which would be archived; use a different folder"
+            )
+            .into());
         }
     }
     history::check_location(arguments.history.as_deref(), &arguments.out)?;

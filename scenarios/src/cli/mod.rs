@@ -53,7 +53,7 @@ Try this first:
 
   groundhog run SCENARIO --seed 7
 
-Then `groundhog list` for what there is, and `groundhog --help` for every command.
+`groundhog list` shows all scenarios, and `groundhog --help` all commands.
 ";
 
 static VERSION: LazyLock<String> =
@@ -69,66 +69,66 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Run a scenario, all of them, or a plan, and check every invariant.
+    /// Run scenarios or a plan and check every invariant.
     Run(run::Arguments),
-    /// Run a plan again and show what happens in it, as a timeline or as a picture.
+    /// Replay a plan and print its timeline.
     Replay(replay::Arguments),
-    /// Cut a failing plan down to the smallest that breaks the same invariant.
+    /// Shrink a failing plan to a minimal case.
     Shrink(shrink::Arguments),
-    /// Crash a node at every point, and recover from everything its disk could hold then.
+    /// Test recovery from every crash point and possible disk state.
     Sweep(sweep::Arguments),
-    /// Run the regression cases, or add one.
+    /// Run, list or add regression cases.
     Corpus(corpus::Arguments),
-    /// Switch on each injected bug: is it detected, and how soon?
+    /// Check that every injected bug is detected.
     SelfTest(self_test::Arguments),
-    /// Regression cases, self-test, and new seeds of every scenario until the time is over.
+    /// Run regression cases, the self-test and new seeds within a time limit.
     Nightly(nightly::Arguments),
     /// Run scenarios with random legal settings, and tally the results.
     RandomSettings(random_settings::Arguments),
-    /// Join what the shards of a night found, as if one machine had done all of it.
+    /// Merge the shards of a nightly run into one report.
     Merge(merge::Arguments),
-    /// What did the nights find? When did an invariant last break, and since which commit?
+    /// Show failures and trends across nightly runs.
     History(history::Arguments),
-    /// What changed from one version to the next? Compares what `run --out` wrote.
+    /// Compare the results of two runs or baselines.
     Compare(compare::Arguments),
-    /// Keep what scenarios come to, to compare later versions with it.
+    /// Save scenario results as a baseline.
     #[command(subcommand)]
     Baseline(baseline::What),
     /// Find the load that a limit sustains, or the limit that a load needs.
     Size(size::Arguments),
-    /// How fast are the engine and the simulator on this machine?
+    /// Benchmark the engine or the simulator.
     #[command(subcommand)]
     Bench(Bench),
     /// Measure this machine's disk and CPU, and write a profile for --profile.
     Calibrate(calibrate::Arguments),
-    /// Print everything that will happen in a run, as data.
+    /// Print the actions and faults of one seed as JSON.
     Plan(plan::Arguments),
-    /// What would the right answer to recorded traffic have been?
+    /// Run recorded traffic through a protection and print its verdicts.
     #[cfg(feature = "builtin")]
     Judge(judge::Arguments),
-    /// Look into the store of a real node, check it, or clear one stream.
+    /// Inspect a real node's store, or clear one stream.
     #[command(subcommand)]
     #[cfg(feature = "builtin")]
     Store(store::What),
-    /// List scenarios, invariants, injected bugs, and everything else that has a name.
+    /// List scenarios, invariants, injected bugs, keys and more.
     List(list::Arguments),
-    /// Explain any word of any output.
+    /// Explain a name or a term from the output.
     Explain(explain::Arguments),
-    /// Print what a shell reads to complete this command.
+    /// Generate a shell completion script.
     Completions {
-        /// The shell that is to complete what is typed.
+        /// The shell to generate the script for.
         shell: Shell,
     },
-    /// Write manual pages.
+    /// Generate man pages.
     Man {
-        /// The folder to write them to, such as ~/.local/share/man/man1.
+        /// The output folder, such as ~/.local/share/man/man1.
         folder: PathBuf,
     },
-    /// Work until it is killed: the other process of `bench admissions --kill`.
+    /// The child process of `bench admissions --kill`.
     #[command(hide = true)]
     #[cfg(feature = "builtin")]
     BenchWorker(admissions::kill::worker::Arguments),
-    /// Run the plan on the standard input and say its checkpoints: the other process of `run --check`.
+    /// The child process of `run --check`: runs a plan from standard input and prints its checkpoints.
     #[command(hide = true)]
     SayCheckpoints(check::Arguments),
 }
@@ -143,7 +143,7 @@ fn parse_arguments() -> clap::ArgMatches {
 /// Does what the command line says.
 pub fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
-        text::err(format_args!("error: groundhog has a defect, please report it: {panic}\n"));
+        text::err(format_args!("error: internal error in groundhog, please report it: {panic}\n"));
     }));
     #[cfg(feature = "builtin")]
     crate::builtin::register();

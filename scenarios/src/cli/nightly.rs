@@ -38,43 +38,42 @@ use std::time::{Duration, Instant};
 
 #[derive(Args)]
 pub struct Arguments {
-    /// Scenarios to which the night is limited, with the regression cases and the injected bugs that they show; left out, all of them.
+    /// Run only these scenarios, with their regression cases and injected bugs [default: all]
     #[arg(value_name = "SCENARIO")]
     scenarios: Vec<String>,
-    /// How long it may take, such as 5m or 1h.
+    /// Time limit, such as 5m or 1h.
     #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = time)]
     time: Duration,
-    /// Run so many seeds, however long that takes, and do not look at the time.
+    /// Number of seeds to run, with no time limit.
     #[arg(long, value_name = "N", conflicts_with = "time", value_parser = clap::value_parser!(u64).range(1..=SEEDS_A_DAY))]
     seeds: Option<u64>,
     /// Number of runs with random settings [default: up to 10,000 in a fifth of the time left; none with --seeds]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(0..=SEEDS_A_DAY))]
     random_runs: Option<u64>,
-    /// Do only the K-th of every N things that the night has to do: other machines do the others, and `groundhog merge` joins
-    /// what they found. `auto` takes K and N from Slurm or GitLab, `auto/N` also K from Kubernetes.
+    /// Run shard K of N; combine the results with `groundhog merge`. `auto` reads K and N from Slurm or GitLab, and
+    /// `auto/N` also reads K from Kubernetes.
     #[arg(long, value_name = "K/N", value_parser = shard, default_value = "1/1", hide_default_value = true)]
     shard: Shard,
-    /// The first fresh seed. Left out, it is one that no night has taken: a new one each day, and after earlier nights of that day that
-    /// the history knows.
+    /// The first seed [default: derived from the date, after any of today's seeds in --history]
     #[arg(long, value_name = "N")]
     from: Option<u64>,
-    /// Switch on an injected bug, a known bug of the engine in all fresh seeds: the night must find it.
+    /// Enable an injected bug in all new seeds, to test failure reporting; repeatable
     #[arg(long, value_name = "ID", value_parser = target::bug)]
     bug: Vec<Bug>,
-    /// A file that the night adds a line to, for `groundhog history` and a page of all nights. What recent nights found and cost decides
-    /// how many seeds each scenario takes.
+    /// Append the results to this history file and write a trend report. Recent failures and costs in the history
+    /// determine each scenario's share of the seeds.
     #[arg(long, value_name = "FILE", conflicts_with = "shard")]
     history: Option<PathBuf>,
-    /// The commit that is tried; left out, the one that git has checked out here.
+    /// The commit to record [default: git HEAD]
     #[arg(long, value_name = "ID")]
     commit: Option<String>,
-    /// Write down which seeds this night would take, and do nothing else.
+    /// Write the seed list to this file and exit.
     #[arg(long, value_name = "FILE")]
     write_list: Option<PathBuf>,
-    /// Take the seeds that `--write-list` wrote down, such as in each shard of a night that has a history.
+    /// Use a seed list from --write-list, so that all shards share the weights of one history.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["write_list", "scenarios", "history", "from", "seeds", "bug", "commit"])]
     list: Option<PathBuf>,
-    /// Where the page, the summary and what fails are written. What an earlier night left there is moved to DIR/earlier.
+    /// The output folder. Earlier results in it are moved to DIR/earlier.
     #[arg(long, value_name = "DIR", default_value = "out/nightly")]
     out: PathBuf,
     #[command(flatten)]
@@ -103,7 +102,7 @@ fn can_find(bugs: &[Bug], targets: &[Target]) -> Result<()> {
     let has = |bug: &Bug| targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug));
     let Some(bug) = bugs.iter().find(|bug| !has(bug)) else { return Ok(()) };
     let (id, scenario) = (bug.id(), scenario_of(*bug)?);
-    Err(format!("--bug {id}: no scenario of this night has a protection with it; {scenario} does").into())
+    Err(format!("--bug {id}: no selected scenario uses the protection with this bug; try {scenario}").into())
 }
 
 /// Runs it.
@@ -151,7 +150,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     results.tally().is_resumable = true;
     if let Some(saved) = interrupted {
-        text::err("note: this night was killed, and goes on\n");
+        text::err("note: resuming an interrupted nightly run\n");
         results.resume(saved, &arguments.out);
     }
     results.write_so_far();
@@ -352,9 +351,9 @@ impl Worker<'_> {
     fn not_examined(&self, every: &[Bug], cases: &[Case]) -> Option<Failure> {
         let ids = every.iter().map(|bug| bug.id());
         let left: Vec<&str> = ids.filter(|id| cases.iter().all(|case| case.bug != *id)).collect();
-        let why = if self.monitor.is_stopped() { "interrupted before" } else { "no time for" };
+        let why = if self.monitor.is_stopped() { "interrupted before" } else { "time ran out before" };
         let (number, of, left) = (left.len(), every.len(), left.join(", "));
-        let saw = format!("{why} {number} of {of} injected bugs; --for gives more: {left}");
+        let saw = format!("{why} {number} of {of} injected bugs (--for sets the time limit): {left}");
         let failure = || Failure::new(Exit::Incomplete, "self-test", saw).repeat(&self.results.whole);
         (number > 0).then(failure)
     }

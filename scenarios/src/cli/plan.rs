@@ -9,9 +9,9 @@ use groundhog_reports::Exit;
 
 #[derive(Args)]
 pub struct Arguments {
-    /// A scenario of the catalogue, or a scenario file.
+    /// A scenario name or a scenario file (.toml).
     scenario: String,
-    /// The seed; 0 where it is left out.
+    /// The seed that generates the plan [default: 0]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     #[command(flatten)]

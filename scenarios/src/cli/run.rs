@@ -32,18 +32,18 @@ use std::time::Duration;
 
 #[derive(Args)]
 pub struct Arguments {
-    /// A scenario of the catalogue, `all` of them, a scenario file (.toml) or a plan (.json).
+    /// A scenario name, `all`, a scenario file (.toml) or a plan (.json).
     pub target: String,
-    /// Run this seed.
+    /// The seed to run [default: 0]
     #[arg(long, value_name = "N", conflicts_with_all = ["seeds", "from", "for_time"])]
     seed: Option<u64>,
-    /// Run so many seeds. Of `all`, a scenario takes the share that its file names.
+    /// Number of seeds to run. With `all`, each scenario runs the fraction set in its file.
     #[arg(long, value_name = "N", conflicts_with = "for_time", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
-    /// The first of many seeds.
+    /// The first seed for --seeds or --for [default: 0]
     #[arg(long, value_name = "N")]
     from: Option<u64>,
-    /// Run seeds for so long, such as 90s, 10m or 1h. Of `all`, the regression cases take the first part of the time.
+    /// Run seeds until this time limit, such as 90s, 10m or 1h. With `all`, the limit includes the regression cases.
     #[arg(long = "for", value_name = "TIME", value_parser = time)]
     for_time: Option<Duration>,
     #[command(flatten)]
@@ -56,14 +56,14 @@ pub struct Arguments {
     /// Check only invariants of one kind.
     #[arg(long, value_enum, default_value_t)]
     pub invariants: Invariants,
-    /// Run each plan again in another process and name the first event that differs.
+    /// Check determinism: rerun each plan in a second process and report the first differing event.
     #[arg(long)]
     pub check: bool,
-    /// Leave failing plans as they are; else the first failing one of each cause is cut down to what it needs.
+    /// Do not shrink failing plans. By default, the first failure of each cause is shrunk.
     #[arg(long)]
     no_shrink: bool,
-    /// Write reports into this folder. What an earlier run left there is moved to DIR/earlier. Left out, only what fails is
-    /// written, into out/SCENARIO-SEED.
+    /// Write reports to this folder, moving earlier results to DIR/earlier [default: only failures are written, to
+    /// out/SCENARIO-SEED]
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
     #[command(flatten)]
@@ -74,7 +74,7 @@ pub struct Arguments {
     pub polls: Polls,
     #[command(flatten)]
     pub limits: Limits,
-    /// Plant what must never be in a run, to examine the examination; `groundhog list plants` names them.
+    /// Inject nondeterminism or a hang, to test Groundhog's own checks (see `groundhog list plants`).
     #[arg(long, value_name = "ID", value_parser = target::plant, hide = true)]
     pub plant: Option<Plant>,
 }
@@ -101,9 +101,10 @@ impl Arguments {
         targets.retain(has_any);
         if targets.is_empty() {
             let (kind, target) = (text::id(&self.invariants), &self.target);
-            return Err(
-                format!("--invariants {kind}: {target} runs a protection that has none of them").into()
-            );
+            return Err(format!(
+                "--invariants {kind}: the protection of {target} has no invariants of this kind"
+            )
+            .into());
         }
         self.fit(&targets).map(|()| targets)
     }
@@ -117,7 +118,7 @@ impl Arguments {
             target.draws("--for", self.for_time.is_some())?;
         }
         if !self.folders.corpus.is_empty() && self.target != "all" {
-            return Err("--corpus: regression cases run with `run all`, or alone with `corpus run`".into());
+            return Err("--corpus requires `run all`; to run only regression cases, use `corpus run`".into());
         }
         enough_seeds(self.from.unwrap_or(0), self.seeds.unwrap_or(1))
     }
@@ -236,10 +237,10 @@ fn hints(campaign: &Campaign) -> String {
         let (invariant, _) = detected_by(*bug);
         let runs_it = campaign.targets.iter().any(|target| target.scenario() == scenario);
         let place = match runs_it {
-            true => format!("some seeds of {scenario}, and in none of these"),
+            true => format!("some seeds of {scenario}, but not in these"),
             false => format!("{scenario}, which was not run"),
         };
-        let why = text::wrapped(&format!("{} breaks {invariant} in {place}", bug.id()), text::width(), 13);
+        let why = text::wrapped(&format!("{} violates {invariant} in {place}", bug.id()), text::width(), 13);
         let command = command(["run", scenario, "--bug", bug.id(), "--seeds", &SEEDS.to_string()]);
         format!("  hint       {why}\n             {command}\n")
     };

@@ -23,19 +23,19 @@ use std::time::{Duration, Instant};
 
 #[derive(Args)]
 pub struct Arguments {
-    /// Injected bugs to detect; all of them when none is named.
+    /// Injected bugs to test [default: all]
     #[arg(value_parser = target::bug)]
     bugs: Vec<Bug>,
-    /// Seeds that an injected bug may survive from one start before it counts as not detected.
+    /// Number of seeds within which each search must detect the bug.
     #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = clap::value_parser!(u64).range(1..=APART))]
     seeds: u64,
-    /// The first seed of the first start; the next start is a million seeds further on.
+    /// The first seed. Each further search starts a million seeds later.
     #[arg(long, value_name = "N", default_value_t = 0)]
     from: u64,
-    /// Starts; how many seeds it took is told of each.
+    /// Number of independent searches for each bug.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=1_000))]
     starts: u64,
-    /// One start and no shrinking.
+    /// Run one search per bug and do not shrink.
     #[arg(long, conflicts_with = "starts")]
     quick: bool,
     /// Do not shrink the first failing seed of each injected bug.
@@ -49,10 +49,10 @@ pub struct Arguments {
     out: Option<PathBuf>,
     #[command(flatten)]
     jobs: Jobs,
-    /// Print how each injected bug fared, and not only those that are not detected.
+    /// Print the result for every bug, including detected ones.
     #[arg(long, short)]
     verbose: bool,
-    /// As JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
@@ -70,7 +70,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     enough_seeds(from, (starts - 1) * APART + seeds)?;
     signals::listen()?;
     let (began, width) = (Instant::now(), text::width());
-    let give_up = || print_failures(&[interrupted("before it was done")], json);
+    let give_up = || print_failures(&[interrupted("before completion")], json);
     let (jobs, stop) = (arguments.jobs.threads(), Arc::default());
     let folder = arguments.out.as_deref().map(|out| taken(out, None)).transpose()?;
     let out = folder.as_ref().map(|folder| folder.path());
@@ -84,10 +84,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let options = given(&["seeds", "from", "starts", "quick", "no-shrink", "swarm"]);
     let mut failures = failures(&cases, &|case| command(["self-test", case.bug]) + &options);
     if cases.len() < bugs.len() {
-        failures.push(interrupted(format!("{} injected bugs were not examined", bugs.len() - cases.len())));
+        failures.push(interrupted(format!("{} injected bugs were not tested", bugs.len() - cases.len())));
     }
     if bugs.is_empty() {
-        let saw = "no protection here has any to detect";
+        let saw = "no registered protection declares an injected bug";
         failures.push(Failure::new(Exit::NothingChecked, "injected bugs", saw));
     }
     let exit = exit(&failures);
@@ -96,9 +96,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             "verdict": exit, "exit_code": exit.code(), "injected_bugs": cases,
         }));
     } else {
-        let examined = if cases.len() == bugs.len() { "" } else { " examined" };
+        let examined = if cases.len() == bugs.len() { "" } else { " tested" };
         text::out(&format!(
-            "{}   {} of {}{examined} injected bugs detected by the invariants named for them, {:.0} s\n{}",
+            "{}   {} of {}{examined} injected bugs detected by their expected invariants, {:.0} s\n{}",
             exit.coloured(text::colour()),
             cases.iter().filter(|case| case.is_well()).count(),
             cases.len(),
@@ -156,7 +156,7 @@ fn told(case: &Case, width: usize) -> String {
         lines.push(format!("shrunk to {}", shrunk.words));
     }
     if !case.also().is_empty() {
-        lines.push(format!("also breaks {}", case.also().join(", ")));
+        lines.push(format!("also violates {}", case.also().join(", ")));
     }
     let lines = lines.iter().map(|line| format!("           {}\n", text::wrapped(line, width, 13)));
     format!("{word}  {}  ({}, {real:.1} s)\n{}", case.bug, case.scenario, lines.collect::<String>())
@@ -191,11 +191,11 @@ fn wrong(case: &Case) -> String {
     let missing = missing.collect::<Vec<_>>().join(" and ");
     let (scenario, also) = (case.scenario, case.also().join(", "));
     match (case.is_detected(), case.broken_without, &case.not_shrunk) {
-        (false, ..) if also.is_empty() => format!("is not seen by {missing}"),
-        (false, ..) => format!("is not seen by {missing}, but breaks {also}"),
+        (false, ..) if also.is_empty() => format!("was not detected by {missing}"),
+        (false, ..) => format!("was not detected by {missing}, but violates {also}"),
         (_, Some(seed), _) => {
-            format!("seed {seed} of {scenario} does not hold without it, so it proves nothing")
+            format!("seed {seed} of {scenario} also fails without the bug, so the detection is invalid")
         }
-        (_, None, why) => format!("could not be shrunk: {}", why.as_deref().unwrap_or("for no reason")),
+        (_, None, why) => format!("could not be shrunk: {}", why.as_deref().unwrap_or("unknown reason")),
     }
 }

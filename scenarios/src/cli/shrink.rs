@@ -19,32 +19,29 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// What the numbers mean that it ends with.
-const EXITS: &str = "\
-Exit codes: 1 the invariant is broken, by the smaller plan too, or nothing can be left out; \
-2 the call or the plan is wrong, or the plan breaks no invariant; 3 a run of the plan was cut short by a limit; \
-4 the plan, or the smaller one, does not give the same run twice, which is a defect of determinism.";
+const EXITS: &str = "Exit codes:\n  1  the plan was shrunk, or is already minimal\n  2  invalid arguments or plan, \
+         or the plan violates no invariant\n  3  a run was stopped by a limit\n  4  the original or the \
+         shrunk plan is not deterministic";
 
 #[derive(Args)]
 #[command(after_help = EXITS)]
 pub struct Arguments {
-    /// The plan that breaks an invariant.
+    /// The failing plan file (.json).
     plan: String,
-    /// The invariant; where it is left out the one that the plan was cut down or kept for,
-    /// else the first that the plan breaks.
+    /// The invariant that must stay violated [default: the one recorded in the plan, or the first one violated]
     #[arg(long, value_name = "ID", value_parser = target::invariant)]
     invariant: Option<String>,
     /// Real time that it may take; then the smallest plan so far is written [default: GROUNDHOG_SHRINK_TIME, or 60s]
     #[arg(long = "for", value_name = "TIME", value_parser = time)]
     for_time: Option<Duration>,
-    /// Write the smaller plan here; beside the plan, as PLAN-shrunk.json, where it is left out. Its timeline is
-    /// written beside it, as .txt.
+    /// The output file. Its timeline is written next to it as .txt [default: PLAN-shrunk.json]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]
     jobs: Jobs,
     #[command(flatten)]
     polls: Polls,
-    /// As JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
@@ -60,10 +57,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Whoever waits a minute for a plan wants to keep it.
     let folder = folder_of(&file);
     let held = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
-    held.map_err(|why| format!("{} cannot be written: {why}", file.display()))?;
+    held.map_err(|why| format!("cannot write {}: {why}", file.display()))?;
     signals::listen()?;
     let stopped = |cut: &Cut| {
-        let saw = format!("its run was cut short ({cut:?}): what it breaks is not known");
+        let saw = format!("the run was stopped early ({cut:?}), so its violations are unknown");
         let failure = Failure::new(Exit::Incomplete, path, saw).repeat(command(["run", path]));
         Ok(print_failures(&[failure], *json))
     };
@@ -75,7 +72,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let time = arguments.for_time.unwrap_or_else(shrinking::time_limit);
     let budget = Budget { time, max_polls: *max_polls, ..arguments.jobs.budget() };
     let give_up = || {
-        text::err("error: a candidate's run does not end, and cannot be stopped: nothing is written\n");
+        text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
         Exit::Incomplete
     };
     let small = match shrinking::shrink(&plan, invariant, Some(outcome.fingerprint), &budget, &give_up) {
@@ -113,9 +110,9 @@ fn file(arguments: &Arguments) -> Result<PathBuf> {
         return Ok(files.find(|file| is_free(file)).expect("some number is free"));
     };
     let what = if !is_free(file) {
-        "it or its .txt is there already; name another file"
+        "the file or its .txt timeline already exists; use a different name"
     } else if file.extension().is_none_or(|kind| kind != "json") {
-        "expected a file that ends with .json, as plans do"
+        "expected a file name that ends with .json"
     } else {
         return Ok(file.clone());
     };
@@ -128,26 +125,26 @@ fn invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Result<&'
     let named = |id: &String| broken().find(|invariant| invariant == id);
     let path = &arguments.plan;
     if let Some(asked) = &arguments.invariant {
-        return named(asked).ok_or_else(|| format!("{path} does not break {asked} in this build"));
+        return named(asked).ok_or_else(|| format!("{path} does not violate {asked} in this build"));
     }
     let shown = plan.shows.as_ref().and_then(named).or_else(|| broken().next());
-    shown.ok_or_else(|| format!("{path} breaks no invariant in this build: there is nothing to shrink"))
+    shown.ok_or_else(|| format!("{path} violates no invariant in this build: there is nothing to shrink"))
 }
 
 fn tell(small: &Small, written: &str) {
     let (width, shrunk) = (text::width(), &small.shrunk);
     let minimal = if shrunk.one_minimal {
-        "Nothing more can be left out: without any one action, fault, node or link the invariant holds."
+        "The plan is minimal: removing any one action, fault, node or link makes the invariant hold."
     } else if signals::is_interrupted() {
-        "INTERRUPTED: more can perhaps be left out; this is as far as it came."
+        "INTERRUPTED: the plan may not be minimal."
     } else {
-        "The time was over: more can perhaps be left out; --for gives it more time."
+        "Time ran out: the plan may not be minimal. Increase --for to shrink it further."
     };
     let (line, runs, minimal) = (small.line(), count(shrunk.runs), text::wrapped(minimal, width, 0));
     text::out(&format!("{line}, {runs} runs\n{minimal}\n\n{}", small.words(width, MOST_SENTENCES)));
     if shrunk.holds_without_bugs == Some(true) {
         let bugs = shrunk.plan.bugs.join(", ");
-        let holds = format!("The same plan without {bugs} does not break this invariant.");
+        let holds = format!("The same plan without {bugs} does not violate this invariant.");
         text::out(&format!("\n{}\n", text::wrapped(&holds, width, 0)));
     }
     text::out(&format!("\nplan      {written}\n"));

@@ -102,14 +102,14 @@ fn case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<RegressionCa
     let lacks = |what: &str| {
         Err(format!("{}: {what}; `groundhog corpus add` writes regression cases", path.display()).into())
     };
-    let Some(shows) = plan.shows.clone() else { return lacks("`shows` names no invariant") };
+    let Some(shows) = plan.shows.clone() else { return lacks("the field `shows` is missing") };
     if protection::invariants().iter().all(|invariant| invariant.id != shows) {
-        return lacks(&format!("`shows` names {shows:?}, and no invariant is called so"));
+        return lacks(&format!("`shows` has the unknown invariant {shows:?}"));
     }
     if plan.actions.is_empty() {
-        return lacks("it has no action, so it checks nothing");
+        return lacks("the plan has no action, so it checks nothing");
     }
-    let Some(why) = &plan.regression else { return lacks("`regression` does not say why it was added") };
+    let Some(why) = &plan.regression else { return lacks("the field `regression` is missing") };
     let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     Ok(RegressionCase { regression: why.clone(), name, plan, shows, folder })
 }
@@ -126,9 +126,9 @@ pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<Path
         let why = there.as_ref().and_then(reason);
         let is_same = |there: &Plan| *there == Plan { regression: there.regression.clone(), ..plan.clone() };
         if why != reason(plan) || !there.as_ref().is_some_and(is_same) {
-            let why = why.as_deref().unwrap_or("it is no regression case");
-            let next = "give the new one another name with --name, or take its place with --replace";
-            return Err(format!("{} is there already, and says: {why}\n{next}", path.display()).into());
+            let why = why.as_deref().unwrap_or("none; the file is not a regression case");
+            let next = "choose a different --name, or overwrite it with --replace";
+            return Err(format!("{} already exists, with the reason: {why}\n{next}", path.display()).into());
         }
     }
     write_files(folder, &[(format!("{name}.json"), plan.to_json())])?;
@@ -166,11 +166,11 @@ pub fn examine_all(corpus: &Corpus, jobs: usize, manner: &Manner, progress: impl
         progress();
     });
     account.failures.extend(corpus.empty.iter().map(|folder| {
-        let saw = format!("{} holds no plan (.json)", folder.display());
+        let saw = format!("{} contains no plan (.json)", folder.display());
         Failure::new(Exit::NothingChecked, PART, saw)
     }));
     if corpus.is_empty() {
-        let saw = format!("there is none; `{}` adds one", command(["corpus", "add"]));
+        let saw = format!("none found; add one with `{}`", command(["corpus", "add"]));
         account.failures.push(Failure::new(Exit::NothingChecked, PART, saw));
     }
     account
@@ -213,7 +213,7 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
             }
         }
         let (bugs, under) = (plan.bugs.join(", "), format!("under any of {SCHEDULE_SEEDS} schedule seeds"));
-        let saw = format!("no longer sees {bugs} in regression case {name}, {under}");
+        let saw = format!("no longer detects {bugs} in regression case {name}, {under}");
         if must_break && !is_stopped() { failed(Exit::Broken, shows, saw) } else { None }
     };
     // With its injected bugs, one of these runs has to break the invariant; without them, none may.
@@ -307,7 +307,7 @@ mod tests {
             (&plan, "commit/release", "again"),
         ] {
             let refused = add(folder, "x", plan, invariant, reason, false).expect_err("the name is taken");
-            assert!(refused.to_string().contains("says: once"), "{refused}");
+            assert!(refused.to_string().contains("reason: once"), "{refused}");
         }
         add(folder, "x", &other, "commit/release", "again", true).expect("it is asked for");
     }

@@ -59,7 +59,7 @@ pub fn at_once<T>(repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
     let give_up = || {
         // Whoever writes meanwhile writes nothing after the block.
         std::mem::forget(std::io::stdout().lock());
-        print_failures(&[interrupted("before it was done").repeat(repeat)], !given(&["json"]).is_empty())
+        print_failures(&[interrupted("before completion").repeat(repeat)], !given(&["json"]).is_empty())
     };
     Ok(watched(Duration::ZERO, signals::is_interrupted, &give_up, work))
 }

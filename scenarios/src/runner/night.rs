@@ -75,7 +75,7 @@ pub fn shares(names: &[String]) -> Result<Vec<(String, u64)>, String> {
     let known = || CATALOGUE.iter().map(|entry| entry.name);
     if let Some(name) = names.iter().find(|name| plans().iter().any(|plan| plan.name == **name)) {
         let run = command(["run", name]);
-        return Err(format!("{name} is one run, and has no new seeds for a night: `{run}`"));
+        return Err(format!("{name} is a fixed plan, but a nightly run needs scenarios; use `{run}`"));
     }
     if let Some(name) = names.iter().find(|name| known().all(|known| known != *name)) {
         return Err(unknown("scenario", name, known()));
@@ -143,7 +143,7 @@ pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result
         }
         let gitlab = || Some((said("CI_NODE_INDEX").filter(|number| *number > 0)?, said("CI_NODE_TOTAL")));
         let names = "JOB_COMPLETION_INDEX, SLURM_ARRAY_TASK_ID, CI_NODE_INDEX";
-        let none = || format!("none of {names} is set: name the shard, such as 2/4");
+        let none = || format!("none of {names} is set; pass K/N, such as 2/4");
         let (number, count) = kubernetes().or_else(slurm).or_else(gitlab).ok_or_else(none)?;
         (Some(number), of.map_or(count, |of| of.parse().ok()))
     } else {
@@ -151,9 +151,9 @@ pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result
     };
     match (number, of) {
         (Some(number), Some(of)) if (1..=of).contains(&number) => Ok(Shard { number, of }),
-        (Some(number), None) if text == "auto" => {
-            Err(format!("this is shard {number}, of how many? auto/4 says of 4"))
-        }
+        (Some(number), None) if text == "auto" => Err(format!(
+            "this is shard {number}, but the shard count is unknown; pass auto/N, such as auto/4"
+        )),
         _ => Err("expected K/N with K from 1 to N, such as 2/4".to_owned()),
     }
 }

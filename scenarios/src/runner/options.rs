@@ -10,10 +10,10 @@ use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::run::POLL_BUDGET;
 
-/// Threads.
+/// The `--jobs` option.
 #[derive(Args, Clone, Copy)]
 pub struct Jobs {
-    /// Runs at the same time; all cores where it is left out.
+    /// Number of parallel runs [default: number of cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
 }
@@ -40,27 +40,27 @@ pub fn apply_environment() -> Result<()> {
     Ok(())
 }
 
-/// Polls.
+/// The `--max-polls` option.
 #[derive(Args, Clone, Copy)]
 pub struct Polls {
-    /// Polls that one run may use.
+    /// Maximum number of task polls in one run.
     #[arg(long, value_name = "N", default_value_t = POLL_BUDGET, value_parser = clap::value_parser!(u64).range(1..))]
     pub max_polls: u64,
 }
 
-/// How plans are drawn from a scenario.
+/// Options for generating plans from a scenario.
 #[derive(Args, Clone)]
 pub struct Drawing {
-    /// Change one key of the scenario, such as nodes=1000 or links.channels=2.
+    /// Override a scenario key, such as nodes=1000 (see `groundhog list keys`); repeatable
     #[arg(long, value_name = "KEY=VALUE", value_parser = target::setting)]
     pub set: Vec<Setting>,
     /// Simulate this machine: nfs, laptop-ssd, or a file written by `groundhog calibrate`. --set overrides its keys.
     #[arg(long, value_name = "NAME|FILE")]
     pub profile: Option<String>,
-    /// Switch on an injected bug, a known bug of the engine; `groundhog list bugs` names them.
+    /// Enable an injected bug (see `groundhog list bugs`); repeatable
     #[arg(long, value_name = "ID", value_parser = target::bug)]
     pub bug: Vec<Bug>,
-    /// Have each kind of fault off, light or heavy in each seed; `groundhog list faults` names them.
+    /// Swarm testing: each seed sets each fault kind to off, light or heavy (see `groundhog list faults`).
     #[arg(long)]
     swarm: bool,
 }
@@ -82,13 +82,13 @@ impl Drawing {
         targets.retain(|target| strange(target).is_none());
         let Some(bug) = first.filter(|_| targets.is_empty()) else { return Ok(targets) };
         let (id, scenario) = (bug.id(), scenario_of(bug)?);
-        Err(format!("--bug {id}: {name} runs a protection that does not have it; {scenario} shows it").into())
+        Err(format!("--bug {id}: the protection of {name} does not have this bug; try {scenario}").into())
     }
 
     /// The one target that `name` stands for, whose plan of this seed can be run.
     pub fn target(&self, name: &str, seed: u64) -> Result<Target> {
         let mut targets = self.targets(name)?;
-        let several = || format!("one plan is wanted, and `{name}` is several scenarios");
+        let several = || format!("expected one scenario or plan, but `{name}` selects several");
         let target = targets.pop().filter(|_| targets.is_empty()).ok_or_else(several)?;
         self.check(&target, seed).map(|()| target)
     }
@@ -121,7 +121,7 @@ impl Drawing {
             [] => target.spelled.clone(),
             settings => settings.iter().map(spelled).collect::<Vec<_>>().join(" "),
         };
-        Err(format!("{culprit} gives a plan that cannot be run: {why}; set another value").into())
+        Err(format!("{culprit} produces a plan that cannot be run: {why}; use a different value").into())
     }
 }
 
@@ -131,7 +131,8 @@ pub fn enough_seeds(from: u64, count: u64) -> Result<()> {
     if count.saturating_sub(1) <= left {
         return Ok(());
     }
-    let what = format!("{count} seeds are asked for, and from there on there are {}, to {last}", left + 1);
+    let what =
+        format!("{count} seeds were requested, but only {} remain up to the largest seed, {last}", left + 1);
     Err(format!("--from {from}: {what}").into())
 }
 

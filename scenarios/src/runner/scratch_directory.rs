@@ -12,7 +12,7 @@ const REMOVERS: usize = 16;
 pub fn fresh(given: Option<&Path>) -> std::io::Result<TempDir> {
     let path = given.map_or_else(std::env::temp_dir, Path::to_path_buf);
     let fresh = tempfile::Builder::new().prefix("groundhog-bench-").tempdir_in(&path);
-    fresh.map_err(|why| std::io::Error::other(format!("--dir: {} cannot be written: {why}", path.display())))
+    fresh.map_err(|why| std::io::Error::other(format!("--dir: cannot write to {}: {why}", path.display())))
 }
 
 /// Removes it, and says so where it cannot.
@@ -21,7 +21,7 @@ pub fn remove(directory: TempDir) {
     // What stays is removed, or told, with the directory.
     pool::run(REMOVERS, files_below(&path).into_iter(), |_, file| std::fs::remove_file(file), |_, _| ());
     if let Err(error) = directory.close() {
-        text::err(format_args!("warning: {} is left behind: {error}\n", path.display()));
+        text::err(format_args!("warning: cannot remove {}: {error}\n", path.display()));
     }
 }
 
@@ -36,7 +36,7 @@ pub fn described(directory: &TempDir) -> String {
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let kind = inside.canonicalize().ok().and_then(|path| kind_at(&mounts, &path));
     let kind = kind.map(|kind| match kind.as_str() {
-        "tmpfs" | "ramfs" => format!(" ({kind}, which never reaches a disk: give one that does with --dir)"),
+        "tmpfs" | "ramfs" => format!(" ({kind}, which is in memory; use --dir to measure a disk)"),
         _ => format!(" ({kind})"),
     });
     format!("{}{}", inside.display(), kind.as_deref().unwrap_or(" (file system unknown)"))

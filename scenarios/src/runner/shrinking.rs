@@ -91,7 +91,7 @@ pub fn shrink(
     let (deadline, stop) = (begun + budget.time, Arc::new(AtomicBool::new(false)));
     let tells = || {
         if signals::is_interrupted() {
-            text::err("stopping after the runs under way; interrupt again to end at once\n");
+            text::err("stopping after the current runs; interrupt again to exit immediately\n");
         }
         let is_over = signals::is_interrupted() || Instant::now() >= deadline;
         stop.store(is_over, Ordering::Relaxed);
@@ -128,9 +128,9 @@ fn sizes(from: Size, to: Size) -> String {
 impl Small {
     /// How small it is, in a line.
     pub fn line(&self) -> String {
-        let stopped = if self.shrunk.one_minimal { "" } else { ", stopped before its end" };
+        let stopped = if self.shrunk.one_minimal { "" } else { ", stopped early" };
         let sizes = sizes(self.shrunk.from, self.shrunk.to);
-        format!("{sizes}, cut down in {:.1} s{stopped}", self.took.as_secs_f64())
+        format!("{sizes}, shrunk in {:.1} s{stopped}", self.took.as_secs_f64())
     }
 
     /// The plan in words, a sentence a line, at most so many of them.
@@ -140,7 +140,7 @@ impl Small {
         let words: String = sentences.iter().take(most).map(line).collect();
         match sentences.len().saturating_sub(most) {
             0 => words,
-            more => format!("{words}  and {more} sentences more, which the text beside the plan has\n"),
+            more => format!("{words}  and {more} more; see the .txt file next to the plan\n"),
         }
     }
 
@@ -152,7 +152,7 @@ impl Small {
             bugs => format!(", injected bug {}", bugs.join(", ")),
         };
         format!(
-            "{}\n  {}\n\nWhat is left of {} seed {}{bugs}:\n\n{}\n{picture}",
+            "{}\n  {}\n\nShrunk from {} seed {}{bugs}:\n\n{}\n{picture}",
             violation.invariant,
             text::wrapped(&saw(violation), TEXT_COLUMNS, 2),
             plan.scenario,
@@ -167,7 +167,9 @@ impl Small {
     /// [`ReportError`] when the folder cannot be written; nothing is half-written.
     pub fn write(&self, file: &Path) -> Result<Option<Story>, ReportError> {
         if let Some(why) = &self.defect {
-            text::err(format_args!("note: the simulator failed at a candidate, please report it: {why}\n"));
+            text::err(format_args!(
+                "note: the simulator failed on a shrink candidate, please report it: {why}\n"
+            ));
         }
         let Shrunk { plan, violation, .. } = &self.shrunk;
         let story = timeline::story(plan, Until::Invariant(violation.invariant.to_owned()), TEXT_COLUMNS);

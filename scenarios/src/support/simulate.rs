@@ -9,15 +9,15 @@ use groundhog_sim::run::{self, Plant, RunError, RunOptions};
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 
-/// Which invariants are checked. Changes no event of a run.
+/// The invariants to check. The choice does not affect a run's events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Invariants {
-    /// All of them.
+    /// All invariants.
     #[default]
     All,
-    /// Those that read only what the world observes.
+    /// Invariants over externally observable behaviour.
     Outcome,
-    /// Those that read what engines report.
+    /// Invariants over the engines' internal events.
     Mechanism,
 }
 

@@ -94,7 +94,7 @@ impl Target {
             return Ok(());
         }
         let plan = &self.spelled;
-        Err(format!("{option} draws from a scenario, and {plan} is a plan, which is one run already"))
+        Err(format!("{option} applies only to scenarios, but {plan} is a fixed plan"))
     }
 }
 
@@ -106,8 +106,8 @@ pub fn unknown<'n>(kind: &str, name: &str, names: impl Iterator<Item = &'n str>)
 /// Like [`unknown`], for names that the subcommand `list` prints.
 pub fn unknown_in<'n>(list: &str, kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
     let near = nearest(name, names).map(|near| format!("the nearest is `{near}`"));
-    let near = near.unwrap_or_else(|| format!("`groundhog {list}` has them all"));
-    format!("no {kind} is called `{name}`; {near}")
+    let near = near.unwrap_or_else(|| format!("see `groundhog {list}`"));
+    format!("unknown {kind} `{name}`; {near}")
 }
 
 /// That a file or folder cannot be used.
@@ -146,7 +146,7 @@ pub fn setting(text: &str) -> Result<Setting, String> {
 pub fn plan(name: &str) -> Result<Plan, String> {
     match find(name, &[])?.pop().map(|target| target.source) {
         Some(Source::Plan(plan)) => Ok(*plan),
-        _ => Err(format!("{name} is no plan: `groundhog plan` and `groundhog run --out` write them")),
+        _ => Err(format!("{name} is not a plan; create one with `groundhog plan` or `groundhog run --out`")),
     }
 }
 
@@ -210,7 +210,7 @@ pub fn read_text(path: &Path) -> std::io::Result<String> {
     if kind.is_file() || kind.is_dir() {
         return std::fs::read_to_string(path);
     }
-    Err(std::io::Error::other("it is no regular file; write what it says into one, and name that"))
+    Err(std::io::Error::other("not a regular file; save the input to a file first"))
 }
 
 /// The same, wherever a later run moved the file.
@@ -218,8 +218,8 @@ pub fn text_of(path: &Path) -> Result<String, String> {
     let text = read_text(path).or_else(|error| {
         let moved = groundhog_reports::moved(path).ok_or(error)?;
         let (was, is) = (path.display(), moved.display());
-        text::err(format_args!("note: {was} was moved by a later run: this is {is}\n"));
+        text::err(format_args!("note: {was} was moved by a later run; using {is}\n"));
         read_text(&moved)
     });
-    text.map_err(|error| format!("{}: it cannot be read: {error}", path.display()))
+    text.map_err(|error| format!("cannot read {}: {error}", path.display()))
 }

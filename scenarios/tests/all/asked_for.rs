@@ -22,7 +22,7 @@ fn a_setting_that_makes_a_plan_impossible_is_named_by_every_command() {
     refused(
         folder.path(),
         &[&["run"], &crashes[..], &["--seeds", "4", "--json"]].concat(),
-        "gives a plan that",
+        "produces a plan that",
     );
 }
 
@@ -32,11 +32,11 @@ fn what_comes_to_nothing_is_refused_and_never_held() {
     for (arguments, expected) in [
         (vec!["sweep", "group-commit", "--depth", "0", "--from", "100"], "has no crash point from 100"),
         (vec!["sweep", "group-commit", "--from", "1", "--until", "0"], "has no crash point"),
-        (vec!["run", "crash-mid-batch", "--from", "18446744073709551614", "--seeds", "5"], "there are 2"),
-        (vec!["self-test", "early-release", "--from", "18446744073709551614"], "from there on there are 2"),
+        (vec!["run", "crash-mid-batch", "--from", "18446744073709551614", "--seeds", "5"], "only 2 remain"),
+        (vec!["self-test", "early-release", "--from", "18446744073709551614"], "but only 2 remain"),
         (vec!["nightly", "--corpus", "/proc/zz"], "/proc/zz: No such file"),
-        (vec!["run", "crash-mid-batch", "--corpus", "."], "regression cases run with `run all`"),
-        (vec!["run", "slow-handler", "--invariants", "mechanism"], "a protection that has none of them"),
+        (vec!["run", "crash-mid-batch", "--corpus", "."], "--corpus requires `run all`"),
+        (vec!["run", "slow-handler", "--invariants", "mechanism"], "has no invariants of this kind"),
     ] {
         refused(folder.path(), &arguments, expected);
     }
@@ -47,9 +47,9 @@ fn a_pipe_or_a_device_is_no_plan() {
     let folder = tempfile::tempdir().expect("a folder");
     let pipe = folder.path().join("pipe.json");
     assert!(Command::new("mkfifo").arg(&pipe).status().is_ok_and(|status| status.success()));
-    refused(folder.path(), &["run", "pipe.json"], "it is no regular file");
+    refused(folder.path(), &["run", "pipe.json"], "not a regular file");
     std::os::unix::fs::symlink("/dev/zero", folder.path().join("zero.toml")).expect("a link");
-    refused(folder.path(), &["run", "zero.toml"], "it is no regular file");
+    refused(folder.path(), &["run", "zero.toml"], "not a regular file");
     refused(folder.path(), &["run", "/dev/zero"], "neither a scenario");
 }
 

@@ -65,7 +65,7 @@ fn a_killed_process_admits_nothing_twice_and_signs_no_sequence_twice() {
     let output = bench(directory.path(), &["--kill", "--rounds", "3"]);
     assert_eq!(output.status.code(), Some(0), "{}", out(&output));
     let text = out(&output);
-    for expected in ["admitted twice  never", "signed twice    never", "does not show   a power loss"] {
+    for expected in ["admitted twice  never", "signed twice    never", "does not show   power loss"] {
         assert!(text.contains(expected), "{text}");
     }
     assert!(is_empty(directory.path()));
@@ -108,8 +108,8 @@ fn a_wrong_call_ends_with_2_before_anything_is_measured() {
     let file = directory.path().join("file");
     std::fs::write(&file, "in the way").expect("a file");
     let wrong: [(&Path, &[&str], &str); 6] = [
-        (&file, &[], "cannot be written"),
-        (&directory.path().join("nowhere"), &["--kill"], "cannot be written"),
+        (&file, &[], "cannot write"),
+        (&directory.path().join("nowhere"), &["--kill"], "cannot write"),
         (directory.path(), &["--kill", "--bug", "early-releese"], "the nearest is `early-release`"),
         (directory.path(), &["--bug", "early-release"], "--kill"),
         (directory.path(), &["--kill", "--streams", "3"], "cannot be used with"),

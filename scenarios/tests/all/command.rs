@@ -48,9 +48,9 @@ fn a_wrong_call_ends_with_2_and_names_the_nearest_valid_name() {
         (vec!["run", toml.as_str()], "wrong.toml:5: load.burst: no such key; the nearest is `load.bursts`"),
         (vec!["run", old.as_str()], "the plan has format 7, but this build reads format 2"),
         (vec!["run", no_plan.as_str()], "this is not a plan; `groundhog run --out DIR` writes one"),
-        (vec!["run", "/nowhere/at/all.json"], "cannot be read"),
+        (vec!["run", "/nowhere/at/all.json"], "cannot read"),
         (vec!["explain", "streams/at-most-onse"], "the nearest is `streams/at-most-once`"),
-        (vec!["replay", "crash-mid-batch"], "is no plan"),
+        (vec!["replay", "crash-mid-batch"], "is not a plan"),
         (vec!["list", "marx"], "coverage"),
     ] {
         let output = groundhog(&arguments);
@@ -200,5 +200,5 @@ fn a_time_budget_runs_seeds_until_it_is_over() {
     // One seed of this scenario needs about a thousand times the budget, and is stopped.
     let output = groundhog(&["run", "week-of-churn", "--for", "50ms"]);
     assert_eq!(output.status.code(), Some(3), "{}", out(&output));
-    assert!(out(&output).contains("no seed was run in the time that there was"), "{}", out(&output));
+    assert!(out(&output).contains("no seed completed within the time limit"), "{}", out(&output));
 }

@@ -67,7 +67,7 @@ fn what_rises_too_far_fails_and_what_is_right_becomes_the_baseline() {
 
     let bug = ["--seeds", "2", "--bug", "early-release", "--out", "bug"];
     run(&[&SMALL[..], &bug].concat());
-    ends(&update("bug", "no"), 2, "an injected bug was on in lane-interleaving");
+    ends(&update("bug", "no"), 2, "lane-interleaving ran with an injected bug");
     assert!(out(&run(&["compare", "baselines", "bug"])).contains("  bugs 0 "), "it is told");
 }
 
@@ -85,11 +85,11 @@ fn another_version_names_the_first_event_that_differs() {
     let with =
         |program: &str| groundhog_in(folder.path(), &["compare", "before", "after", "--with", program]);
     let parted = with("./other");
-    ends(&parted, 5, "The versions part in lane-interleaving seed 1, at event ");
+    ends(&parted, 5, "The versions diverge in lane-interleaving seed 1, at event ");
     assert!(out(&parted).contains("\n  here            "), "{}", out(&parted));
-    ends(&with(program), 5, "so it is their plans that differ");
+    ends(&with(program), 5, "so their generated plans differ");
     ends(&with("./nobody"), 2, "error: --with ./nobody: ");
-    ends(&with("true"), 2, "it is no groundhog");
+    ends(&with("true"), 2, "not a groundhog executable");
 }
 
 #[test]
@@ -98,6 +98,6 @@ fn what_cannot_be_compared_is_named() {
     let run = |arguments: &[&str]| groundhog_in(folder.path(), arguments);
     ends(&run(&["compare", "nowhere", "nowhere"]), 2, "error: nowhere: ");
     std::fs::write(folder.path().join("x.json"), "{}").expect("a file");
-    ends(&run(&["compare", "x.json", "x.json"]), 2, "x.json: it is no baseline");
-    ends(&run(&["baseline", "update", ".", "--reason", "x"]), 2, "name the folder of the baselines");
+    ends(&run(&["compare", "x.json", "x.json"]), 2, "x.json: not a baseline");
+    ends(&run(&["baseline", "update", ".", "--reason", "x"]), 2, "specify the baseline folder");
 }

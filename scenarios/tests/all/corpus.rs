@@ -75,7 +75,7 @@ fn no_folder_an_empty_one_and_an_unknown_name_are_told() {
     assert!(out(&empty).contains("NOTHING CHECKED   regression cases"), "{}", out(&empty));
     let unknown = groundhog(&["corpus", "run", "x"]);
     assert_eq!(unknown.status.code(), Some(2));
-    assert!(err(&unknown).contains("no regression case is called `x`"), "{}", err(&unknown));
+    assert!(err(&unknown).contains("unknown regression case `x`"), "{}", err(&unknown));
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn a_divergence_that_draws_no_random_number_is_named_with_its_event_node_and_tas
         assert!(labelled(&block, "time").contains(" s"), "{block:#?}");
         let node = labelled(&block, "node");
         assert!(
-            node.starts_with(|digit: char| digit.is_ascii_digit()) && node.contains(", life "),
+            node.starts_with(|digit: char| digit.is_ascii_digit()) && node.contains(", incarnation "),
             "{block:#?}"
         );
         assert!(labelled(&block, "task").starts_with("sender of "), "{plant}: {block:#?}");
@@ -77,7 +77,7 @@ fn a_figure_that_differs_while_every_event_is_equal_is_a_defect_of_the_ledger_an
     assert_eq!(output.status.code(), Some(4), "{text}");
     let block = block(&text);
     assert!(
-        block[0].starts_with("FAILED   defect of the ledger   crash-mid-batch seed 7: equal events"),
+        block[0].starts_with("FAILED   defect of the ledger   crash-mid-batch seed 7: identical events"),
         "{text}"
     );
     assert_eq!(labelled(&block, "figure"), "messages intended");
@@ -106,7 +106,8 @@ fn a_task_that_never_ends_is_ended_by_the_limit_on_polls_and_named() {
     let block = block(&text);
     assert!(block[0].starts_with("INCOMPLETE   livelock   crash-mid-batch: 4,000,000 polls"), "{block:#?}");
     assert!(
-        labelled(&block, "node").contains(", life ") && labelled(&block, "task").starts_with("sender of ")
+        labelled(&block, "node").contains(", incarnation ")
+            && labelled(&block, "task").starts_with("sender of ")
     );
     let budget = small(&["--plant", "task-without-end", "--max-polls", "50000", "--check"]);
     let text = out(&budget);

@@ -84,7 +84,7 @@ fn a_detection_keeps_the_cases_that_it_told_and_says_how_many_are_left() {
     let ended = process.wait_with_output().expect("it ends");
     assert!(text.starts_with("detected  early-release"), "{text}");
     says_that_it_was_interrupted(&ended, &text, "self-test early-release missed-frame-held");
-    assert!(text.contains("1 injected bugs were not examined"), "{text}");
+    assert!(text.contains("1 injected bugs were not tested"), "{text}");
 }
 
 /// Ends a sweep once its first part is written down.
@@ -108,7 +108,7 @@ fn a_sweep_goes_on_where_it_was_ended() {
     let output = process.wait_with_output().expect("it ends");
     let text = out(&output);
     says_that_it_was_interrupted(&output, &text, "sweep custody-take");
-    assert!(text.contains(" points; it goes on from"), "{text}");
+    assert!(text.contains(" points; repeat the command"), "{text}");
     // Another sweep in the same folder takes nothing from it.
     let other = ["sweep", "custody-take", "--node", "1", "--depth", "0", "--out", "swept"];
     let other = command(&other).current_dir(folder.path()).output().expect("it runs");
@@ -116,7 +116,7 @@ fn a_sweep_goes_on_where_it_was_ended() {
     let again = pasted_in(folder.path(), labelled(&block(&text), "repeat"));
     let text = out(&again).split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(again.status.code(), Some(0), "{text}");
-    assert!(text.contains("points done by an earlier command") && journal().is_none(), "{text}");
+    assert!(text.contains("points resumed from the journal") && journal().is_none(), "{text}");
 }
 
 /// `timeout` sends its signal to the process, and again to the group that the process is in.

@@ -40,7 +40,7 @@ fn an_output_that_is_full_hides_no_broken_invariant_and_is_no_success() {
         command.current_dir(folder.path());
         let output = command.stdout(Stdio::from(full)).output().expect("the command runs");
         assert_eq!(output.status.code(), Some(code), "{}", err(&output));
-        assert!(err(&output).starts_with("error: the output cannot be written"), "{}", err(&output));
+        assert!(err(&output).starts_with("error: cannot write to standard output"), "{}", err(&output));
         assert_eq!(
             err(&output).contains("FAILED   "),
             code == 1,
@@ -80,7 +80,7 @@ fn a_folder_of_somebody_else_is_left_alone_and_one_run_does_not_lie_beside_anoth
     std::fs::remove_file(at.join("plan.json")).expect("the second run has one");
     let again = groundhog(folder.path(), &["replay", "out/plan.json"]);
     assert_eq!(again.status.code(), Some(1), "{}", out(&again));
-    assert!(err(&again).contains("was moved by a later run: this is out/earlier/"), "{}", err(&again));
+    assert!(err(&again).contains("was moved by a later run; using out/earlier/"), "{}", err(&again));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn two_commands_do_not_write_into_one_folder_at_a_time() {
     held.try_lock().expect("nobody else holds it");
     let refused = run(folder.path(), &["--seed", "0", "--out", "out"]);
     assert_eq!(refused.status.code(), Some(2), "{}", err(&refused));
-    assert!(err(&refused).contains("another groundhog is writing into out"), "{}", err(&refused));
+    assert!(err(&refused).contains("another groundhog process is writing to out"), "{}", err(&refused));
     drop(held);
     assert_eq!(run(folder.path(), &["--seed", "0", "--out", "out"]).status.code(), Some(0));
 }
@@ -106,7 +106,7 @@ fn a_plan_is_shrunk_for_the_invariant_that_it_was_shrunk_for_and_never_onto_anot
     std::fs::write(folder.path().join("plan.json"), &plan.stdout).expect("a file");
     let itself = groundhog(folder.path(), &["shrink", "plan.json", "--out", "./plan.json"]);
     assert_eq!(itself.status.code(), Some(2), "{}", out(&itself));
-    assert!(err(&itself).contains("is there already"), "{}", err(&itself));
+    assert!(err(&itself).contains("already exists"), "{}", err(&itself));
     assert_eq!(std::fs::read(folder.path().join("plan.json")).expect("it is there"), plan.stdout);
     // The invariant that it says to show, and not the first that breaks.
     let all = groundhog(folder.path(), &["run", "plan.json", "--json", "--no-shrink"]);

@@ -90,7 +90,10 @@ fn a_night_with_a_failing_regression_case_fails_and_one_without_time_is_incomple
     let short = groundhog_in(folder.path(), &[NIGHT, &["--for", "1ms"]].concat());
     says(folder.path(), &short, 3, "INCOMPLETE");
     let text = out(&short);
-    assert!(!text.contains("FAILED") && text.contains("INCOMPLETE   self-test   no time for"), "{text}");
+    assert!(
+        !text.contains("FAILED") && text.contains("INCOMPLETE   self-test   time ran out before"),
+        "{text}"
+    );
     assert!(text.contains("partial-undo") && text.contains("--for 1ms --from 5"), "{text}");
     let earlier = std::fs::read_dir(folder.path().join("out/nightly/earlier")).expect("it was moved");
     assert_eq!(earlier.count(), 1, "what the first night left is whole and apart");
@@ -129,7 +132,7 @@ fn what_is_killed_leaves_what_it_found_and_says_that_it_is_incomplete() {
         folder.path(),
         &[&night[..1], &["--for", "1h", "--corpus", "corpus", "--from", "5", "--max-memory", "1"]].concat(),
     );
-    assert!(err(&goes_on).contains("this night was killed, and goes on"), "{}", err(&goes_on));
+    assert!(err(&goes_on).contains("resuming an interrupted nightly run"), "{}", err(&goes_on));
 }
 
 /// Every file below a folder with what it holds, without what a clock says.
@@ -151,7 +154,7 @@ fn files(folder: &Path) -> BTreeMap<String, String> {
 /// The same text, with nothing where real time stands.
 fn without_times(text: &str) -> String {
     let before = [
-        "cut down in ",
+        "shrunk in ",
         "\"real_ms\": ",
         " time=\"",
         "Real time</dt><dd>",
@@ -221,7 +224,7 @@ fn four_shards_leave_what_one_whole_night_leaves() {
     std::fs::write(whole.path().join("history"), format!("{history}{}", &history[..50])).expect("a file");
     let told = out(&groundhog_in(whole.path(), &["history", "history"]));
     assert!(
-        told.starts_with("1 night\n") && told.contains("\nThe last entry of the file is incomplete"),
+        told.starts_with("1 nightly run\n") && told.contains("\nThe last entry of the file is incomplete"),
         "{told}"
     );
 
@@ -235,9 +238,9 @@ fn four_shards_leave_what_one_whole_night_leaves() {
         assert!(repeat.is_some_and(|repeat| repeat.ends_with(&format!(" --shard {shard}/4"))), "{told:#}");
     }
     for (call, says) in [
-        (&["merge", &folders[0], &folders[0]][..], "has shard 1, which another folder has, too"),
+        (&["merge", &folders[0], &folders[0]][..], "duplicates shard 1"),
         (&["merge", "nowhere"], "nowhere"),
-        (&["merge", &folders[0], "--out", "."], "name another folder"),
+        (&["merge", &folders[0], "--out", "."], "use a different folder"),
     ] {
         let wrong = groundhog_in(shards.path(), call);
         assert!(wrong.status.code() == Some(2) && err(&wrong).contains(says), "{call:?}: {}", err(&wrong));

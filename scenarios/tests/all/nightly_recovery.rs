@@ -49,7 +49,7 @@ fn a_run_resumed_after_sigterm_has_the_results_of_an_uninterrupted_one() {
         }
 
         let resumed = groundhog_in(folder, &with_history);
-        assert_exit(&resumed, 0, "was killed, and goes on");
+        assert_exit(&resumed, 0, "resuming an interrupted");
         let resumed = json(&resumed);
         let first_seed = resumed["scenarios"][0]["fingerprints"].as_object().unwrap().keys().next().unwrap();
         let whole = json(&groundhog_in(folder, &[&counted[..], &["--from", first_seed]].concat()));
@@ -105,7 +105,8 @@ fn shards_on_both_sides_of_midnight_merge_but_shards_a_day_apart_do_not() {
     run_shard(folder, 1, u64::from(DAY) * 100_000_000);
     run_shard(folder, 2, u64::from(DAY - 1) * 100_000_000);
     patch_state(&folder.join("1"), "started_s", &(MIDNIGHT_S + 60).to_be_bytes());
-    for (before_midnight_s, code, message) in [(60, 0, "4 of 4 seeds"), (86_000, 2, "two nights")] {
+    for (before_midnight_s, code, message) in [(60, 0, "4 of 4 seeds"), (86_000, 2, "different nightly runs")]
+    {
         patch_state(&folder.join("2"), "started_s", &(MIDNIGHT_S - before_midnight_s).to_be_bytes());
         assert_exit(&groundhog_in(folder, &["merge", "1", "2"]), code, message);
     }

@@ -111,7 +111,10 @@ fn where_no_invariant_is_broken_the_last_events_are_shown_and_it_says_so() {
     let text = out(&output);
     assert_eq!(output.status.code(), Some(0), "{text}{}", err(&output));
     assert_eq!(events(&text).len(), 7, "{text}");
-    assert!(text.contains("No invariant was broken. The last 7 of ") && text.contains("--around"), "{text}");
+    assert!(
+        text.contains("No invariant was violated. The last 7 of ") && text.contains("--around"),
+        "{text}"
+    );
     assert!(text.starts_with("... ") && !text.contains("!!!") && !text.contains("FAILED"), "{text}");
 }
 
@@ -119,9 +122,12 @@ fn where_no_invariant_is_broken_the_last_events_are_shown_and_it_says_so() {
 fn an_invariant_that_is_named_is_replayed_up_to_whatever_else_was_broken_before() {
     let plan = Written::breaking();
     let text = out(&plan.replay(&["--invariant", "streams/lease", "--last", "3"]));
-    assert!(text.contains("!!! streams/lease: ") && text.contains("until streams/lease was first"), "{text}");
+    assert!(
+        text.contains("!!! streams/lease: ") && text.contains("first violation of streams/lease"),
+        "{text}"
+    );
     let text = out(&plan.replay(&["--invariant", "streams/relay-unchanged"]));
-    assert!(text.contains("streams/relay-unchanged was not broken."), "{text}");
+    assert!(text.contains("streams/relay-unchanged was not violated."), "{text}");
 }
 
 #[test]

@@ -56,14 +56,14 @@ fn what_a_run_broke_is_cut_down_to_a_small_plan_that_its_last_line_shows_again()
     assert!(items(&small) <= 5 && small["nodes"].as_array().is_some_and(|nodes| nodes.len() <= 3));
     assert_eq!(small["shows"], invariant);
     let told = std::fs::read_to_string(written.join(name).with_extension("txt")).expect("its picture");
-    assert!(told.starts_with(&format!("{invariant}\n")) && told.contains("What is left of"), "{told}");
+    assert!(told.starts_with(&format!("{invariant}\n")) && told.contains("Shrunk from"), "{told}");
     let last = repeat(&text);
     assert!(last.ends_with(&format!("replay out/crash-mid-batch-0/{name}.json")), "{last}");
     let again = pasted_in(folder.path(), last);
     assert_eq!(again.status.code(), Some(1));
     let again = out(&again);
     // The timeline ends where the invariant breaks, and the block says the same of it.
-    assert!(again.contains(&format!("until {invariant} was first broken")), "{again}");
+    assert!(again.contains(&format!("first violation of {invariant}")), "{again}");
     let head = |text: &str| crate::common::block(text)[0].to_owned();
     assert_eq!(head(&again), head(&text));
     // A small case is not cut down again, and running it moves nothing.
@@ -92,8 +92,8 @@ fn a_plan_is_shrunk_beside_itself_and_what_comes_out_depends_on_no_core() {
     let output = shrink(&["--jobs", "1"]);
     assert_eq!(output.status.code(), Some(1), "{}", err(&output));
     let text = out(&output);
-    assert!(text.contains("Nothing more can be left out"), "{text}");
-    assert!(text.contains("The same plan without early-release does not break"), "{text}");
+    assert!(text.contains("The plan is minimal"), "{text}");
+    assert!(text.contains("The same plan without early-release does not violate"), "{text}");
     let sentences = text.lines().filter(|line| line.starts_with("  at ")).count();
     assert!(sentences >= 1, "{text}");
     assert!(block(&text)[0].starts_with(&format!("FAILED   {invariant} ")), "{text}");
@@ -119,7 +119,7 @@ fn a_plan_is_shrunk_beside_itself_and_what_comes_out_depends_on_no_core() {
 
     let again = groundhog_in(folder.path(), &["shrink", "plan-shrunk.json", "--invariant", invariant]);
     assert_eq!(again.status.code(), Some(1));
-    assert!(out(&again).contains("Nothing more can be left out"), "{}", out(&again));
+    assert!(out(&again).contains("The plan is minimal"), "{}", out(&again));
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
     let cut =
         groundhog_in(folder.path(), &[&["shrink", "plan.json", "--for", "1ms"], &invariant[..]].concat());
     assert_eq!(cut.status.code(), Some(1), "{}", err(&cut));
-    assert!(out(&cut).contains("The time was over"), "{}", out(&cut));
+    assert!(out(&cut).contains("Time ran out"), "{}", out(&cut));
 
     failing_plan(folder.path(), &["--set", "nodes=400"]);
     let arguments =
@@ -160,7 +160,7 @@ fn the_environment_sets_the_default_time_limit() {
     let folder = tempfile::tempdir().expect("a folder");
     failing_plan(folder.path(), &[]);
     for (limit, code, expected) in
-        [("1ns", 1, "The time was over"), ("soon", 2, "GROUNDHOG_SHRINK_TIME: expected")]
+        [("1ns", 1, "Time ran out"), ("soon", 2, "GROUNDHOG_SHRINK_TIME: expected")]
     {
         let mut shrink = command(&["shrink", "plan.json"]);
         shrink.current_dir(folder.path()).env("GROUNDHOG_SHRINK_TIME", limit);
@@ -176,12 +176,15 @@ fn what_cannot_be_shrunk_ends_with_2_and_says_why() {
     holding["bugs"] = Value::Array(Vec::new());
     std::fs::write(folder.path().join("holding.json"), holding.to_string()).expect("a file");
     for (arguments, expected) in [
-        (vec!["holding.json"], "holding.json breaks no invariant in this build: there is nothing to shrink"),
+        (
+            vec!["holding.json"],
+            "holding.json violates no invariant in this build: there is nothing to shrink",
+        ),
         (vec!["plan.json", "--invariant", "streams/old-or-mew"], "the nearest is `streams/old-or-new`"),
-        (vec!["plan.json", "--invariant", "streams/stalled-class"], "does not break streams/stalled-class"),
-        (vec!["plan.json", "--out", "small.txt"], "expected a file that ends with .json"),
-        (vec!["crash-mid-batch"], "is no plan"),
-        (vec!["nowhere.json"], "cannot be read"),
+        (vec!["plan.json", "--invariant", "streams/stalled-class"], "does not violate streams/stalled-class"),
+        (vec!["plan.json", "--out", "small.txt"], "expected a file name that ends with .json"),
+        (vec!["crash-mid-batch"], "is not a plan"),
+        (vec!["nowhere.json"], "cannot read"),
         (vec!["plan.json", "--for", "0s"], "such as 10m"),
     ] {
         let output = groundhog_in(folder.path(), &[&["shrink"], &arguments[..]].concat());

@@ -14,7 +14,7 @@ fn a_flooder_takes_what_the_formula_says_and_the_table_fits_80_columns() {
     let text = out(&output);
     assert_eq!(output.status.code(), Some(0), "{text}{}", err(&output));
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
-    assert!(text.starts_with("A floor of 4 streams held for every edge"), "{text}");
+    assert!(text.starts_with("A floor of 4 streams per slot held"), "{text}");
     assert_eq!(output.stderr, b"", "no progress without a terminal");
     let answer = json(&groundhog(&[SLOT_FLOOR, &["--json"]].concat()));
     let points = answer["points"].as_array().expect("points");
@@ -35,7 +35,7 @@ fn custody_stalls_with_64_lost_mails_until_they_are_spent() {
     let text = out(&output);
     assert_eq!(output.status.code(), Some(0), "{text}{}", err(&output));
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
-    assert!(text.contains("holds 63 lost mails and stalls with 64"), "{text}");
+    assert!(text.contains("holds 63 lost messages and stalls with 64"), "{text}");
     let page = std::fs::read_to_string(folder.path().join("report.html")).expect("a page");
     assert!(page.contains("<svg") && page.contains("stalls with 64"), "a plot and the answer");
     let written = std::fs::read(folder.path().join("summary.json")).expect("a summary");
@@ -62,7 +62,7 @@ fn the_same_question_has_the_same_answer() {
 fn a_wrong_question_ends_with_2_and_says_what_is_possible() {
     for (arguments, expected) in [
         (vec!["size", "slot-flor"], "slot-floor"),
-        (vec!["size", "slot-floor", "--rotations", "0,1,2,3,4"], "a plot tells 4 curves apart"),
+        (vec!["size", "slot-floor", "--rotations", "0,1,2,3,4"], "the chart supports at most 4"),
         (vec!["size", "slot-floor", "--slots", "0"], "1..=256"),
         (vec!["size", "custody", "--lost", "0"], "1..=1000"),
         (vec!["size", "custody", "--lifetimes", "6001"], "1..=6000"),

@@ -144,7 +144,7 @@ fn a_list_names_each_stream_in_eighty_columns_and_as_data() {
         "sender    application  sequence numbers reserved up to 63",
         &store.peer.account().to_string(),
         &store.node.account().to_string(),
-        "1 sender and 1 receiver streams, 0 that do not restore",
+        "1 sender and 1 receiver streams, 0 unrestorable",
     ] {
         assert!(text.contains(part), "{part} in {text}");
     }
@@ -185,13 +185,13 @@ fn a_clear_asks_first_and_then_lets_one_stream_begin_again() {
     let (receiver, sender) = (store.record("receiver"), store.record("sender"));
     let asked = store.call("clear", &[&receiver]);
     assert_eq!(asked.status.code(), Some(2));
-    assert!(err(&asked).contains("say --yes"), "{}", err(&asked));
+    assert!(err(&asked).contains("pass --yes"), "{}", err(&asked));
     assert!(out(&asked).replace('\n', " ").contains("may be admitted once more"), "{}", out(&asked));
     assert!(store.directory().join(&receiver).exists(), "nothing was changed");
 
     let cleared = store.call("clear", &[&receiver, "--yes"]);
     assert_eq!(cleared.status.code(), Some(0), "{}", err(&cleared));
-    assert!(out(&cleared).contains("removed its record and its marker"));
+    assert!(out(&cleared).contains("removed the record and its marker"));
     for gone in [receiver.clone(), format!("{receiver}.p")] {
         assert!(!store.directory().join(gone).exists());
     }
@@ -202,7 +202,7 @@ fn a_clear_asks_first_and_then_lets_one_stream_begin_again() {
 
     let again = store.call("clear", &[&"0".repeat(40), "--yes"]);
     assert_eq!((again.status.code(), out(&again).as_str()), (Some(2), ""));
-    assert!(err(&again).contains("holds no record"));
+    assert!(err(&again).contains("has no record"));
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn a_lost_stream_is_cleared_by_its_ends_class_and_table() {
     let (from, to) = (store.peer.account().to_string(), store.node.account().to_string());
     let cleared = store.call("clear", &[&from, &to, "application", "receiver", "--yes"]);
     assert_eq!(cleared.status.code(), Some(0), "{}", err(&cleared));
-    assert!(out(&cleared).contains("its marker, whose record was gone"), "{}", out(&cleared));
+    assert!(out(&cleared).contains("the marker; the record was already missing"), "{}", out(&cleared));
     assert_eq!(store.call("check", &[]).status.code(), Some(0));
     let streams = store.open();
     assert_eq!(store.admit(&streams, 42), "first");
@@ -230,7 +230,7 @@ fn a_store_that_a_node_holds_is_left_alone() {
     for (what, more) in [("list", vec![]), ("check", vec![]), ("clear", vec![record.as_str(), "--yes"])] {
         let refused = store.call(what, &more);
         assert_eq!(refused.status.code(), Some(2), "{what}");
-        assert!(err(&refused).contains("is held by a node that runs; stop it first"), "{}", err(&refused));
+        assert!(err(&refused).contains("is locked by a running node; stop it first"), "{}", err(&refused));
     }
     assert!(store.directory().join(&record).exists());
     store.close(streams);
@@ -242,7 +242,7 @@ fn a_directory_that_is_no_store_is_not_called_healthy() {
     for what in ["list", "check"] {
         let refused = call(what, store.data.path(), &[]);
         assert_eq!(refused.status.code(), Some(2), "{what}");
-        let next = format!("holds no store; name {}", store.directory().display());
+        let next = format!("is not a store; pass {}", store.directory().display());
         assert!(err(&refused).contains(&next), "{}", err(&refused));
     }
     assert!(!store.data.path().join(".lock").exists(), "nothing is created");
@@ -264,7 +264,7 @@ fn what_lies_in_a_records_place_or_under_another_name_is_told() {
     assert_eq!(output.status.code(), Some(1), "{text}");
     assert!(text.contains("BAD       unreadable: wrong file type"), "{text}");
     assert!(text.contains("BAD       missing"), "{text}");
-    assert!(text.contains(&format!("1 with names that no record has, \"{upper}\"")), "{text}");
+    assert!(text.contains(&format!("1 with unrecognised file names, such as \"{upper}\"")), "{text}");
     assert_eq!(store.json("check")["foreign"], serde_json::json!([upper]));
     // What is to be pasted stands on one line, however long the directory's name is.
     let fits = |line: &str| line.chars().count() <= 80 || line.starts_with("  repeat");
@@ -276,13 +276,15 @@ fn a_wrong_call_says_what_to_do_next() {
     let store = Store::written();
     let nowhere = store.data.path().join("nowhere");
     let missing = call("check", &nowhere, &[]);
-    assert!(missing.status.code() == Some(2) && err(&missing).contains("name the directory"));
+    assert!(
+        missing.status.code() == Some(2) && err(&missing).contains("pass the `transaction-replay` directory")
+    );
     assert!(!nowhere.exists(), "nothing is created");
     let did = Did([0xab; 20]).to_string();
     for (more, says) in [
         (vec!["abc"], "40 lower-case hex digits"),
-        (vec![did.as_str(), "0xyz", "control", "sender"], "is no account"),
-        (vec![did.as_str(), did.as_str(), "control", "sender", "--yes"], "holds no record"),
+        (vec![did.as_str(), "0xyz", "control", "sender"], "invalid account"),
+        (vec![did.as_str(), did.as_str(), "control", "sender", "--yes"], "has no record"),
         (vec![did.as_str(), did.as_str(), "control"], "TABLE"),
     ] {
         let refused = store.call("clear", &more);

@@ -69,7 +69,7 @@ fn missing_permissions_are_reported_without_advice_to_clear() {
     set_mode(&closed, 0o000);
     let output = check.output().expect("the command runs");
     assert_eq!(output.status.code(), Some(2), "{output:?}");
-    assert!(err(&output).contains("cannot be looked into"), "{output:?}");
+    assert!(err(&output).contains("cannot be read"), "{output:?}");
 
     set_mode(&closed, 0o755);
     let output = check.output().expect("the command runs");

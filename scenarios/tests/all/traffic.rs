@@ -116,7 +116,7 @@ fn a_full_guard_refuses_new_peers_and_the_summary_says_so() {
     let printed = text("run steady-guard", "guard.max_peers=15 traffic.duration_ms=1000");
     for expected in [
         "PASSED",
-        "100/s offered, 75.0/s delivered",
+        "100/s offered, 75/s delivered",
         "refused full 25",
         "peers 15/15",
         "guard.max_peers 15 (production 4,096)",

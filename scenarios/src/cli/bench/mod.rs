@@ -8,7 +8,7 @@ use crate::support::Result;
 use clap::Subcommand;
 use groundhog_reports::Exit;
 
-/// What is measured.
+/// The subcommands of `bench`.
 #[derive(Subcommand)]
 pub enum Bench {
     #[cfg(feature = "builtin")]

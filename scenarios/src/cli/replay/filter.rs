@@ -184,7 +184,7 @@ impl fmt::Display for Streams {
 pub fn streams(text: &str) -> Result<Streams, String> {
     let expected = || {
         let form = "expected ORIGIN/CLASS or ORIGIN->DESTINATION/CLASS, such as n3->n1/control";
-        format!("{form}; an origin is a node")
+        format!("{form}; ORIGIN and DESTINATION are nodes")
     };
     let text = text.trim().to_ascii_lowercase();
     let text = text.split('#').next().unwrap_or_default();

@@ -25,35 +25,35 @@ use printer::Printer;
 
 #[derive(Args)]
 pub struct Arguments {
-    /// The plan.
+    /// A plan file (.json) or the name of a built-in plan.
     pub plan: String,
-    /// Only what happens at this node, such as 3; may be given more than once.
+    /// Show only events at this node, such as 3; repeatable
     #[arg(long, value_name = "NODE", value_parser = filter::node)]
     pub node: Vec<u16>,
-    /// Only what is about this stream, such as 'n3->n1/control' (quoted, or the shell writes a file) or n3/control, and
-    /// the deaths and faults of its ends; may be given more than once.
+    /// Show only this stream and the crashes and faults of its endpoints, such as n3/control or 'n3->n1/control' (quote
+    /// the >); repeatable
     #[arg(long, value_name = "STREAM", value_parser = filter::streams)]
     pub stream: Vec<Streams>,
-    /// Only what happens around this simulated time, in seconds.
+    /// Show only events around this simulated time.
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub around: Option<u64>,
-    /// How far around, in seconds.
+    /// The time to show on each side of --around.
     #[arg(long, value_name = "SECONDS", value_parser = seconds, default_value = "0.05", requires = "around")]
     pub within: u64,
-    /// So many events before the broken invariant that `--invariant` is about.
+    /// Number of events to show up to the violation.
     #[arg(long, value_name = "N", default_value_t = 40, conflicts_with_all = ["all", "around", "columns"],
         value_parser = events)]
     pub last: usize,
-    /// Every event of the run.
+    /// Show every event.
     #[arg(long, conflicts_with = "around")]
     pub all: bool,
-    /// Up to where this invariant is first broken; left out, the one that the verdict names.
+    /// Stop at the first violation of this invariant [default: the one in the verdict]
     #[arg(long, value_name = "ID", conflicts_with_all = ["all", "around"], value_parser = target::invariant)]
     pub invariant: Option<String>,
-    /// As a picture, with a column for each node that matters, and the disk's work told in a few words.
+    /// Draw a sequence diagram with a column for each relevant node.
     #[arg(long, conflicts_with = "json")]
     pub columns: bool,
-    /// As JSON: an object for each event, and a last one with the fingerprint and the broken invariants.
+    /// Print JSON lines: one per event, then one with the fingerprint and the violations.
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
@@ -148,11 +148,14 @@ fn said(outcome: &Outcome, (wanted, shown): (u64, u64), words: &str, until: &Unt
     let which = if shown < wanted { format!("The last {} of", count(shown)) } else { "All".to_owned() };
     let events = format!("{which} {} events{words}", count(wanted));
     let ends = match (outcome.violations.iter().find(|violation| until.is(violation)), until) {
-        (Some(broken), _) => format!("{events} until {} was first broken.", broken.invariant),
-        (None, Until::Invariant(invariant)) => format!("{invariant} was not broken. {events}."),
-        (None, _) => format!("No invariant was broken. {events}."),
+        (Some(broken), _) => format!("{events} up to the first violation of {}.", broken.invariant),
+        (None, Until::Invariant(invariant)) => format!("{invariant} was not violated. {events}."),
+        (None, _) => format!("No invariant was violated. {events}."),
     };
-    format!("{ends} --all shows every event, --around SECONDS those around a time, --columns a picture.")
+    format!(
+        "{ends} Use --all for every event, --around SECONDS for a time window, or --columns for a \
+         diagram."
+    )
 }
 
 /// What stands last whatever was shown.

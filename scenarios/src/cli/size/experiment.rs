@@ -189,7 +189,7 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
                 Some(near) => format!("the nearest is `{near}`"),
                 None => "see `list questions` and `list scenarios`".to_owned(),
             };
-            return Err(format!("no question or scenario is called `{name}`; {hint}").into());
+            return Err(format!("unknown question or scenario `{name}`; {hint}").into());
         }
     };
     let mut defaults = Question::of_file(name, &text, &settings)?;

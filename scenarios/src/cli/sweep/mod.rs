@@ -41,13 +41,13 @@ const POINTS_A_THREAD: u64 = 4;
 
 #[derive(Args)]
 pub struct Arguments {
-    /// A scenario of the catalogue, a scenario file (.toml), a plan (.json), or one that comes along: `group-commit`,
-    /// `retirement-batch`, `custody-take`.
+    /// A scenario name, a scenario file (.toml), a plan file (.json), or a built-in plan such as `group-commit`,
+    /// `retirement-batch` or `custody-take`.
     target: String,
-    /// The seed whose plan is swept; 0 where it is left out.
+    /// The seed that generates the plan [default: 0]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Sweep this node's life; every node's where none is named.
+    /// Crash only this node; repeatable [default: every node]
     #[arg(long, value_name = "N")]
     node: Vec<u16>,
     #[command(flatten)]
@@ -55,13 +55,13 @@ pub struct Arguments {
     /// Check only invariants of one kind.
     #[arg(long, value_enum, default_value_t)]
     invariants: Invariants,
-    /// How deep recoveries are swept: 0 for not at all, 2 for the recovery from the recovery.
+    /// Number of nested crashes during recovery: 0 for none, 2 to also crash the second recovery.
     #[arg(long, value_name = "N", default_value_t = MOST_DEPTH, value_parser = clap::value_parser!(u8).range(0..=i64::from(MOST_DEPTH)))]
     depth: u8,
-    /// First deaths from this simulated time on, in seconds.
+    /// Test only crash points at or after this simulated time.
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     from: Option<u64>,
-    /// First deaths before this simulated time, in seconds.
+    /// Test only crash points before this simulated time.
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     until: Option<u64>,
     /// Downtime after each crash, in simulated microseconds.
@@ -70,16 +70,16 @@ pub struct Arguments {
     /// Maximum number of disk images to run for one crash.
     #[arg(long, value_name = "N", hide = true, default_value_t = sweep::MOST_IMAGES as u32, value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
     most_images: u32,
-    /// Stop at the first run that breaks an invariant, instead of counting on.
+    /// Stop at the first violation.
     #[arg(long)]
     first: bool,
-    /// Leave failing plans as they are; else the first failing one of each cause is cut down to what it needs.
+    /// Do not shrink failing plans. By default, the first failure of each cause is shrunk.
     #[arg(long)]
     no_shrink: bool,
     #[command(flatten)]
     jobs: Jobs,
-    /// The folder of failing plans and of the journal, by which an interrupted sweep goes on when it is started again;
-    /// out/sweep-... where it is left out.
+    /// The folder for failing plans and for the journal from which an interrupted sweep resumes [default:
+    /// out/sweep-SCENARIO-SEED]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Print the result as JSON.
@@ -236,7 +236,7 @@ impl<'a> Sweep<'a> {
         known.unwritten = written.err().map(|error| error.to_string());
         let broken = match known.broken {
             0 => String::new(),
-            broken => format!(", {broken} runs broke an invariant"),
+            broken => format!(", {broken} runs violated an invariant"),
         };
         let points = format!("{} of {} points{broken}", count(known.points), count(survey.points()));
         self.progress.at(known.runs, &points);
@@ -250,7 +250,7 @@ impl<'a> Sweep<'a> {
             if within.end == SimTime(u64::MAX) { "the end".to_owned() } else { within.end.to_string() };
         let (scenario, from) = (self.target.scenario(), within.start);
         let end = SimTime(self.plan.end_us.saturating_mul(1_000));
-        let advice = "ask for other --from, --until or --node";
+        let advice = "change --from, --until or --node";
         format!("{scenario} has no crash point from {from} until {until}: its plan ends at {end}; {advice}")
     }
 }

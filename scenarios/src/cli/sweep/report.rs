@@ -89,7 +89,7 @@ impl Sweep<'_> {
         let found = |id: &str| survey.broken.iter().find(|violation| violation.invariant == id);
         let mut violations = protection::invariants().into_iter().filter_map(|invariant| found(invariant.id));
         if let Some(worst) = violations.next() {
-            let what = format!("without a death: {}", saw(worst));
+            let what = format!("without an added crash: {}", saw(worst));
             let also: Vec<&str> = violations.map(|violation| violation.invariant).collect();
             failures.push(also_broke(Failure::new(Exit::Broken, worst.invariant, what).repeat(&run), &also));
         }
@@ -104,12 +104,12 @@ impl Sweep<'_> {
         let beyond: u64 = tally.levels.iter().map(|level| level.beyond).sum();
         if beyond > 0 {
             let most = count(self.settings.most_images as u64);
-            let saw = format!("{} deaths could leave more than {most} images", count(beyond));
+            let saw = format!("{} crashes have more than {most} possible disk images", count(beyond));
             incomplete("images", saw, &again);
         }
         match (&known.stopped, reason) {
             (Some(Stopped::Cut(cut)), _) => {
-                incomplete("the plan itself", format!("it does not run to its end: {cut:?}"), &run);
+                incomplete("the plan itself", format!("the run was stopped early: {cut:?}"), &run);
             }
             (Some(stopped @ (Stopped::Run(_) | Stopped::NoNode(_))), _) => {
                 incomplete("groundhog itself", stopped.to_string(), &run);
@@ -117,7 +117,7 @@ impl Sweep<'_> {
             (Some(Stopped::Interrupted) | None, Some(reason)) => {
                 let done = format!("{} of {} points", count(known.points), count(survey.points()));
                 let (what, saw) = reason.words(&done, |_| self.target.scenario());
-                incomplete(what, format!("{saw}; it goes on from there"), &again);
+                incomplete(what, format!("{saw}; repeat the command to resume"), &again);
             }
             (Some(Stopped::Interrupted) | None, None) => {}
         }
@@ -161,7 +161,7 @@ impl Sweep<'_> {
         let of_nodes =
             if nodes.is_empty() { String::new() } else { format!(" of node {}", nodes.join(" and ")) };
         let (done, of) = (count(known.points), count(survey.points()));
-        let seed = self.target.seed_option(self.plan.seed).replace(" --", "   ");
+        let seed = self.target.drawn().map_or_else(String::new, |_| format!("   seed {}", self.plan.seed));
         let scenario = self.target.scenario();
         let mut lines =
             format!("{verdict}   {scenario}{seed}   {done} of {of} crash points{of_nodes} tried\n");
@@ -174,27 +174,27 @@ impl Sweep<'_> {
             let text = format!("operations {operations} in {phases} phases, steps {steps}");
             item(&format!("node {}", node.node.0), text);
         }
-        item("deaths", format!("process {done}, power {done}"));
+        item("crashes", format!("process {done}, power {done}"));
         for (depth, level) in tally.levels.iter().enumerate() {
             let [points, images, runs] = [level.points, level.images, level.runs].map(count);
             let mut text = match depth {
-                0 => format!("{images} distinct at their deaths, each run to the end of the plan"),
-                _ => format!("{depth} deep: {points} points, {images} images, {runs} of them new and run"),
+                0 => format!("{images} distinct disk states, each run to the end of the plan"),
+                _ => format!("depth {depth}: {points} points, {images} images, {runs} of them new and run"),
             };
             if level.beyond > 0 {
-                text += &format!("; NOT complete at {} deaths", count(level.beyond));
+                text += &format!("; NOT complete for {} crashes", count(level.beyond));
             }
             if level.late > 0 {
-                text += &format!("; {} recoveries went on beyond quiescence", count(level.late));
+                text += &format!("; {} recoveries continued past quiescence", count(level.late));
             }
             item(["images", "recovery"][depth.min(1)], text);
         }
         let real = real(self.began.elapsed());
         let resumed = match known.resumed {
             0 => String::new(),
-            resumed => format!(", {} points done by an earlier command", count(resumed)),
+            resumed => format!(", {} points resumed from the journal", count(resumed)),
         };
-        item("runs", format!("{} in all, in {real} of real time{resumed}", count(tally.runs())));
+        item("runs", format!("{} in total, in {real} of real time{resumed}", count(tally.runs())));
         lines
     }
 }

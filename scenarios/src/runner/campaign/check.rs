@@ -30,10 +30,10 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 /// Pairs of runs that are compared event by event, at most, until one pair differs.
 const MOST_PAIRS: u32 = 5;
 
-/// What the other process is told on its command line; the plan comes on its standard input.
+/// The arguments of the child process. It reads the plan from standard input.
 #[derive(Args)]
 pub struct Arguments {
-    /// Say every event as it happens, and not the outcome.
+    /// Print every event instead of the outcome.
     #[arg(long)]
     events: bool,
     #[arg(long)]
@@ -78,9 +78,9 @@ pub fn again(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Opti
     // Equal checkpoints and unlike fingerprints cannot be: the last checkpoint covers every event.
     let among = first_unlike_interval(&outcome.checkpoints, &checkpoints).unwrap_or(0..outcome.events);
     let among = format!("events {} to {}", count(among.start), count(among.end.saturating_sub(1)));
-    let failure = not_the_same(format!("{whose}, now and then"))
-        .detail("first", format!("{among} hold the first that differed in two runs"))
-        .detail("then", format!("{MOST_PAIRS} pairs of runs, compared event by event, were equal"));
+    let failure = not_the_same(format!("{whose}, intermittently"))
+        .detail("first", format!("two runs diverged within {among}"))
+        .detail("then", format!("{MOST_PAIRS} further pairs of runs were identical, event by event"));
     Ok(Some(failure))
 }
 
@@ -120,7 +120,7 @@ fn whose(plan: &Plan) -> String {
 }
 
 fn answered(status: &std::process::ExitStatus, said: &str) -> io::Error {
-    io::Error::other(format!("the second run's process answered {status}: {said}"))
+    io::Error::other(format!("the second process ended with {status}: {said}"))
 }
 
 /// Runs the plan here and in another process of `program`, which is this command or another version of it, and compares the two
@@ -155,7 +155,7 @@ pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Resul
     let status = process.wait()?;
     drop(input);
     if said_all && !status.success() {
-        return Err(answered(&status, "it may not know this plan"));
+        return Err(answered(&status, "it may not support this plan"));
     }
     Ok(difference)
 }
@@ -233,7 +233,7 @@ fn of_outcome(whose: &str, there: String) -> Failure {
 /// Every event is the same, and a figure is not: the ledger counts what no event says.
 fn of_figure(whose: &str, Unlike { name, left, right }: Unlike) -> Failure {
     let value = |value: Option<String>| value.unwrap_or_else(|| "nothing".to_owned());
-    let saw = format!("{whose}: equal events, unlike figures");
+    let saw = format!("{whose}: identical events, but different metrics");
     let failure = Failure::new(Exit::NotDeterministic, "defect of the ledger", saw);
     failure.detail("figure", name).detail("here", value(left)).detail("there", value(right))
 }
@@ -248,7 +248,7 @@ fn of_event(whose: &str, Divergence { index, left, right }: &Divergence) -> Fail
     let time =
         |event: &RecordedEvent| format!("{}.{:09} s", event.at.0 / 1_000_000_000, event.at.0 % 1_000_000_000);
     let node = |event: &RecordedEvent| match (event.node, event.life) {
-        (Some(node), Some(life)) => format!("{}, life {}", node.0, life.0),
+        (Some(node), Some(life)) => format!("{}, incarnation {}", node.0, life.0),
         (Some(node), None) => node.0.to_string(),
         (None, _) => "none".to_owned(),
     };
@@ -266,7 +266,7 @@ fn of_event(whose: &str, Divergence { index, left, right }: &Divergence) -> Fail
     }
     let line = |event: &Option<RecordedEvent>| {
         let line = event.as_ref().map(|event| without_time_and_place(&event.line).to_owned());
-        line.unwrap_or_else(|| "nothing: the run was over".to_owned())
+        line.unwrap_or_else(|| "no event: the run had ended".to_owned())
     };
     failure = failure.detail("here", line(left)).detail("there", line(right));
     let (Some(left), Some(right)) = (left, right) else { return failure };
@@ -277,7 +277,7 @@ fn of_event(whose: &str, Divergence { index, left, right }: &Divergence) -> Fail
     let byte = |event: &RecordedEvent| {
         event.encoded.get(same).map_or_else(|| "none".to_owned(), |byte| format!("{byte:02x}"))
     };
-    let words = format!("the first unlike one is byte {same}: {} here, {} there", byte(left), byte(right));
+    let words = format!("first difference at byte {same}: {} here, {} there", byte(left), byte(right));
     failure.detail("bytes", words)
 }
 
@@ -312,11 +312,12 @@ mod tests {
     #[test]
     fn an_event_is_told_with_what_both_sides_share_said_once() {
         let one = recorded(412_345_678, "send  one", &[1, 2]);
-        let same = [("time", "0.412345678 s"), ("node", "3, life 1"), ("task", "sender of application")];
+        let same =
+            [("time", "0.412345678 s"), ("node", "3, incarnation 1"), ("task", "sender of application")];
         let other = recorded(412_345_678, "send  other", &[1, 3]);
         let sides = [("here", "send  one"), ("there", "send  other")];
         assert_eq!(told(Some(one.clone()), Some(other)), expected(&[&same[..], &sides].concat()));
-        let over = [("here", "send  one"), ("there", "nothing: the run was over")];
+        let over = [("here", "send  one"), ("there", "no event: the run had ended")];
         assert_eq!(told(Some(one.clone()), None), expected(&[&same[..], &over].concat()));
         let mut later = recorded(500_000_000, "send  one", &[1, 3]);
         later.task = "reader of control from node 2".to_owned();
@@ -325,12 +326,12 @@ mod tests {
             expected(&[
                 ("time", "0.412345678 s"),
                 ("time there", "0.500000000 s"),
-                ("node", "3, life 1"),
+                ("node", "3, incarnation 1"),
                 ("task", "sender of application"),
                 ("task there", "reader of control from node 2"),
                 ("here", "send  one"),
                 ("there", "send  one"),
-                ("bytes", "the first unlike one is byte 1: 02 here, 03 there"),
+                ("bytes", "first difference at byte 1: 02 here, 03 there"),
             ])
         );
     }

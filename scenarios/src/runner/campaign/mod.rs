@@ -146,7 +146,7 @@ impl Campaign {
         let failed = |exit, what: &str, saw: String| Box::new(Failure::new(exit, what, saw));
         let outcome = simulate::simulate(plan, &self.manner).map_err(|error| match error {
             RunError::Plan(why) if !self.targets[target].pristine => {
-                let saw = format!("the plan of seed {} cannot be run: {why}; change what was set", plan.seed);
+                let saw = format!("the plan of seed {} cannot be run: {why}; change the settings", plan.seed);
                 failed(Exit::Wrong, &plan.scenario, saw)
             }
             error => failed(Exit::Incomplete, "groundhog itself", error.to_string()),

@@ -68,11 +68,11 @@ fn is_stuck(work: Receiver<()>, grace: Duration, tells: &dyn Fn() -> bool, asked
 /// The limits that a monitor watches.
 #[derive(Args, Clone, Copy, Debug)]
 pub struct Limits {
-    /// Memory that the process may hold, in MiB.
+    /// Memory limit of the process, in MiB.
     #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB,
         value_parser = clap::value_parser!(u64).range(1..=1_048_576).map(|mib| mib << 20))]
     pub memory_bytes: u64,
-    /// Real time that one run may take, once its plan is drawn.
+    /// Real-time limit for one run, excluding plan generation.
     #[arg(long = "watchdog", value_name = "TIME", default_value = "5m", value_parser = time)]
     pub run_time: Duration,
 }
@@ -129,10 +129,10 @@ impl Reason {
                 let scenario = scenario(*target);
                 ("real time", format!("seed {seed} of {scenario} took more than {} ms", limit.as_millis()))
             }
-            Self::Stuck => ("real time", "a run does not stop though it was told to".to_owned()),
+            Self::Stuck => ("real time", "a run did not respond to the stop request".to_owned()),
             Self::Memory { bytes, limit_bytes } => {
                 let (bytes, limit) = (count(*bytes), count(*limit_bytes));
-                ("memory", format!("after {done} the process held {bytes} bytes, of at most {limit}"))
+                ("memory", format!("after {done} the process used {bytes} bytes; the limit is {limit}"))
             }
         }
     }

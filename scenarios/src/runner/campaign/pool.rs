@@ -33,7 +33,7 @@ pub fn run<J: Send, T: Send>(
     work: impl Fn(usize, &J) -> T + Sync,
     sink: impl FnMut(J, T) + Send,
 ) {
-    assert!(workers > 0, "somebody has to work");
+    assert!(workers > 0, "a pool needs at least one worker");
     let jobs = jobs.fuse().enumerate();
     let queue = Mutex::new(Queue { jobs, delivered: 0, waiting: BTreeMap::new(), sink, panic: None });
     let changed = Condvar::new();

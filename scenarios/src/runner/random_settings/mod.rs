@@ -113,7 +113,9 @@ impl RandomRuns<'_> {
             )));
         }
         match outcome.cut {
-            Some(Cut::Livelock { .. }) => return incomplete("livelock", "tasks ran while time stood still"),
+            Some(Cut::Livelock { .. }) => {
+                return incomplete("livelock", "tasks ran without advancing simulated time");
+            }
             Some(_) => return Verdict::TooLong,
             None => {}
         }

@@ -45,14 +45,14 @@ fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
     let (what, saw, last) = match cut {
         Cut::Polls { limit, last } => ("polls", format!("more than {} polls", count(*limit)), last),
         Cut::Livelock { limit, last } => {
-            ("livelock", format!("{} polls while time stood still", count(*limit)), last)
+            ("livelock", format!("{} polls without advancing simulated time", count(*limit)), last)
         }
         // Why it was stopped is told once for all runs.
         _ => ("interrupted", "a run was stopped".to_owned(), &None),
     };
     let failure = Failure::new(Exit::Incomplete, what, format!("{scenario}: {saw}"));
     let Some(LastPoll { node, life, task }) = last else { return failure };
-    failure.detail("node", format!("{}, life {}", node.0, life.0)).detail("task", task)
+    failure.detail("node", format!("{}, incarnation {}", node.0, life.0)).detail("task", task)
 }
 
 /// The failure for runs that violated no invariant but delivered no message.
@@ -70,7 +70,10 @@ pub fn unchecked(totals: &Totals) -> Option<Failure> {
 pub fn uncovered(scenario: &ScenarioFacts, whole: &str) -> Vec<Failure> {
     let failure = |point: &groundhog_reports::PointRate<'_>| {
         let (reached, seeds, due) = (count(point.reached), counted(point.seeds, "seed"), count(point.due));
-        let saw = format!("reached {reached} times in {seeds} of {}, due {due}", scenario.totals.scenario);
+        let saw = format!(
+            "reached {reached} times in {seeds} of {}; the target is {due}",
+            scenario.totals.scenario
+        );
         Failure::new(Exit::Uncovered, format!("coverage point {}", point.id), saw).repeat(whole)
     };
     scenario.missed().iter().map(failure).collect()
@@ -103,7 +106,7 @@ impl Smallest {
     pub fn of(shrunk: Result<Small, ShrinkError>, folder: &Path) -> Self {
         match shrunk {
             Ok(small) if small.shrunk.from == small.shrunk.to && !small.shrunk.one_minimal => {
-                Self::No("the time was over before anything could be left out".to_owned())
+                Self::No("time ran out before the plan could be shrunk".to_owned())
             }
             Ok(small) => {
                 let name = small.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();

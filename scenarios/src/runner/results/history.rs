@@ -23,9 +23,12 @@ pub struct HistoryTarget {
 /// Rejects a history inside `out`, whose files are archived when the next run starts.
 pub fn check_location(file: Option<&Path>, out: &Path) -> Result<()> {
     let Some(file) = file.filter(|file| is_within(folder_of(file), out)) else { return Ok(()) };
-    let what =
-        format!("--history {} would be moved away with what lies in {}", file.display(), out.display());
-    Err(format!("{what}: name another place").into())
+    let what = format!(
+        "--history {} is inside {}, whose files are archived at each run",
+        file.display(),
+        out.display()
+    );
+    Err(format!("{what}; use a different location").into())
 }
 
 /// Checks at the start of a run that its entry can be added at the end. `out` must exist.

@@ -59,10 +59,10 @@ const WRITE_EVERY: Duration = Duration::from_secs(5);
 /// How much of a night is lost, at most, that is killed.
 const SAVE_EVERY: Duration = Duration::from_secs(10);
 
-/// What is printed of it.
+/// Options for the printed summary.
 #[derive(clap::Args, Clone, Copy, Default)]
 pub struct Shown {
-    /// Print every figure.
+    /// Print all metrics.
     #[arg(long, short)]
     pub verbose: bool,
     /// Print the summary as JSON.
@@ -71,7 +71,7 @@ pub struct Shown {
     /// Which invariants are checked.
     #[arg(skip)]
     pub invariants: Invariants,
-    /// Whether each run is made again in another process.
+    /// Whether each run is checked for determinism.
     #[arg(skip)]
     pub is_checked: bool,
 }
@@ -243,7 +243,7 @@ impl<'a> Results<'a> {
 
     /// The regression cases are over.
     pub fn add_corpus(&self, account: Account) {
-        let why = if signals::is_interrupted() { "interrupted before" } else { "there was no time for" };
+        let why = if signals::is_interrupted() { "interrupted before" } else { "time ran out before" };
         let left = (account.left > 0).then(|| corpus::left(account.left, why));
         self.add_part(account.part(), account.failures.into_iter().chain(left).collect());
     }
@@ -298,7 +298,7 @@ impl<'a> Results<'a> {
             let fingerprint = self.tally().only.as_ref().map(|(_, outcome)| outcome.fingerprint);
             let smallest = match self.folder(&plan) {
                 _ if end.is_none() && done >= MOST_CUT_DOWN => {
-                    Smallest::No(format!("no more than {MOST_CUT_DOWN} causes are cut down in one go"))
+                    Smallest::No(format!("at most {MOST_CUT_DOWN} causes are shrunk per command"))
                 }
                 Err(error) => Smallest::No(error.to_string()),
                 Ok(folder) => {
@@ -383,7 +383,7 @@ impl<'a> Results<'a> {
                 text::out(&format!("checked only {} invariants\n", text::id(&self.shown.invariants)));
             }
             if self.shown.is_checked && exit(&told.2) == Exit::Passed {
-                text::out("run again in another process, and the same\n");
+                text::out("deterministic: a second process produced identical results\n");
             }
         }
         print_failures(&told.2, self.shown.json)

@@ -24,10 +24,10 @@ impl Results<'_> {
         let scenario = |(place, lane): (usize, &Lane)| {
             let target = &self.targets[place];
             let not_judged = [
-                (!target.pristine, "not judged, for the scenario is not as it stands in the catalogue"),
-                (!self.bugs.is_empty(), "not judged, for an injected bug is on"),
-                (!matches!(state, State::Done), "not judged, for the runs were stopped"),
-                (lane.totals.seeds < SEEDS_FOR_COVERAGE, "not judged yet, that takes 200 seeds"),
+                (!target.pristine, "targets not checked: the scenario differs from the catalogue"),
+                (!self.bugs.is_empty(), "targets not checked: an injected bug is enabled"),
+                (!matches!(state, State::Done), "targets not checked: the runs were stopped"),
+                (lane.totals.seeds < SEEDS_FOR_COVERAGE, "targets not checked: fewer than 200 seeds"),
             ];
             let not_judged = not_judged.into_iter().find(|(is_so, _)| *is_so).map(|(_, why)| why.to_owned());
             let coverage = names::coverage_due(&lane.totals.scenario);
@@ -54,7 +54,7 @@ impl Results<'_> {
             failure = smallest.told(failure, is_new);
         }
         if runs > 1 {
-            let seeds = format!("{} of {}, here {}", count(cause.seeds), count(runs), cause.seed);
+            let seeds = format!("{} of {}; showing seed {}", count(cause.seeds), count(runs), cause.seed);
             failure = failure.detail("in seeds", seeds);
         }
         let page = more.pages.get(&(cause.target, cause.seed));
@@ -86,7 +86,7 @@ impl Results<'_> {
         let without = lanes.iter().enumerate().filter(is_left);
         let without: Vec<&str> = without.map(|(_, lane)| lane.totals.scenario.as_str()).collect();
         if runs > 0 && !without.is_empty() && matches!(state, State::Done) {
-            let saw = format!("there was no time for any of {}; --for gives more", without.join(", "));
+            let saw = format!("time ran out before any seed of {}; increase --for", without.join(", "));
             failures.push(Failure::new(Exit::Incomplete, "seeds", saw).repeat(&self.whole));
         }
         // Last of those that are equally bad: it is why there are others.
@@ -95,7 +95,7 @@ impl Results<'_> {
         }
         if failures.is_empty() && !matches!(state, State::Running) {
             if runs == 0 {
-                let saw = "no seed was run in the time that there was";
+                let saw = "no seed completed within the time limit";
                 failures.push(Failure::new(Exit::NothingChecked, "seeds", saw).repeat(&self.whole));
             }
             failures.extend(lanes.iter().filter_map(|lane| failures::unchecked(&lane.totals)));

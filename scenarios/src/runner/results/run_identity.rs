@@ -63,13 +63,13 @@ impl Share {
                 share.of == first.of && Night { first_seed, ..share.night.clone() } == first.night;
             if !is_same_work || (seed != first_seed && !spans_midnight(shares, first_seed, seed)) {
                 return Err(format!(
-                    "{both} are of two nights: {} and {}",
+                    "{both} belong to different nightly runs: {} and {}",
                     first.describe(),
                     share.describe()
                 ));
             }
             if let Some(twice) = share.shards.intersection(&joined.shards).next() {
-                return Err(format!("{} has shard {twice}, which another folder has, too", folder.display()));
+                return Err(format!("{} duplicates shard {twice} from another folder", folder.display()));
             }
             if seed != first_seed {
                 text::err(format_args!(

@@ -67,7 +67,7 @@ impl Saved {
         let bytes = std::fs::read(&path).map_err(unusable(&path))?;
         // Names of what is counted are as long there as the command itself.
         rmp_serde::from_slice(bytes.leak()).map_err(|error| {
-            let what = "nights are merged by the version of groundhog that made them";
+            let what = "the file is damaged or was written by an incompatible version of groundhog";
             format!("{}: {error}; {what}", path.display()).into()
         })
     }
@@ -180,7 +180,7 @@ impl Results<'_> {
         };
         let (path, story, why) = match bring() {
             Ok((path, story)) => (Some(path), story, String::new()),
-            Err(error) => (None, None, format!(", not brought here: {error}")),
+            Err(error) => (None, None, format!(", not copied: {error}")),
         };
         Smallest::Case { words: words + &why, violation, path, story }
     }

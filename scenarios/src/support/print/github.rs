@@ -19,7 +19,7 @@ pub fn tell(report: &Report<'_>) {
     let Some(file) = std::env::var_os("GITHUB_STEP_SUMMARY") else { return };
     let opened = OpenOptions::new().create(true).append(true).open(file);
     if let Err(error) = opened.and_then(|mut file| file.write_all(step_summary(report).as_bytes())) {
-        text::err(format_args!("note: the summary of this step cannot be written: {error}\n"));
+        text::err(format_args!("note: cannot write the GitHub step summary: {error}\n"));
     }
 }
 
@@ -55,7 +55,7 @@ fn step_summary(report: &Report<'_>) -> String {
         }
     }
     if report.exit != Exit::Passed {
-        text += "\nThe page `report.html` shows how it came to it.\n";
+        text += "\nSee `report.html` for details.\n";
     }
     text
 }

@@ -39,7 +39,7 @@ pub fn out(text: &str) {
         && error.kind() != std::io::ErrorKind::BrokenPipe
         && !LOST.swap(true, Ordering::Relaxed)
     {
-        err(format_args!("error: the output cannot be written: {error}\n"));
+        err(format_args!("error: cannot write to standard output: {error}\n"));
     }
 }
 

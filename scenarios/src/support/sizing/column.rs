@@ -104,7 +104,7 @@ fn uncounted(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
     known.sort_by_key(|name| name.len());
     let hint = nearest(name, known.into_iter()).map(|near| format!("the nearest is `{near}`; "));
     let hint = hint.unwrap_or_default();
-    Err(format!("no metric is called `{name}`; {hint}`size SCENARIO --metrics` lists them"))
+    Err(format!("unknown metric `{name}`; {hint}`size SCENARIO --metrics` lists them"))
 }
 
 /// The kinds of glossary word that a built-in figure counts.

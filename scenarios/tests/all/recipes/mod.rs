@@ -72,7 +72,7 @@ fn slurm_requests_enough_time_and_resumes_a_task_that_hit_the_limit() {
     let run = run_folder(&first);
     assert_exit(&recipe(folder, &["slurm.sh", &run, "2"], &[("MOCK_TIME_LIMIT", "1")]), 3, "INCOMPLETE");
     let log = fs::read_to_string(folder.join(run).join("shard-2.log")).unwrap();
-    assert!(log.contains("was killed, and goes on"), "{log}");
+    assert!(log.contains("resuming an interrupted"), "{log}");
 }
 
 #[test]

@@ -74,7 +74,7 @@ fn store_clear_uses_the_given_network_id() {
     let stream =
         ["origin", "destination", "class", "table"].map(|field| record[field].as_str().expect(field));
     let clear = format!("store clear node/transaction-replay {} --yes --network-id", stream.join(" "));
-    assert!(err(&fixtures.run(&format!("{clear} 8"), 2)).contains("holds no record"));
+    assert!(err(&fixtures.run(&format!("{clear} 8"), 2)).contains("has no record"));
     fixtures.run(&format!("{clear} 7"), 0);
 }
 

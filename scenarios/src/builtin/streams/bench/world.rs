@@ -34,23 +34,21 @@ const FEWEST_PER_STREAM: u32 = 32;
 const DENSE_EVERY_US: u64 = 100;
 const SPARSE_EVERY_US: u64 = 10_000;
 
-/// The simulated world's own speed on one core of this machine: messages through the network alone, and durable admissions
-/// through the whole path. Times are this machine's; opening the world is in them.
+/// Measure the simulator's speed on one core.
 ///
-/// The network alone is driver, heap of time, links, ledger with fingerprint and invariants; its nodes run no engines.
-/// The whole path is reserve, sign, lanes, network, verify, admit, group commit on the simulated disk, dispatch, and
-/// credit back, with a keyed hash in place of Ed25519. Rates are for the time that a run had a core. Of several runs the
-/// fastest counts: a machine that does other work only makes a run slower.
+/// The network benchmark includes the scheduler, links, fingerprint and invariants, but no protection engine. The
+/// admission benchmark runs the whole streams pipeline, including group commit on the simulated disk, with a keyed hash
+/// instead of Ed25519. Rates are per second of CPU time, including setup.
 #[derive(Args)]
 pub struct Arguments {
-    /// How often each figure is measured.
+    /// Number of runs per measurement; the fastest is reported.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     repeat: u32,
-    /// Messages of one run; the admissions of one are as many divided by ten.
+    /// Number of messages per run. The admission benchmark uses a tenth of it.
     #[arg(long, value_name = "N", default_value_t = 2_000_000,
         value_parser = clap::value_parser!(u32).range(100_000..=50_000_000))]
     messages: u32,
-    /// As JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
@@ -82,7 +80,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let rows: Vec<_> = figures.iter().map(row).collect();
     let table = table(&["what", "nodes", "reached", "goal"], &rows, text::width());
-    answered(&format!("The simulated world on one core of this machine\n\n{table}"))
+    answered(&format!("Simulator speed on one core of this machine\n\n{table}"))
 }
 
 /// A way to run a plan.

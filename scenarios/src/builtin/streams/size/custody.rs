@@ -40,15 +40,14 @@ const PASS_MS: u64 = 1_000;
 const DAYS: u64 = 7;
 const DAY_US: u64 = 86_400_000_000;
 
-/// How much lost mail relay custody holds before deliveries stall, and how long a stall lasts: ramps the mail that every
-/// carrier loses before it is taken, and the transactions' lifetime.
+/// Measure how much lost mail stalls relay custody, and for how long.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// The lost mail, ramped.
+    /// Numbers of messages that every carrier loses before the application takes them.
     #[arg(long, value_name = "N,N", value_delimiter = ',', default_values_t = [16, 32, 48, 63, 64, 65, 96],
         value_parser = clap::value_parser!(u32).range(1..=1_000))]
     lost: Vec<u32>,
-    /// The lifetime of every transaction in seconds, ramped; at most four.
+    /// Transaction lifetimes to test, in seconds; at most four.
     #[arg(long, value_name = "S,S", value_delimiter = ',', default_values_t = [60, 600, 6_000],
         value_parser = clap::value_parser!(u64).range(1..=6_000))]
     lifetimes: Vec<u64>,
@@ -89,16 +88,17 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let sizing = Sizing {
         title: "How much lost mail does relay custody hold?",
         answer: &answer,
-        plotted: "Seconds beyond 7 days until full custody admits again, 0 where it never stalls, by the mail that was lost",
+        plotted: "Stall duration in seconds beyond 7 days (0: no stall) by number of lost messages",
         curves: points.chunk_by(|one, next| one.lifetime_ms == next.lifetime_ms).map(curve).collect(),
         limit: None,
         head: points[0].cells().map(|(head, _)| head).to_vec(),
         rows: points.iter().map(|point| point.cells().map(|(_, cell)| cell).to_vec()).collect(),
     };
     let note = format!(
-        "Lost: admitted and not taken, then lost at every carrier; a mail a day follows. Formula: {CUSTODY_MAX_ENTRIES} \
-         entries; the first is spent its lifetime, 7 d and twice 3 s after it was signed. The next drain pass, one each {} s, \
-         sees that, so a stall ends at most one pass later. Refused: deliveries of the mails that come meanwhile, again at each pass.",
+        "Lost: messages that were admitted, not taken, and then lost by every carrier. One new message \
+         follows each day. Formula: custody has {CUSTODY_MAX_ENTRIES} entries, and each is freed at \
+         signing time + lifetime + 7 d + 2 x 3 s. The stall ends at the next drain pass (every {} s). \
+         Refused: delivery attempts during the stall, counted at every pass.",
         DRAIN_US / 1_000_000
     );
     let troubles = points.iter().filter_map(|point| point.trouble.clone()).collect();
@@ -144,7 +144,7 @@ impl Point {
             trouble: None,
         };
         let load = format!("{lost} lost, lifetime {} s", lifetime_ms / 1_000);
-        let differs = (!point.agrees()).then(|| "it is not as the formula says".to_owned());
+        let differs = (!point.agrees()).then(|| "the result differs from the formula".to_owned());
         point.trouble = trouble(&outcome, "size custody", &load, differs);
         Ok(point)
     }
@@ -165,7 +165,7 @@ impl Point {
         [
             ("lifetime (s)", count(self.lifetime_ms / 1_000)),
             ("lost", count(self.lost.into())),
-            ("most in custody", count(self.most_in_custody)),
+            ("peak in custody", count(self.most_in_custody)),
             ("by the formula", count(self.most_in_custody_by_the_formula)),
             ("admits again after", span(self.admits_again_after_ms)),
             ("by the formula", span(self.admits_again_after_ms_by_the_formula)),
@@ -189,14 +189,14 @@ fn sentence(points: &[Point]) -> String {
     let Some(fewest) = stalled.iter().map(|point| point.lost).min() else {
         let held = count(held.unwrap_or(0).into());
         return format!(
-            "Relay custody of {CUSTODY_MAX_ENTRIES} entries holds {held} lost mails and never stalls."
+            "Relay custody of {CUSTODY_MAX_ENTRIES} entries holds {held} lost messages and never stalls."
         );
     };
     let holds = match (held, count(fewest.into())) {
         (Some(held), with) if held < fewest => {
-            format!("holds {} lost mails and stalls with {with}", count(held.into()))
+            format!("holds {} lost messages and stalls with {with}", count(held.into()))
         }
-        (_, with) => format!("stalls with {with} lost mails"),
+        (_, with) => format!("stalls with {with} lost messages"),
     };
     let ends = || stalled.iter().filter_map(|point| point.admits_again_after_ms);
     let lasts = match (ends().min(), ends().max()) {
@@ -206,8 +206,9 @@ fn sentence(points: &[Point]) -> String {
     };
     let expired = stalled.iter().map(|point| point.mails_expired).max().unwrap_or(0);
     format!(
-        "Relay custody of {CUSTODY_MAX_ENTRIES} entries {holds}: it then admits nothing new out of the inbox {lasts} after the first of \
-         them was signed, and of the {DAYS} mails that come meanwhile up to {expired} expired at the carriers."
+        "Relay custody of {CUSTODY_MAX_ENTRIES} entries {holds}: it admits no new mail {lasts} after the \
+         first lost message was signed. Up to {expired} of the {DAYS} messages sent during the stall \
+         expired at the carriers."
     )
 }
 
@@ -273,12 +274,14 @@ mod tests {
     #[test]
     fn the_sentence_says_what_was_simulated_and_nothing_else() {
         let none = sentence(&[point(3, None), point(9, None)]);
-        assert_eq!(none, "Relay custody of 64 entries holds 9 lost mails and never stalls.");
+        assert_eq!(none, "Relay custody of 64 entries holds 9 lost messages and never stalls.");
         let both = sentence(&[point(63, None), point(64, Some(90_061_000)), point(65, Some(2_000))]);
-        for expected in ["holds 63 lost mails and stalls with 64", "for 0 d 00:00:02 to 1 d 01:01:01 after"] {
+        for expected in
+            ["holds 63 lost messages and stalls with 64", "for 0 d 00:00:02 to 1 d 01:01:01 after"]
+        {
             assert!(both.contains(expected), "{both}");
         }
-        assert!(sentence(&[point(70, Some(1))]).contains("stalls with 70 lost mails:"));
+        assert!(sentence(&[point(70, Some(1))]).contains("stalls with 70 lost messages:"));
     }
 
     #[test]

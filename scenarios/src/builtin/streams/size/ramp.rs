@@ -33,7 +33,7 @@ pub struct Output {
 pub fn trouble(outcome: &Outcome, question: &str, load: &str, differs: Option<String>) -> Option<Failure> {
     let (exit, what, saw) = match (outcome.violations.first(), &outcome.cut, differs) {
         (Some(broken), ..) => (Exit::Broken, broken.invariant, broken.saw.clone()),
-        (None, Some(cut), _) => (Exit::Incomplete, question, format!("the run was cut: {cut:?}")),
+        (None, Some(cut), _) => (Exit::Incomplete, question, format!("the run was stopped early: {cut:?}")),
         (None, None, differs) => (Exit::Slow, question, differs?),
     };
     Some(Failure::new(exit, what, format!("{load}: {saw}")).repeat(this_call()))
@@ -51,8 +51,8 @@ impl Output {
     ) -> Result<(Option<RunFolder>, Vec<P>)> {
         let (curves, loads) = (BTreeSet::from_iter(curves), BTreeSet::from_iter(loads));
         if curves.len() > MOST_CURVES {
-            let told = format!("a plot tells {MOST_CURVES} curves apart; ask for fewer at once");
-            return Err(format!("{option}: {} different values, and {told}", curves.len()).into());
+            let told = format!("the chart supports at most {MOST_CURVES}");
+            return Err(format!("{option}: got {} different values, but {told}", curves.len()).into());
         }
         let folder = self.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
         let progress = Progress::new(Some((curves.len() * loads.len()) as u64), "runs");

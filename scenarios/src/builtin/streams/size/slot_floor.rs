@@ -27,20 +27,20 @@ const FLOOD: &str = "time.chaos_ms=16000 time.settle_ms=1000 config.transaction_
                      adversaries.flood_stamp_ms=0 adversaries.forged_per_mille=0 adversaries.away_us=1000 \
                      adversaries.signals=0 adversaries.replays=0";
 
-/// Which floor holds which flood: ramps the flooder's slots, and how often it connects anew, and says what it takes.
+/// Measure how many streams a flooder can open, and whether honest peers keep their slot floor.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// Streams that each slot may have whatever the others have; the seed's 32 where it is left out.
+    /// Number of streams guaranteed to each connection slot [default: 32]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     floor: Option<u32>,
-    /// Streams that all slots together may have above their floors; the seed's 3,328 where it is left out.
+    /// Number of streams that all slots share above their floors [default: 3328]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=16_384))]
     pool: Option<u32>,
-    /// The flooder's slots, ramped.
+    /// Numbers of slots that the flooder occupies.
     #[arg(long, value_name = "N,N", value_delimiter = ',', default_values_t = [1, 2, 4, 8, 16, 32, 64],
         value_parser = clap::value_parser!(u64).range(1..=MOST_SLOTS))]
     slots: Vec<u64>,
-    /// How often the flooder connects all of them anew, ramped.
+    /// Numbers of times that the flooder reconnects all its slots.
     #[arg(long, value_name = "N,N", value_delimiter = ',', default_values_t = [0, 2],
         value_parser = clap::value_parser!(u64).range(0..=6))]
     rotations: Vec<u64>,
@@ -62,7 +62,7 @@ struct Point {
 }
 
 const HEAD: [&str; 7] =
-    ["slots", "rotations", "taken", "formula", "most held", "refused below", "above floor"];
+    ["slots", "rotations", "taken", "formula", "peak held", "refused below", "above floor"];
 
 /// Runs the ramp.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
@@ -85,17 +85,18 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         taken.into_iter().chain(refused).map(count).collect()
     };
     let sizing = Sizing {
-        title: "Which slot floor holds which flood?",
+        title: "Does the slot floor withstand a flood?",
         answer: &answer,
-        plotted: "Streams that the flooder took, by its slots",
+        plotted: "Streams opened by the flooder, by number of slots",
         curves: points.chunk_by(|one, next| one.rotations == next.rotations).map(curve).collect(),
         limit: Some(("the table's limit", most)),
         head: HEAD.to_vec(),
         rows: points.iter().map(cells).collect(),
     };
     let note = format!(
-        "Taken: streams of the flooder; formula: the floors of all slots that it had, and the pool. Most held: streams in the \
-         table, which holds {}. Refused: honest streams, of {HONEST} edges, while the flood goes on.",
+        "Taken: streams opened by the flooder. Formula: the floors of all slots it used, plus the pool. \
+         Peak held: streams in the table (limit {}). Refused: streams of the {HONEST} honest peers \
+         during the flood.",
         count(most)
     );
     let troubles = points.iter().filter_map(|point| point.trouble.clone()).collect();
@@ -146,8 +147,9 @@ fn point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<P
     let flood = |column| outcome.counted("attackers", column);
     let (taken, formula) = (flood("streams opened"), formula(limits, slots, rotations));
     let expected = least_taken(limits, slots, rotations)..=formula;
-    let differs =
-        || format!("the flooder took {} streams, and {} by the formula", count(taken), count(formula));
+    let differs = || {
+        format!("the flooder opened {} streams, but the formula predicts {}", count(taken), count(formula))
+    };
     let load = format!("{slots} slots, {rotations} rotations");
     Ok(Point {
         slots,
@@ -167,16 +169,16 @@ fn sentence(limits: &SlotLimits, points: &[Point]) -> String {
     let sum = |of: fn(&Point) -> u64| points.iter().map(of).sum::<u64>();
     let holds = match sum(|point| point.honest_refused_below_floor) {
         0 => "held".to_owned(),
-        below => format!("did not hold: {} honest streams were refused below it", count(below)),
+        below => format!("did not hold ({} honest streams were refused below it)", count(below)),
     };
     let above = count(sum(|point| point.honest_refused_above_floor));
     let (had, slots) = (count(charged(limits, most.slots, most.rotations)), count(most.slots));
     let (taken, formula) = (count(most.streams_taken), count(most.streams_taken_by_the_formula));
     let limit = count(limits.most_streams());
     format!(
-        "A floor of {} streams {holds} for every edge, whoever flooded, and {above} honest streams were refused above \
-         it: a flooder that had {had} of {} slots in all, {slots} at a time, took {taken} streams at most, {formula} by \
-         the formula, of the {limit} that the table holds.",
+        "A floor of {} streams per slot {holds}, and {above} honest streams were refused above it. The \
+         largest flood used {had} of {} slots, {slots} at a time, and opened {taken} streams (formula: \
+         {formula}, table limit: {limit}).",
         limits.floor, limits.slots,
     )
 }

@@ -32,10 +32,11 @@ pub fn entry(inspected: &Inspected) -> String {
         }
         Err(why) => (format!("{:<10}{}", "BAD", wrapped(&why.to_string(), width(), 10)), 0),
     };
-    let stream = spells.map_or("  stream  unreadable in what is left\n".to_owned(), |(of, stream)| {
-        let ends = format!("  from    {}\n  to      {}\n", stream.origin, stream.destination);
-        if finding.is_ok() { ends } else { format!("  spells  {} {}\n{ends}", table(of), stream.class) }
-    });
+    let stream =
+        spells.map_or("  stream  unknown: its key cannot be recovered\n".to_owned(), |(of, stream)| {
+            let ends = format!("  from    {}\n  to      {}\n", stream.origin, stream.destination);
+            if finding.is_ok() { ends } else { format!("  key     {} {}\n{ends}", table(of), stream.class) }
+        });
     let bytes = file_bytes.map_or("no file".to_owned(), |bytes| format!("{} bytes", count(bytes)));
     let custody = if custody == 0 { String::new() } else { format!(", {custody} in custody") };
     let marker = if *is_marked { "" } else { ", no marker yet" };
@@ -63,18 +64,19 @@ fn instant(at: WallMs) -> String {
 pub fn cost(of: Option<Table>) -> &'static str {
     match of {
         Some(Table::Receiver) => {
-            "This resets the stream's replay window: a transaction of it that has not expired may be admitted once more. No \
-             other stream changes."
+            "This resets the stream's replay window: its unexpired transactions may be admitted once more. \
+         No other stream changes."
         }
         Some(Table::Sender) => {
-            "The stream starts again at sequence 0. Its destination rejects those sequences until they pass its high watermark: \
-             below its window as stale, inside it as a fork, with signed evidence against this node. The messages that they \
-             carry are lost. No other stream changes."
+            "The stream restarts at sequence 0. Its messages are lost until the sequence passes the \
+         destination's high watermark: the destination rejects them as stale below its window, and as a \
+         fork inside it, with signed evidence against this node. No other stream changes."
         }
         None => {
-            "Nothing tells which table it is of. If a receiver's: a transaction of the stream that has not expired may be admitted \
-             once more. If a sender's: the stream starts again at sequence 0, and what it signs is rejected, as stale and then as \
-             a fork against this node, and lost, until it passes its destination's high watermark."
+            "The record's table is unknown. If it is a receiver record, the stream's unexpired transactions \
+         may be admitted once more. If it is a sender record, the stream restarts at sequence 0, and its \
+         messages are rejected (as stale, then as a fork by this node) and lost until the sequence \
+         passes the destination's high watermark."
         }
     }
 }

@@ -38,17 +38,17 @@ pub fn foreign(path: &Path) -> Vec<String> {
 /// Everything in a store, which must be there.
 pub fn inspected(path: &Path) -> Result<Inspection> {
     let refused = |what: String| Err(format!("{} {what}", path.display()).into());
-    let store = format!("the directory `{STORE}` of a node's data");
+    let store = format!("the `{STORE}` directory in a node's data directory");
     if !path.is_dir() {
-        return refused(format!("is no directory; name {store}"));
+        return refused(format!("is not a directory; pass {store}"));
     }
     if let Err(why) = std::fs::read_dir(path) {
-        return refused(format!("cannot be looked into: {why}; call this as somebody who may read it"));
+        return refused(format!("cannot be read: {why}; run this command as a user with read access"));
     }
     if names(path).iter().all(is_foreign) {
         let inside = Some(path.join(STORE)).filter(|inside| inside.is_dir());
         let next = inside.map_or(store, |inside| inside.display().to_string());
-        return refused(format!("holds no store; name {next}"));
+        return refused(format!("is not a store; pass {next}"));
     }
     on(path, NativeMachine::only_looking, async |host| inspect(&host, &DiskPath::root()).await)
 }
@@ -68,12 +68,12 @@ fn on<T>(
     let done = runtime.block_on(async { Ok::<_, NativeError>(work(machine(path)?.host()).await) })?;
     done.map_err(|why| {
         let what = match why {
-            OpenError::Locked { .. } => " is held by a node that runs; stop it first".to_owned(),
+            OpenError::Locked { .. } => " is locked by a running node; stop it first".to_owned(),
             OpenError::Disk(DiskError {
                 kind: kind @ (DiskErrorKind::PermissionDenied | DiskErrorKind::ReadOnly),
                 operation: "lock directory" | "remove",
                 ..
-            }) => format!(" cannot be changed: {kind}; call this as somebody who may write there"),
+            }) => format!(" cannot be modified: {kind}; run this command as a user with write access"),
             why => format!(": {why}"),
         };
         format!("{}{what}", path.display()).into()

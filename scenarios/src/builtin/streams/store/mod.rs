@@ -24,14 +24,14 @@ use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-/// What is done with a store.
+/// The subcommands of `store`.
 #[derive(Subcommand)]
 pub enum What {
-    /// List every record: whose stream it is, what it holds, and what it costs.
+    /// List every record with its stream, state and size.
     List(Look),
-    /// What would an open say of each record? Exit code 1 where one does not restore.
+    /// Check that every record can be restored; exit with 1 if not.
     Check(Look),
-    /// Clear one stream: remove its record and its presence marker, while its node is stopped.
+    /// Remove one stream's record and presence marker. The node must be stopped.
     Clear(Clear),
 }
 
@@ -40,7 +40,7 @@ pub struct Look {
     /// The store's directory.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// For machines.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
@@ -72,12 +72,12 @@ fn check(look: &Look) -> Result<Exit> {
     let unmarked = records.iter().filter(|record| !record.is_marked).count();
     let (lost, of) = (count(bad().count() as u64), count(records.len() as u64));
     let effect = if bad().any(is_unreadable) {
-        "each fails its own stream closed. An unreadable record may be intact: check its permissions and the device \
-         first, because clearing a stream allows replays"
+        "their streams refuse all traffic. An unreadable record may be intact: check its permissions and \
+         the device first, because clearing a stream allows replays"
     } else {
-        "each fails its own stream closed, until `groundhog store clear`"
+        "their streams refuse all traffic until cleared with `groundhog store clear`"
     };
-    let saw = format!("{lost} of {of} records do not restore: {effect}");
+    let saw = format!("{lost} of {of} records cannot be restored: {effect}");
     let failure = bad().next().map(|_| Failure::new(Exit::Broken, "store check", saw).repeat(this_call()));
     if look.json {
         text::json(&json!({
@@ -88,10 +88,10 @@ fn check(look: &Look) -> Result<Exit> {
     }
     text::out(&told(bad(), &inspection));
     let first = foreign.first().map_or("", String::as_str);
-    let other_names = format!("with names that no record has, {first:?} first: no open reads them");
+    let other_names = format!("with unrecognised file names, such as {first:?}; the store ignores them");
     for (number, what) in [
-        (unmarked, "without a presence marker, which the next open makes"),
-        (temporaries, "left over from a write that was cut short, which the next open removes"),
+        (unmarked, "without a presence marker; opening the store creates it"),
+        (temporaries, "left over from an interrupted write; opening the store removes them"),
         (foreign.len(), &other_names),
     ] {
         if number > 0 {
@@ -115,9 +115,7 @@ fn told<'r>(shown: impl Iterator<Item = &'r Inspected>, inspection: &Inspection)
     };
     let [senders, receivers, bad] = [Some(Table::Sender), Some(Table::Receiver), None].map(of);
     let bytes = count(records.iter().filter_map(|record| record.file_bytes).sum());
-    let all = format!(
-        "{senders} sender and {receivers} receiver streams, {bad} that do not restore, {bytes} bytes"
-    );
+    let all = format!("{senders} sender and {receivers} receiver streams, {bad} unrestorable, {bytes} bytes");
     format!("{shown}{}\n", wrapped(&all, width(), 0))
 }
 
@@ -131,22 +129,22 @@ pub struct Clear {
     /// The store's directory.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// The record's file name, or the origin.
+    /// The record's file name, or the stream's origin account.
     #[arg(value_name = "RECORD|ORIGIN")]
     first: String,
-    /// The destination.
+    /// The stream's destination account.
     #[arg(value_name = "DESTINATION", requires = "class")]
     destination: Option<String>,
-    /// The class.
+    /// The stream's class: control, storage, e2e or application.
     #[arg(value_name = "CLASS", requires = "table", value_parser = named::<Class>)]
     class: Option<Class>,
-    /// The table.
+    /// The record's table: sender or receiver.
     #[arg(value_name = "TABLE", value_parser = named::<Table>)]
     table: Option<Table>,
     /// The stream's network id. Needed only if the store's records do not determine it.
     #[arg(long, value_name = "ID", requires = "destination", hide = true)]
     network_id: Option<u32>,
-    /// Do it.
+    /// Confirm the removal. Without it, only the consequences are printed.
     #[arg(long)]
     yes: bool,
 }
@@ -162,19 +160,19 @@ fn clear(arguments: &Clear) -> Result<Exit> {
     let records = directory::inspected(directory)?.records;
     let (name, table) = record(arguments, &records)?;
     let Some(found) = records.iter().find(|record| record.record == name) else {
-        let what = format!("{} holds no record {name}, and no marker of one", directory.display());
-        return Err(format!("{what}; `groundhog store list` shows what it holds").into());
+        let what = format!("{} has no record or marker {name}", directory.display());
+        return Err(format!("{what}; see `groundhog store list`").into());
     };
     let table = table.or_else(|| found.finding.as_ref().ok().map(|stored| stored.table()));
     text::out(&format!("{}\n{}\n", describe::entry(found), wrapped(describe::cost(table), width(), 0)));
     if !yes {
-        return Err("nothing was changed; say --yes to clear it".into());
+        return Err("nothing was changed; pass --yes to clear the stream".into());
     }
     let cleared = directory::cleared(directory, name)?;
     let what = match (cleared.record, cleared.marker) {
-        (true, true) => "its record and its marker",
-        (true, false) => "its record, which had no marker",
-        (false, _) => "its marker, whose record was gone",
+        (true, true) => "the record and its marker",
+        (true, false) => "the record, which had no marker",
+        (false, _) => "the marker; the record was already missing",
     };
     answered(&format!("\nremoved {what}\n"))
 }
@@ -186,12 +184,12 @@ fn record(arguments: &Clear, records: &[Inspected]) -> Result<(RecordName, Optio
         if let (FileName::Record(name), None) = (FileName::parse(first), destination) {
             return Ok((name, None));
         }
-        let what = "name a stream by the 40 lower-case hex digits of its record's file, or by ORIGIN DESTINATION CLASS TABLE";
-        return Err(format!("{first:?} names no record: {what}").into());
+        let what = "expected 40 lower-case hex digits, or ORIGIN DESTINATION CLASS TABLE";
+        return Err(format!("invalid record name {first:?}: {what}").into());
     };
     let did = |text: &String| {
         named::<Did>(text)
-            .map_err(|_| format!("{text:?} is no account: that is 0x and 40 lower-case hex digits"))
+            .map_err(|_| format!("invalid account {text:?}: expected 0x and 40 lower-case hex digits"))
     };
     let (origin, destination) = (did(first)?, did(destination)?);
     let told = records.iter().filter_map(|record| record.spells.map(|(_, stream)| stream.network_id));

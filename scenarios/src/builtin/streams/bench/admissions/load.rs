@@ -38,9 +38,10 @@ pub const STREAMS_MAX: u32 = {
 const RAW_BYTES: usize = 417;
 
 /// What the columns mean.
-const TIMED: &str = "An admission is timed from its call until its verdict is released, when all that it was computed from is \
-                     durable. Per batch: records that it wrote. raw/s: records that the directory takes one at a time, without the engine: written, flushed, \
-                     renamed, the directory flushed. x raw: admissions for each of these. -: fewer than ten samples lie above.";
+const TIMED: &str = "Latency is from the call until the verdict is durable and returned. per batch: records per \
+         batch. raw/s: serial durable writes without the engine (write, fsync, rename, fsync the \
+         directory). x raw: admitted/s divided by raw/s. -: fewer than ten samples are above this \
+         percentile.";
 
 const HEAD: [&str; 8] = ["in flight", "admitted/s", "p50", "p99", "max", "per batch", "raw/s", "x raw"];
 
@@ -123,8 +124,8 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
         return Ok(Vec::new());
     }
     let load = match streams {
-        None => "each opens a stream of its own".to_owned(),
-        Some(streams) => format!("through {} that go on", counted(streams.into(), "stream")),
+        None => "a new stream per admission".to_owned(),
+        Some(streams) => format!("spread over {}", counted(streams.into(), "stream")),
     };
     let width = text::width();
     let head = wrapped(&format!("Admissions in real time on {inside}; {load}."), width, 0);

@@ -26,27 +26,26 @@ use std::time::Duration;
 /// Options that mean nothing where a process is killed.
 const OF_MEASURING: [&str; 6] = ["in_flight", "seconds", "streams", "predict", "profile", "repeats"];
 
-/// The engine on this machine's real disk: admissions a second and their latency, beside the rate at which the directory
-/// makes single records durable. All times are this machine's real time.
+/// Measure admission throughput and latency on this machine's disk.
 ///
-/// Timed is an admission from its call until its verdict is released, which is when everything that the verdict was
-/// computed from is durable. Each of those in flight begins its next admission when its last was released.
+/// Each admission is timed from its call until its verdict is durable and returned. The load is a closed loop: a client
+/// starts its next admission when the previous one completes. The disk's rate of serial durable writes is shown for
+/// comparison. All times are real.
 #[derive(Args)]
 pub struct Arguments {
-    /// Write in a fresh directory inside this one, which is removed again; inside the system's directory for temporary
-    /// files where it is left out.
+    /// A directory on the disk to measure. A subdirectory is created and removed again [default: the temporary
+    /// directory]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Admissions in flight, one row of the table for each.
+    /// Numbers of concurrent admissions, one table row each.
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "1,8,64,512",
         value_parser = clap::value_parser!(u32).range(1..=4_096))]
     in_flight: Vec<u32>,
-    /// How long each row is timed, in seconds, or until a store takes in no more streams; the raw rate is measured for a
-    /// quarter of it after each.
+    /// Duration of each row. A row ends early if the store fills up. Measuring the raw disk rate adds a quarter of this
+    /// time.
     #[arg(long, value_name = "SECONDS", default_value = "1", value_parser = time)]
     seconds: Duration,
-    /// Admit through so many streams that go on, in turn, where without it each admission opens a stream of its own:
-    /// the worst case, for each then writes a record of its own.
+    /// Spread admissions over N streams [default: a new stream per admission, which is the worst case]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=load::STREAMS_MAX as i64))]
     streams: Option<u32>,
     /// Also simulate the same load, and print simulated beside measured throughput, p50 and p99.
@@ -59,23 +58,24 @@ pub struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 5, requires = "predict",
         value_parser = clap::value_parser!(u32).range(1..=100))]
     repeats: u32,
-    /// Instead of measuring: let a process reserve, sign and admit, end it with SIGKILL again and again, and show that
-    /// nothing was admitted twice and no sequence signed twice. Each life works over the store that the one before left,
-    /// and is handed transactions of earlier lives again; the last one is not killed, and is handed all of them. This is
-    /// the death of a process; a power loss, which also loses what was not flushed, is simulated by `groundhog run`.
+    /// Test crash recovery with SIGKILL instead of measuring speed.
+    ///
+    /// A worker process signs and admits transactions, and is repeatedly killed and restarted on the same store. Each
+    /// incarnation receives earlier transactions again, and the last receives all of them. The test fails if a
+    /// transaction is admitted twice or a sequence number is signed twice. To test power loss, use `groundhog run`.
     #[arg(long, conflicts_with_all = OF_MEASURING)]
     kill: bool,
-    /// How often it is killed.
+    /// Number of kills.
     #[arg(long, value_name = "N", default_value_t = 25, requires = "kill", conflicts_with_all = OF_MEASURING,
         value_parser = clap::value_parser!(u32).range(1..=1_000))]
     rounds: u32,
-    /// What the moments of the kills are drawn from. They lie in real time: a seed repeats the draws, not the moments.
+    /// Seed for the kill times. Real timing varies, so a seed does not reproduce a run exactly.
     #[arg(long, value_name = "N", default_value_t = 1, requires = "kill", conflicts_with_all = OF_MEASURING)]
     seed: u64,
-    /// Switch on an injected bug, a known bug of the engine; `groundhog list bugs` names them.
+    /// Enable an injected bug (see `groundhog list bugs`); repeatable
     #[arg(long, value_name = "ID", requires = "kill", conflicts_with_all = OF_MEASURING, value_parser = target::bug)]
     bug: Vec<Bug>,
-    /// As JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
@@ -91,7 +91,7 @@ fn time(text: &str) -> Result<Duration, String> {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let directory = scratch_directory::fresh(arguments.dir.as_deref())?;
     let monitor = Monitor::listen(Limits::NONE)?;
-    let interrupted = || interrupted("the bench was stopped");
+    let interrupted = || interrupted("the benchmark was stopped");
     let give_up = || print_failures(&[interrupted()], arguments.json);
     let bench = if arguments.kill {
         kill::main
@@ -108,7 +108,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             // What the disk refuses is this machine's; any other refusal of an honest transaction is the engine's.
             None | Some(AdmitError::Refused(_)) => return Err(error),
             Some(refusal) => {
-                vec![Failure::new(Exit::Broken, Honest::ID, format!("it was refused: {refusal}"))]
+                vec![Failure::new(
+                    Exit::Broken,
+                    Honest::ID,
+                    format!("an honest transaction was refused: {refusal}"),
+                )]
             }
         },
     };

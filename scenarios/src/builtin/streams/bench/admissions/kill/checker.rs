@@ -90,7 +90,7 @@ impl Judge {
                 let name = format!("{stream}#{sequence}");
                 let before = self.sequences.insert((stream.clone(), sequence), digest);
                 if before.is_some_and(|before| before != digest) {
-                    let saw = format!("{name} was signed with two digests, again in life {life}");
+                    let saw = format!("{name} was signed with a second digest in incarnation {life}");
                     self.breaks(OneDigest::ID, saw);
                 }
                 self.skipped(stream, sequence);
@@ -101,7 +101,8 @@ impl Judge {
                 let seen = &mut self.seen[self.places[&digest]];
                 match seen.admitted_in.replace(life) {
                     Some(before) => {
-                        let saw = format!("{} was admitted twice (lives {before} and {life})", seen.name);
+                        let saw =
+                            format!("{} was admitted twice (incarnations {before} and {life})", seen.name);
                         self.breaks(AtMostOnce::ID, saw);
                     }
                     None if seen.exposed_in == life => self.admitted += 1,
@@ -114,7 +115,7 @@ impl Judge {
                 if *exposed_in < life {
                     *self.refused.entry(reason).or_default() += 1;
                 } else {
-                    self.breaks(Honest::ID, format!("{name} was refused when it came first: {reason}"));
+                    self.breaks(Honest::ID, format!("{name} was refused on its first submission: {reason}"));
                 }
             }
         }

@@ -43,8 +43,8 @@ const NEW_AT_THE_END: u64 = 4;
 const SIGKILL: i32 = 9;
 
 /// What this does not show.
-const SHOWS_NOT: &str = "a power loss: SIGKILL takes nothing out of the page cache, so a missing flush is not seen here. \
-                         `groundhog run crash-mid-batch` takes the power away";
+const SHOWS_NOT: &str = "power loss: SIGKILL leaves the page cache intact, so a missing fsync goes undetected. \
+         `groundhog run crash-mid-batch` simulates power loss";
 
 /// Kills, and prints what was seen; gives what must not have happened.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
@@ -116,7 +116,8 @@ fn live(judge: &mut Judge, base: &Path, bugs: &[Bug], kill: Option<(u64, Duratio
     }
     let status = worker.wait()?;
     let is_as_meant = status.signal() == kill.map(|_| SIGKILL) && status.success() == kill.is_none();
-    let other = || Error::other(format!("a worker ended by itself in life {} ({status})", judge.life));
+    let other =
+        || Error::other(format!("the worker exited unexpectedly in incarnation {} ({status})", judge.life));
     if is_as_meant { Ok(()) } else { Err(other().into()) }
 }
 
@@ -134,14 +135,14 @@ fn tell(directory: &TempDir, judge: &Judge, in_a_batch: &[bool], again: usize) {
         ("directory", described(directory)),
         ("kills", format!("{}, {writing} of them in the middle of a batch", in_a_batch.len())),
         ("signed", format!("{signed} transactions; {skipped}, {SEQUENCE_LEASE} allowed")),
-        ("admitted", format!("{admitted} when they came first, {later} when they came again after a kill")),
-        ("at the end", format!("{again} transactions of all lives handed in once more")),
-        ("refused again", refused.collect::<Vec<_>>().join(", ")),
+        ("admitted", format!("{admitted} on first submission, {later} on resubmission after a kill")),
+        ("at the end", format!("all {again} transactions resubmitted")),
+        ("replays refused", refused.collect::<Vec<_>>().join(", ")),
         ("admitted twice", never(AtMostOnce::ID)),
         ("signed twice", never(OneDigest::ID)),
         ("does not show", SHOWS_NOT.to_owned()),
     ];
     let facts = facts.map(|(label, words)| labelled(label, &words, 18, text::width())).concat();
-    let what = "Killed with SIGKILL and started again over one store, on this machine's real disk";
+    let what = "Repeated SIGKILL and restart with one store on this machine's disk";
     text::out(&format!("{what}\n\n{facts}"));
 }

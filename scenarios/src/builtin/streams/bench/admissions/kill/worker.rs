@@ -26,13 +26,13 @@ pub struct Arguments {
     /// The store's directory.
     #[arg(long)]
     dir: PathBuf,
-    /// Which life this is.
+    /// The incarnation number.
     #[arg(long)]
     life: u32,
-    /// New transactions of each stream.
+    /// Number of new transactions per stream.
     #[arg(long)]
     new: u64,
-    /// Known-bad behaviours.
+    /// Enable an injected bug (see `groundhog list bugs`); repeatable
     #[arg(long, value_parser = target::bug)]
     bug: Vec<Bug>,
 }
