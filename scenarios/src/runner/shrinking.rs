@@ -112,9 +112,10 @@ pub fn shrink(
 
 /// That two runs of a plan that was to be cut down are not the same.
 pub fn flaky(error: &ShrinkError) -> Failure {
-    let error = error.to_string();
-    let saw = error.strip_prefix("not deterministic: ").unwrap_or(&error);
-    check::not_the_same(saw.to_owned())
+    check::not_the_same(match error {
+        ShrinkError::Flaky(runs) => runs.to_string(),
+        error => error.to_string(),
+    })
 }
 
 /// `1 action, 2 faults, 2 nodes (from 214 actions)`.

@@ -55,6 +55,7 @@ fn a_night_with_a_bug_names_the_invariant_and_cuts_it_down_apart_from_the_corpus
     says(folder.path(), &output, 1, "FAILED");
     let text = out(&output);
     assert!(text.contains("\n  smallest case   "), "{text}");
+    assert!(text.contains("\nreport   out/nightly/report.html\n"), "{text}");
     assert!(!text.contains("corpus add"), "what was planted is no business of the corpus: {text}");
     let line = repeat(&text);
     assert!(line.contains(" replay out/nightly/"), "{line}");

@@ -116,8 +116,8 @@ fn word_kinds(counter: &str) -> &'static [&'static str] {
         "losses" => &["cause of loss"],
         "verdicts" => &["verdict"],
         "mail" => &["mail"],
-        "deaths" => &["death"],
-        "faults" => &["fault", "death"],
+        "deaths" => &["crash"],
+        "faults" => &["fault", "crash"],
         "deviations" => &["tolerated deviation"],
         _ => &[],
     }

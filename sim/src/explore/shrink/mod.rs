@@ -75,9 +75,7 @@ pub enum ShrinkError {
         invariant: String,
     },
     /// Two runs of one plan differed.
-    #[error("not deterministic: {of} gave fingerprint {first}, then {again}",
-        of = match .0.stage { Stage::Original => "the plan", Stage::Shrunk => "the shrunk plan" },
-        first = .0.words(.0.first, .0.broke_first), again = .0.words(.0.again, .0.broke_again))]
+    #[error("not deterministic: {0}")]
     Flaky(Box<Flaky>),
     /// The plan's run did not come to its end.
     #[error(
@@ -104,6 +102,18 @@ pub struct Flaky {
     pub broke_first: bool,
     /// Whether the second did.
     pub broke_again: bool,
+}
+
+impl std::fmt::Display for Flaky {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let plan = match self.stage {
+            Stage::Original => "the plan",
+            Stage::Shrunk => "the shrunk plan",
+        };
+        let first = self.words(self.first, self.broke_first);
+        let again = self.words(self.again, self.broke_again);
+        write!(formatter, "{plan} gave fingerprint {first}, then {again}")
+    }
 }
 
 impl Flaky {
