@@ -1,34 +1,33 @@
-//! How a command ends: a verdict for whoever reads, a number for whoever called it.
-//! And what kept it from passing: the block that every failing path ends with, last on the screen, and the same on the page.
+//! Verdicts, exit codes and the failure block that ends a command's output.
 
 use crate::story::Story;
 use crate::text::{LABEL, labelled, wrapped_after};
 use serde::{Deserialize, Serialize, Serializer};
 use std::cmp::Reverse;
 
-/// How a command ends, the better first; of several endings the worst counts.
+/// The result of a command, ordered from best to worst. The maximum of several results is their combined result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub enum Exit {
-    /// Everything that was asked for was checked, and held.
+    /// All requested checks ran and passed.
     Passed,
     /// A coverage point was not reached, or an injected bug not detected.
     Uncovered,
-    /// A figure missed its threshold.
+    /// A metric missed its threshold.
     Slow,
     /// Nothing was checked.
     NothingChecked,
     /// A limit of time, polls or memory was hit, or the command was interrupted.
     Incomplete,
-    /// The call or a file is wrong, or a file could not be written.
+    /// An argument or input file is invalid, or an output file could not be written.
     Wrong,
-    /// An invariant was broken.
+    /// An invariant was violated.
     Broken,
     /// Two runs of one plan differed.
     NotDeterministic,
 }
 
 impl Exit {
-    /// The exit code (design section 6).
+    /// The process exit code.
     pub const fn code(self) -> u8 {
         match self {
             Self::Passed => 0,
@@ -41,7 +40,7 @@ impl Exit {
         }
     }
 
-    /// What was found, in one word for every place where a verdict stands.
+    /// `PASSED`, `FAILED`, `INCOMPLETE` or `NOTHING CHECKED`.
     pub const fn verdict(self) -> &'static str {
         match self {
             Self::Passed => "PASSED",
@@ -56,7 +55,7 @@ impl Exit {
         matches!(self, Self::Broken | Self::NotDeterministic | Self::Slow | Self::Uncovered)
     }
 
-    /// The word on a terminal: green, red or yellow where there are colours.
+    /// The verdict, with ANSI colours if `colour` is set.
     pub fn coloured(self, colour: bool) -> String {
         let word = self.verdict();
         let code = match self {
@@ -70,7 +69,7 @@ impl Exit {
 
 impl Serialize for Exit {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // Several have one verdict: what is read back has to say which it is.
+        // Several variants share a verdict, so formats that are read back store the variant's name.
         if serializer.is_human_readable() {
             serializer.serialize_str(self.verdict())
         } else {
@@ -79,32 +78,32 @@ impl Serialize for Exit {
     }
 }
 
-/// Columns before what was seen, on the lines after the first.
+/// The indent of a failure's continuation lines.
 const INDENT: usize = 9;
 
-/// One cause of a command that did not pass.
+/// One reason why a command did not pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct Failure {
-    /// How the command ends because of it.
+    /// The severity.
     pub exit: Exit,
-    /// The invariant, the limit, the coverage point.
+    /// The invariant, limit or coverage point that failed.
     pub what: String,
-    /// What was seen, in a sentence.
+    /// A description of the failure.
     pub saw: String,
-    /// More about it: a label, and what it says.
+    /// Further details as labels and values. The labels become JSON field names.
     #[serde(default, serialize_with = "as_object", skip_serializing_if = "Vec::is_empty")]
     pub details: Vec<(&'static str, String)>,
-    /// The page that shows it.
+    /// The path of the HTML report.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub see: Option<String>,
-    /// The command that makes a regression case of it.
+    /// The command that adds this failure to the regression corpus.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep: Option<String>,
-    /// The command that shows it again.
+    /// The command that reproduces the failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repeat: Option<String>,
-    /// How it came to it, for the page.
+    /// The events that led to the failure, for the HTML report.
     #[serde(skip)]
     pub story: Option<Story>,
 }
@@ -117,24 +116,24 @@ fn as_object<S: Serializer>(details: &[(&'static str, String)], serializer: S) -
 }
 
 impl Failure {
-    /// Something that was seen.
+    /// Creates a failure without details.
     pub fn new(exit: Exit, what: impl Into<String>, saw: impl Into<String>) -> Self {
         let (what, saw, details) = (what.into(), saw.into(), Vec::new());
         Self { exit, what, saw, details, see: None, keep: None, repeat: None, story: None }
     }
 
-    /// The same, with the command that shows it again.
+    /// Sets the command that reproduces the failure.
     pub fn repeat(self, command: impl Into<String>) -> Self {
         Self { repeat: Some(command.into()), ..self }
     }
 
-    /// The same, with one thing more to say of it.
+    /// Appends a labelled detail.
     pub fn detail(mut self, label: &'static str, text: impl Into<String>) -> Self {
         self.details.push((label, text.into()));
         self
     }
 
-    /// In lines of at most `width` columns, but for what is to be pasted, which stays on a line of its own.
+    /// Wraps to `width` columns, except for commands and paths, which must be easy to copy.
     fn lines(&self, width: usize, colour: bool) -> String {
         let head = self.exit.verdict().len() + 3 + self.what.chars().count();
         let saw = wrapped_after(head, &self.saw, width, INDENT);
@@ -151,7 +150,7 @@ impl Failure {
     }
 }
 
-/// How a command ends that found these.
+/// The worst result among the failures, or [`Exit::Passed`] if there are none.
 pub fn exit(failures: &[Failure]) -> Exit {
     failures.iter().map(|failure| failure.exit).max().unwrap_or(Exit::Passed)
 }
@@ -163,7 +162,7 @@ pub fn worst_first(failures: &[Failure]) -> Vec<&Failure> {
     sorted
 }
 
-/// The block: the worst failure last, where the eye falls first.
+/// Renders failures for a terminal. The worst comes last, where it stays visible.
 pub fn block(failures: &[Failure], width: usize, colour: bool) -> String {
     let mut sorted: Vec<&Failure> = failures.iter().collect();
     // Stable, so that equally bad ones keep their order.

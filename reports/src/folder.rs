@@ -1,7 +1,7 @@
-//! The folder that a run leaves.
+//! Output folders.
 //!
-//! Promise: it holds the newest run, and nothing else beside `earlier/`, to which what an earlier run left is moved whole. Nothing
-//! is deleted. A folder that Groundhog did not make is left alone. A file is whole or absent.
+//! A folder holds the latest results. Older ones are moved to `earlier/` and never deleted. Folders that Groundhog did
+//! not create are rejected, and files are written atomically.
 
 use crate::compat::output_folder::holds_only_released_output;
 use std::ffi::OsString;
@@ -9,10 +9,10 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 
-/// Marks a folder as Groundhog's, and says when the run began that it holds.
+/// Marks an output folder and stores the start time of its run.
 const MARKER: &str = ".groundhog";
 
-/// Where earlier runs are.
+/// The subfolder for archived results.
 pub const EARLIER: &str = "earlier";
 
 /// Why a report could not be written.
@@ -21,18 +21,18 @@ pub enum ReportError {
     /// The folder cannot be created, read or written to.
     #[error("cannot write to folder {}: {}", .0.display(), .1)]
     Folder(PathBuf, #[source] io::Error),
-    /// The folder holds what Groundhog did not write. Nothing was written.
+    /// The folder contains files that Groundhog did not write. It was not modified.
     #[error("{} contains files that groundhog did not write; use a new or empty folder", .0.display())]
     Foreign(PathBuf),
-    /// Another command writes into the folder. Nothing was written.
+    /// Another process has locked the folder. It was not modified.
     #[error("another groundhog process is writing to {}; wait for it or use a different folder", .0.display())]
     Busy(PathBuf),
-    /// A file could not be written; what stood there before still stands.
+    /// A file could not be written. Its previous content is intact.
     #[error("cannot write {}: {}", .0.display(), .1)]
     File(PathBuf, #[source] io::Error),
 }
 
-/// The folder of a run, which is the only one to write into it until this is dropped.
+/// An output folder, locked until this value is dropped.
 #[derive(Debug)]
 pub struct RunFolder {
     path: PathBuf,
@@ -40,9 +40,10 @@ pub struct RunFolder {
 }
 
 impl RunFolder {
-    /// Takes `path` for a run that begins `now` (a name for a folder, such as 2026-12-17T09-30-00Z): makes it where there is none,
-    /// and moves what an earlier run left in it to `earlier/` and that run's beginning. A run that finds a file called `resumes`
-    /// is the one that left it, and goes on there.
+    /// Creates or locks `path` and archives its contents under `earlier/`.
+    ///
+    /// `now` names this run's future archive, such as `2026-12-17T09-30-00Z`. If the folder contains the file
+    /// `resumes`, nothing is archived.
     ///
     /// # Errors
     /// [`ReportError::Folder`], [`ReportError::Foreign`] or [`ReportError::Busy`].
@@ -56,14 +57,14 @@ impl RunFolder {
         }
         let marker = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(marker);
         let mut marker = marker.map_err(failed)?;
-        // Where the system cannot lock a file, two commands are not told apart.
+        // On a file system without locks, concurrent writers go undetected.
         if matches!(marker.try_lock(), Err(TryLockError::WouldBlock)) {
             return Err(ReportError::Busy(path.to_owned()));
         }
         let mut began = String::new();
         marker.read_to_string(&mut began).map_err(failed)?;
         if !resumes.is_some_and(|file| path.join(file).exists()) {
-            // Only now does nobody else write into it.
+            // List the folder again, now that it is locked.
             let left = left_in(path).map_err(failed)?;
             if !left.is_empty() {
                 let earlier =
@@ -78,7 +79,7 @@ impl RunFolder {
         Ok(Self { path: path.to_owned(), _marker: marker })
     }
 
-    /// Where it is.
+    /// The folder's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -102,7 +103,7 @@ fn left_in(path: &Path) -> io::Result<Vec<OsString>> {
     names.filter(|name| !matches!(name, Ok(name) if name == MARKER || name == EARLIER)).collect()
 }
 
-/// A new folder for what a run left that began at this time.
+/// Creates the archive folder for the run that started at `began`.
 fn earlier(path: &Path, began: &str) -> io::Result<PathBuf> {
     let began = if began.is_empty() { "unknown" } else { began };
     let all = path.join(EARLIER);
@@ -117,7 +118,7 @@ fn earlier(path: &Path, began: &str) -> io::Result<PathBuf> {
     unreachable!("some number is free")
 }
 
-/// Where a later run moved this file of an earlier one, if one did: the newest of them.
+/// The newest archived copy of `file`, if any.
 pub fn moved(file: &Path) -> Option<PathBuf> {
     file.ancestors().skip(1).find_map(|folder| {
         let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
@@ -127,10 +128,10 @@ pub fn moved(file: &Path) -> Option<PathBuf> {
     })
 }
 
-/// Writes files, each a name and what it holds, into a folder, which is made where there is none: all under other names first, and only then renamed.
+/// Writes named files to `folder`, creating it if needed. All are written under temporary names before any is renamed.
 ///
 /// # Errors
-/// [`ReportError::Folder`] or [`ReportError::File`]; what stood there before then still stands.
+/// [`ReportError::Folder`] or [`ReportError::File`].
 pub fn write_files(folder: &Path, files: &[(String, impl AsRef<[u8]>)]) -> Result<Vec<PathBuf>, ReportError> {
     fs::create_dir_all(folder).map_err(|error| ReportError::Folder(folder.to_owned(), error))?;
     let temporary = |name: &str| folder.join(format!(".{name}.{}.partial", std::process::id()));

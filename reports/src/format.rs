@@ -1,4 +1,4 @@
-//! Numbers, and a seed's levels, as people read them. Integers all the way, so that a figure is the same on every machine.
+//! Formats numbers, durations and names for display.
 
 pub use groundhog_sim::words::{count, counted};
 
@@ -35,7 +35,7 @@ impl fmt::Display for FixedPoint {
     }
 }
 
-/// Three figures and a unit: `412 ns`, `8.21 us`, `1.23 ms`, `48.2 s`.
+/// Formats a duration with three significant digits: `412 ns`, `8.21 us`, `48.2 s`.
 pub fn duration(ns: u64) -> String {
     let (number, unit) = scaled_duration(ns);
     format!("{number} {unit}")
@@ -77,7 +77,7 @@ pub fn simulated(ms: u64) -> String {
     format!("{} {unit}", FixedPoint { scaled: tenths, decimals: 1 })
 }
 
-/// The same without decimals that say nothing, for round numbers: `5 ms`, `1.5 s`.
+/// Like [`duration`], without trailing zeros: `5 ms`, `1.5 s`.
 pub(crate) fn round_duration(ns: u64) -> String {
     if ns == 0 {
         return "0 s".to_owned();
@@ -105,8 +105,7 @@ fn significant(value: f64, digits: u8) -> String {
     format!("{sign}{}", FixedPoint { scaled, decimals }.without_trailing_zeros())
 }
 
-/// A share in tenths of a percent, rounded to the nearest: `12.3 %`, and `0.1 %` for anything that is not nothing, and
-/// `99.9 %` for anything that is not all.
+/// Formats a percentage with one decimal. Rounding never turns a partial share into `0.0 %` or `100.0 %`.
 pub(crate) fn share(part: u64, whole: u64) -> String {
     let (part, whole) = (u128::from(part), u128::from(whole));
     let per_mille = match (part * 1_000 + whole / 2) / whole.max(1) {
@@ -117,7 +116,7 @@ pub(crate) fn share(part: u64, whole: u64) -> String {
     format!("{}.{} %", per_mille / 10, per_mille % 10)
 }
 
-/// What a seed had of each kind of fault: what is left out is light.
+/// Lists the fault kinds that are off or heavy. All others are light.
 pub(crate) fn swarm_words(levels: &Levels) -> String {
     let of = |wanted: Level| {
         let kinds = levels.iter().filter(|(_, level)| **level == wanted).map(|(kind, _)| kind.as_str());
@@ -133,7 +132,7 @@ pub fn file_stem(scenario: &str) -> String {
     scenario.chars().map(|letter| if keep(letter) { letter } else { '-' }).collect()
 }
 
-/// The name, or a longer one where it is taken; from now on that one is.
+/// Reserves `name`, adding a suffix if it is already taken.
 pub(crate) fn unused(taken: &mut BTreeSet<String>, mut name: String) -> String {
     while !taken.insert(name.clone()) {
         name.push_str("-again");
@@ -141,7 +140,7 @@ pub(crate) fn unused(taken: &mut BTreeSet<String>, mut name: String) -> String {
     name
 }
 
-/// The first few, and how many there are beside them.
+/// Joins the first `most` items and counts the rest.
 pub fn first_of<T: ToString>(all: &[T], most: usize) -> String {
     let shown = all.iter().take(most).map(T::to_string).collect::<Vec<_>>().join(", ");
     match all.len().saturating_sub(most) {

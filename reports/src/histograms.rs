@@ -9,8 +9,7 @@ use hdrhistogram::serialization::interval_log::{IntervalLogWriterBuilder, Tag};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// For each scenario a log, and for each class that delivered anything a distribution from the intended time of sending and an
-/// `-uncorrected` one from the actual time; of many scenarios with the name of each in front.
+/// A log per scenario, and a corrected and an uncorrected distribution per class.
 pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
     let (mut files, mut stems) = (Vec::new(), BTreeSet::new());
     for scenario in report.scenarios {
@@ -53,7 +52,7 @@ fn log(all: &Histogram<u64>, latencies: &[Named<'_>], covered_ns: u128) -> Strin
     let tag = |name: &str| name.replace(|letter: char| letter == ',' || letter.is_whitespace(), "-");
     let tagged = latencies.iter().map(|(name, histogram)| (Some(tag(name)), *histogram));
     for (tag, histogram) in tagged.chain([(None, all)]) {
-        // How far a histogram has grown depends on the order in which it was filled, and stands in its encoded form.
+        // The encoding includes the capacity, which depends on insertion order, so normalise it.
         let most = histogram.max().max(2);
         let mut same = Histogram::new_with_bounds(1, most, histogram.sigfig()).expect("such a one is there");
         same.add(histogram).expect("it has room for the greatest");

@@ -1,6 +1,4 @@
-//! What nights came to over time: a line of JSON each, in a file that only grows.
-//!
-//! Promise: a question about the past is answered from these lines alone, and a line says no more than the night knew.
+//! The entries of the nightly history, an append-only file of JSON lines.
 
 use crate::failure::{Exit, Failure};
 use crate::format::{count, duration};
@@ -10,15 +8,15 @@ use groundhog_sim::latency::{LADDER, percentile};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// One night.
+/// The results of one nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Night {
-    /// When it was over, such as 2026-12-21T05:00:00Z.
+    /// The end time, such as 2026-12-21T05:00:00Z.
     pub at: String,
-    /// The commit that it tried, where that is known.
+    /// The commit under test, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
-    /// How it ended, in a word.
+    /// The overall verdict.
     pub verdict: String,
     /// The first seed that no scenario has taken yet.
     pub next_seed: u64,
@@ -26,15 +24,15 @@ pub struct Night {
     pub real_ms: u64,
     /// After how many seeds each injected bug was detected.
     pub detected_after: BTreeMap<String, u64>,
-    /// What was done of each scenario.
+    /// Results by scenario.
     pub scenarios: BTreeMap<String, OfScenario>,
     /// How often each coverage point was reached that is due in any scenario.
     pub coverage: BTreeMap<String, u64>,
-    /// Everything that kept the night from passing.
+    /// The reasons why it did not pass.
     pub failures: Vec<Seen>,
 }
 
-/// What a night did of one scenario.
+/// One scenario's results in a nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfScenario {
     /// Seeds that were run.
@@ -45,24 +43,24 @@ pub struct OfScenario {
     pub events: u64,
     /// Simulated time, in milliseconds.
     pub simulated_ms: u64,
-    /// What does not grow with the number of seeds: latencies in nanoseconds, and the most that was used of a limit.
+    /// Metrics that do not accumulate over seeds: latencies in nanoseconds and the peak use of limits.
     pub figures: BTreeMap<String, u64>,
 }
 
-/// One thing that kept a night from passing.
+/// A failure in a nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seen {
-    /// The invariant, the limit, the coverage point.
+    /// The invariant, limit or coverage point that failed.
     pub what: String,
-    /// What was seen.
+    /// A description of the failure.
     pub saw: String,
-    /// The command that shows it again.
+    /// The command that reproduces the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeat: Option<String>,
 }
 
 impl Night {
-    /// Fills in what the scenarios and the failures of a night say.
+    /// Fills in the verdict, scenario results, coverage and failures.
     pub fn of(self, scenarios: &[ScenarioFacts], failures: &[Failure], exit: Exit) -> Self {
         let mut coverage = BTreeMap::new();
         let points = scenarios.iter().flat_map(ScenarioFacts::point_rates);
@@ -80,12 +78,12 @@ impl Night {
         Self { verdict: exit.verdict().to_owned(), scenarios, coverage, failures, ..self }
     }
 
-    /// What it saw of this.
+    /// The failure with this name.
     pub fn saw(&self, what: &str) -> Option<&Seen> {
         self.failures.iter().find(|seen| seen.what == what)
     }
 
-    /// The commit in a few letters, as people name it.
+    /// The abbreviated commit id.
     pub fn commit_words(&self) -> &str {
         self.commit.as_deref().map_or("an unknown commit", |commit| commit.get(..10).unwrap_or(commit))
     }
@@ -133,7 +131,7 @@ impl OfScenario {
     }
 }
 
-/// When something last kept a night from passing, and since which commit it does.
+/// The most recent period in which a failure occurred.
 #[derive(Clone, Copy, Debug)]
 pub struct Trouble<'h> {
     /// The last night that saw it.
@@ -145,7 +143,7 @@ pub struct Trouble<'h> {
 }
 
 impl<'h> Trouble<'h> {
-    /// Looks for it in nights, the oldest first. A night that did not see it says nothing of a commit that another one saw it in.
+    /// Searches `nights`, oldest first. A commit counts as bad if any run of it had the failure.
     pub fn find(nights: &'h [Night], what: &str) -> Option<Self> {
         let sees = |night: &Night| night.saw(what).is_some();
         let last = nights.iter().rposition(sees)?;

@@ -1,8 +1,7 @@
-//! The verdicts as JUnit XML.
+//! Renders verdicts as JUnit XML.
 //!
-//! What shows it reads little of it, and not all the same. GitLab tells cases apart by `classname` and `name`, of two alike shows one, and
-//! of a failure shows only the text. Jenkins shows one failure of a case, and groups by `classname`. What shows them on GitHub takes
-//! the `message` for its headline. So each cause is a case of its own, with a name that no other has, and its text says everything.
+//! GitLab merges cases with equal names and shows only a failure's text. Jenkins shows one failure per case, and GitHub
+//! reporters use `message` as the headline. Each cause is therefore a uniquely named case with self-contained text.
 
 use crate::failure::{Exit, Failure, block, exit};
 use crate::format::unused;
@@ -16,7 +15,7 @@ const WIDTH: usize = 100;
 
 /// The file: a case for each scenario and each part that passed, and one for each cause of failure.
 pub(crate) fn junit(report: &Report<'_>) -> String {
-    // A command that is killed leaves the file as it stands.
+    // An interim file must not look like a pass if the command is killed.
     let saw = "the command was still running when this file was written";
     let unfinished =
         (exit(report.failures) != report.exit).then(|| Failure::new(report.exit, "the command", saw));

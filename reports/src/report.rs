@@ -1,6 +1,4 @@
-//! What a command found, for the terminal, for machines and for a page.
-//!
-//! Promise: a coverage point that is due and was never reached is always named.
+//! The input of all renderers, and the evaluation of coverage targets.
 
 use crate::failure::{Exit, Failure};
 use crate::format::count;
@@ -11,27 +9,27 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// A run: its plan, and what came of it.
+/// A plan and its outcome.
 pub type Run<'a> = (&'a Plan, &'a Outcome);
 
-/// What came of many seeds, of one scenario or of many, or of one run.
+/// The results of a single run, or of many seeds and scenarios.
 #[derive(Clone, Copy)]
 pub struct Report<'a> {
-    /// The command that gives it again when pasted.
+    /// The command that reproduces these results.
     pub command: &'a str,
-    /// Real time that all runs took, over all cores; the only figure that differs between two runs of one plan.
+    /// The elapsed real time.
     pub real: Duration,
-    /// The scenarios, in the order in which they are reported; of one run its own.
+    /// The scenarios in display order. If `run` is set, this must hold that run's scenario.
     pub scenarios: &'a [ScenarioFacts],
-    /// What was checked beside the seeds: regression cases, injected bugs.
+    /// Checks other than seeds, such as regression cases.
     pub parts: &'a [Part],
-    /// What kept it from passing.
+    /// The reasons why it did not pass.
     pub failures: &'a [Failure],
-    /// How the command ends.
+    /// The overall verdict.
     pub exit: Exit,
-    /// The run itself, where one was asked for.
+    /// The plan and outcome, in the report of a single run.
     pub run: Option<Run<'a>>,
-    /// Its events, as [`Trace`](crate::Trace) gives them.
+    /// The output of [`Trace::finish`](crate::Trace::finish) for that run.
     pub trace: Option<&'a str>,
 }
 
@@ -43,41 +41,41 @@ impl Report<'_> {
     }
 }
 
-/// One scenario.
+/// The results and coverage targets of one scenario.
 #[derive(Clone, Debug)]
 pub struct ScenarioFacts {
-    /// All of its seeds, absorbed.
+    /// The totals over all seeds.
     pub totals: Totals,
-    /// Coverage points that seeds of this scenario should reach, each with its least count over 1,000 seeds.
+    /// The target of each coverage point, per 1,000 seeds.
     pub coverage: BTreeMap<String, u64>,
-    /// Why a coverage point that these seeds reached too seldom is no failure, where it is none.
+    /// The reason for not enforcing the coverage targets, if any.
     pub not_judged: Option<String>,
 }
 
-/// What was checked beside seeds.
+/// The result of a group of checks other than seeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
-    /// What, such as `regression cases`.
+    /// The group's name, such as `regression cases`.
     pub what: &'static str,
-    /// How many of them are as they must be.
+    /// The number of checks that passed.
     pub passed: u64,
-    /// How many there are.
+    /// The total number of checks.
     pub of: u64,
-    /// The verdict on all of them.
+    /// The overall verdict.
     pub verdict: Exit,
 }
 
-/// How often a coverage point was reached, against what is due.
+/// How a coverage point compares with its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Standing {
-    /// It is due, and was never reached.
+    /// The point has a target and was never reached.
     Unreached,
-    /// It was reached, by so many seeds less often than is due.
+    /// The point was reached less often than its target.
     BelowShare,
-    /// It was reached as often as is due, as far as these seeds can say.
+    /// The target was met.
     Reached,
-    /// Nobody asked for it.
+    /// The point has no target.
     NotDue,
 }
 
@@ -89,24 +87,24 @@ pub struct PointRate<'a> {
     pub id: &'a str,
     /// How often it was reached.
     pub reached: u64,
-    /// Over how many seeds.
+    /// The number of seeds.
     #[serde(skip)]
     pub seeds: u64,
     /// How often 1,000 seeds reached it, rounded to the nearest.
     #[serde(rename = "per_1000_seeds")]
     pub per_thousand: u64,
-    /// How often 1,000 seeds are to reach it.
+    /// The target per 1,000 seeds.
     #[serde(rename = "due_in_1000_seeds")]
     pub due_per_thousand: Option<u64>,
-    /// What is due of these seeds, rounded down: a share below one is none.
+    /// The target for this number of seeds, rounded down.
     #[serde(rename = "at_least")]
     pub due: u64,
-    /// How the two compare.
+    /// Whether the target was met.
     pub standing: Standing,
 }
 
 impl PointRate<'_> {
-    /// As people read it: with a decimal where there are few.
+    /// Formats the count per 1,000 seeds.
     pub fn rate(&self) -> String {
         let tenths = rounded(self.reached, 10_000, self.seeds);
         if tenths < 1_000 { format!("{}.{}", tenths / 10, tenths % 10) } else { count(self.per_thousand) }
@@ -120,7 +118,7 @@ fn rounded(part: u64, scale: u64, whole: u64) -> u64 {
 }
 
 impl ScenarioFacts {
-    /// Every coverage point that is due or was reached, in order of name.
+    /// Every coverage point that has a target or was reached, sorted by id.
     pub fn point_rates(&self) -> Vec<PointRate<'_>> {
         let (reached, seeds) = (&self.totals.coverage, self.totals.seeds);
         let names: BTreeSet<&str> =
@@ -141,13 +139,13 @@ impl ScenarioFacts {
         names.into_iter().map(rate).collect()
     }
 
-    /// How all of its seeds end together.
+    /// The result of all seeds, including coverage.
     pub fn exit(&self) -> Exit {
         let exit = self.totals.exit();
         if self.missed().is_empty() { exit } else { exit.max(Exit::Uncovered) }
     }
 
-    /// Coverage points that these seeds reached less often than is due, where that is judged: what makes a campaign fail.
+    /// The coverage points that missed an enforced target.
     pub fn missed(&self) -> Vec<PointRate<'_>> {
         let is_missed = |point: &PointRate<'_>| self.not_judged.is_none() && point.reached < point.due;
         self.point_rates().into_iter().filter(is_missed).collect()

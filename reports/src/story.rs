@@ -1,26 +1,24 @@
-//! What happened in a run, step by step, for whoever draws it: a terminal and a page tell the same steps in the same words.
-//!
-//! Promise: what is left out is counted.
+//! The content of a sequence diagram, shared by the terminal and the HTML report.
 
 use groundhog_sim::units::{NodeId, SimTime};
 use std::collections::BTreeSet;
 
-/// What a step does to the life of its node.
+/// A marker on a node's lifeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
-    /// Nothing: life goes on.
+    /// An ordinary event.
     Plain,
-    /// The life ends here.
+    /// A crash.
     Death,
-    /// A life begins here.
+    /// A boot.
     Boot,
-    /// Something of the plan strikes here.
+    /// An injected fault.
     Fault,
-    /// Something here is not as it should be.
+    /// An error.
     Wrong,
 }
 
-/// Where a step stands.
+/// The position of a step in the diagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     /// In a node's column.
@@ -29,36 +27,36 @@ pub enum Place {
     Between(NodeId, NodeId),
     /// Over all columns.
     Across,
-    /// An invariant was broken.
+    /// An invariant was violated.
     Broken(&'static str),
 }
 
-/// One thing that happened, or several alike.
+/// One event, or several similar ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// When: of several events the first.
+    /// The time of the first event.
     pub at: SimTime,
-    /// Where it stands.
+    /// The position of a step in the diagram.
     pub place: Place,
     /// What happened there.
     pub words: String,
     /// The nodes that are down until then.
     pub down: BTreeSet<NodeId>,
-    /// Events between the step before and this one that are not told.
+    /// The number of omitted events before this step.
     pub passed: u64,
 }
 
-/// The steps that matter.
+/// A sequence diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Story {
-    /// Everything that was planned, a sentence each; nothing where that is too much to read.
+    /// A description of each action and fault. Empty for long plans.
     pub planned: Vec<String>,
     /// The nodes that have a column, in their order.
     pub nodes: Vec<NodeId>,
-    /// In order.
+    /// The steps in chronological order.
     pub steps: Vec<Step>,
-    /// Events after the last step that are not told.
+    /// The number of omitted events after the last step.
     pub passed: u64,
-    /// What else broke, and what is not shown, in sentences; may be empty.
+    /// Notes on other violations and omissions.
     pub notes: String,
 }

@@ -1,6 +1,5 @@
-//! The summary for machines: integers only, fields in a fixed order, a format number in front.
-//!
-//! Promise: equal outcomes give equal bytes but for `real_ms`. A percentile with too few samples above it is `null`.
+//! The JSON summary, as described by `docs/summary.schema.json`. Equal outcomes produce identical bytes, except for
+//! `real_ms`.
 
 use crate::VERSION;
 use crate::failure::{Exit, Failure};
@@ -12,7 +11,7 @@ use groundhog_sim::plan::Adjustment;
 use groundhog_sim::plan::swarm::{Levels, PerKind};
 use serde::Serialize;
 
-/// The format that this build writes. In 3 what a protection counts stands under `figures`.
+/// The format version of the JSON summary.
 pub const FORMAT: u32 = 3;
 
 /// Violations listed one by one; the invariants' counts cover the rest.
@@ -52,7 +51,7 @@ enum Of<'a> {
     },
     Campaign {
         command: &'a str,
-        /// What was checked beside seeds.
+        /// Checks other than seeds, such as regression cases.
         parts: &'a [Part],
         scenarios: Vec<ScenarioSummary<'a>>,
     },

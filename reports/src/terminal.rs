@@ -1,7 +1,4 @@
-//! What a terminal shows: the verdict first, then figures that fit; all of them only where they are asked for.
-//!
-//! Promise: no line is longer than the width, down to [`LEAST_WIDTH`], but for the fingerprint, which tools look for on a
-//! line of its own; nothing depends on the terminal.
+//! The terminal summary. Lines fit any width from [`LEAST_WIDTH`] up, except for the fingerprint, which scripts parse.
 
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, hex, real, swarm_words};
@@ -18,23 +15,22 @@ use std::collections::BTreeMap;
 /// The narrowest width that lines are fitted to; a narrower terminal gets lines of this width.
 pub const LEAST_WIDTH: u16 = 40;
 
-/// Columns of a name in a table of verdicts, of the verdict, and at least of what is said behind it.
+/// Column widths of the verdict table: name, verdict and minimum description.
 const NAME: usize = 26;
 const VERDICT: usize = 17;
 const WORDS: usize = 17;
 
-/// How a summary is to look.
+/// Options for the terminal summary.
 #[derive(Clone, Copy, Debug)]
 pub struct Look {
-    /// Columns of a line.
+    /// The line width in columns.
     pub width: u16,
-    /// Whether there are colours.
+    /// Whether to use ANSI colours.
     pub colour: bool,
-    /// Whether every figure is wanted.
+    /// Whether to include all metrics.
     pub verbose: bool,
 }
 
-/// A text of lines that grows.
 struct Lines {
     text: String,
     width: usize,
@@ -50,7 +46,6 @@ impl Lines {
         self.text += &format!("  {}\n", wrapped(text, self.width, 2));
     }
 
-    /// What everybody wants to know, and where it is asked for the rest.
     fn figures(&mut self, totals: &Totals, about: &BTreeMap<&str, &str>, more: &str) {
         if let Some(about) = about.get(totals.scenario.as_str()).filter(|about| !about.is_empty()) {
             self.item("about", about);
@@ -89,7 +84,6 @@ impl Lines {
         }
     }
 
-    /// In a few words, or as a table.
     fn section(&mut self, section: &Section) {
         let label = section.id.replace('-', " ");
         if section.rows.is_empty() {
@@ -125,7 +119,7 @@ impl Lines {
     }
 }
 
-/// The summary, the last line ended.
+/// Renders the terminal summary. Use [`block`](crate::block) for the failures.
 pub fn terminal(report: &Report<'_>, look: Look) -> String {
     terminal_about(report, look, &BTreeMap::new())
 }

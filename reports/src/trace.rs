@@ -19,8 +19,7 @@ const LIFECYCLE: u64 = 1;
 const DISK: u64 = 2;
 const LANES: u64 = 3;
 
-/// The process of what happens at no node, and how far apart those of nodes are: a viewer wants every thread to have a number of its
-/// own.
+/// The process id for global events, and the spacing of node ids. Viewers need globally unique thread ids.
 const WORLD: u64 = 1;
 const APART: u64 = 100;
 
@@ -30,7 +29,7 @@ const SPACING_NS: u64 = 2;
 /// A process and a thread.
 type Track = (u64, u64);
 
-/// Grows event by event.
+/// Converts the events of a run to the Trace Event Format, for Perfetto.
 #[derive(Default)]
 pub struct Trace {
     events: u64,
@@ -38,7 +37,7 @@ pub struct Trace {
     text: String,
     named: BTreeMap<Track, String>,
     nodes: BTreeSet<NodeId>,
-    /// What lasts on each track, and since when.
+    /// The open slice of each track.
     lasting: BTreeMap<Track, (SimTime, String)>,
     /// The earliest timestamp for the next event.
     next_ns: u64,
@@ -103,7 +102,7 @@ impl Trace {
         self.object("f", at, track, "frame", flow);
     }
 
-    /// The run is over: the file, or nothing where the run had too many events.
+    /// Returns the JSON document, or `None` if the run exceeded [`Self::MOST_EVENTS`].
     pub fn finish(mut self, plan: &Plan, outcome: &Outcome) -> Option<String> {
         if self.events > Self::MOST_EVENTS {
             return None;
@@ -130,7 +129,6 @@ impl Trace {
         Some(format!("{{\"displayTimeUnit\":\"ns\",\"otherData\":{about},\"traceEvents\":[\n{events}\n]}}\n"))
     }
 
-    /// Where an event stands.
     fn track(&mut self, line: &Line<'_>) -> Track {
         let Some(node) = line.place().0 else { return (WORLD, WORLD) };
         self.nodes.insert(node);
@@ -172,7 +170,6 @@ fn process(node: NodeId) -> u64 {
     APART * (u64::from(node.0) + 1)
 }
 
-/// As the format wants it, to the nanosecond.
 fn micros(time: SimTime) -> f64 {
     place(time.0) / 1_000.0
 }

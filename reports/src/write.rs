@@ -1,4 +1,4 @@
-//! The files that a run or a campaign leaves.
+//! Writes report files.
 
 use crate::curves::Sizing;
 use crate::folder::{ReportError, write_files};
@@ -18,17 +18,17 @@ const PAGE: &str = "report.html";
 /// The plan of a run, in its folder.
 pub const PLAN: &str = "plan.json";
 
-/// Every figure, for machines.
 pub(crate) const SUMMARY: &str = "summary.json";
 
 /// The checkpoints of a run, in its folder.
 pub(crate) const CHECKPOINTS: &str = "checkpoints.txt";
 
-/// Writes a report: `report.html`, and beside it what that page says. While it `is_running` there are no latencies. Gives the path of
-/// the page.
+/// Writes `report.html`, `summary.json`, `junit.xml` and related files, and returns the path of the first.
+///
+/// Set `is_running` for an interim report, which omits chart and histogram files.
 ///
 /// # Errors
-/// Every variant of [`ReportError`]; no file is ever half-written.
+/// If a file cannot be written. No file is left half-written.
 pub fn write(folder: &Path, report: &Report<'_>, is_running: bool) -> Result<PathBuf, ReportError> {
     // Every second of a long run would write hundreds of them.
     let histograms = if is_running { Vec::new() } else { histograms(report) };

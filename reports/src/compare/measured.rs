@@ -1,7 +1,6 @@
-//! What is compared: the figures of one scenario by their names, from the folder of a run or from a baseline.
+//! Loads the metrics to compare from a run's folder or from a baseline.
 //!
-//! Promise: every figure of a summary is there, but for real time and what follows from others. A baseline has those that tell how
-//! well a scenario does.
+//! A run provides every metric of its summary except real time and derived values. A baseline keeps a subset.
 
 use super::key::{MetricKey, UNCORRECTED};
 use crate::compat::summary_format_1;
@@ -13,23 +12,23 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// What the seeds of one scenario came to.
+/// The metrics of one scenario, as input to a comparison.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Measured {
     /// The scenario.
     pub scenario: String,
-    /// The command that gives it.
+    /// The command that reproduces these results.
     pub command: String,
-    /// Of a baseline: why it is as it is.
+    /// For a baseline, the reason for its last update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The beginning of the fingerprint of each of the lowest seeds.
+    /// Fingerprint prefixes of the lowest seeds.
     pub fingerprints: BTreeMap<u64, String>,
-    /// By how many per cent a latency may rise to these, by percentile.
+    /// The permitted latency increase between versions, in percent, by percentile.
     #[serde(skip)]
     pub may_rise_percent: BTreeMap<String, u64>,
-    /// Numbers and words by their names, in the order in which they are told; no number where too few messages arrived for one.
+    /// Metric values by key, in display order. A percentile with too few samples is null.
     pub figures: Map<String, Value>,
     /// The checkpoints of a single run.
     #[serde(skip)]
@@ -39,18 +38,17 @@ pub struct Measured {
     pub plan: Option<String>,
 }
 
-/// Why there is nothing to compare: a file, and what is wrong with it.
+/// An input of a comparison is unreadable or malformed.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {}", .0.display(), .1)]
 pub struct CompareError(PathBuf, String);
 
-/// That a file cannot be read.
 fn unread(path: &Path) -> impl Fn(io::Error) -> CompareError {
     let what = "expected a baseline or a folder written by `groundhog run --out DIR`";
     move |error| CompareError(path.to_owned(), format!("{error}; {what}"))
 }
 
-/// What a summary says beside figures, or says again: of itself, of a run, of a scenario and of its coverage.
+/// Summary fields that are not compared as plain metrics.
 const BESIDE: [&[&str]; 4] = [
     &["format", "kind", "groundhog", "real_ms", "failures", "verdict", "exit_code"],
     &["seed", "schedule_seed", "schedule_seed_exact", "repeat", "swarm", "fingerprint", "violations_listed"],
@@ -58,10 +56,10 @@ const BESIDE: [&[&str]; 4] = [
     &["point_rates", "coverage_not_judged", "coverage_missed"],
 ];
 
-/// What lies there, scenario by scenario: a folder that `groundhog run` wrote, a baseline, or a folder of them.
+/// Loads each scenario from an output folder, a baseline file or a folder of baselines.
 ///
 /// # Errors
-/// [`CompareError`] when something cannot be read, or is not what its name says.
+/// If a file is unreadable or malformed.
 pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
     if path.is_file() {
         return baseline(path).map(|baseline| vec![baseline]);
@@ -111,7 +109,7 @@ fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
 fn of_scenario(summary: &Value, command: &Value) -> Measured {
     let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut figures = Map::new();
-    // Latencies first, which everybody asks for.
+    // Latencies are displayed first.
     for (id, figure) in summary["figures"].as_object().into_iter().flatten() {
         of_figure(id, figure, &mut figures);
     }
@@ -135,10 +133,7 @@ impl Measured {
         self.figures.contains_key("bugs 0")
     }
 
-    /// The text of the baseline that it makes; `reason` says why it is as it is.
-    ///
-    /// # Panics
-    /// Never: all of it has a form in JSON.
+    /// Serialises these metrics as a baseline file that records `reason`.
     pub fn baseline(&self, reason: &str) -> String {
         let mut baseline = Self { reason: Some(reason.to_owned()), ..self.clone() };
         baseline.figures.retain(|figure, value| MetricKey::new(figure).is_in_baselines() && !value.is_null());
@@ -146,8 +141,8 @@ impl Measured {
     }
 }
 
-/// Every number and word of a value by where it stands. Of things in a list each says first which it is. How an invariant broke
-/// `first` is told by whoever ran it.
+/// Inserts each leaf of `value` under its path. An object in a list is named by its first field. Details of first
+/// violations are skipped.
 fn flatten(name: &str, value: &Value, into: &mut Map<String, Value>) {
     match value {
         Value::Object(fields) => {
@@ -178,7 +173,7 @@ fn of_figure(id: &str, figure: &Value, into: &mut Map<String, Value>) {
                 for (class, latency) in value.as_object().into_iter().flatten() {
                     for (clock, more) in [("from_intended", ""), ("from_sent", &format!(" {UNCORRECTED}"))] {
                         flatten(&format!("{id} {class}{more}"), &latency[clock], into);
-                        // It differs wherever anything does.
+                        // The digest would only repeat the other differences.
                         into.shift_remove(&format!("{id} {class}{more} digest"));
                     }
                 }

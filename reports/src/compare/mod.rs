@@ -1,7 +1,4 @@
-//! Two versions beside each other. Simulated figures are exact: what differs has changed, and is no noise.
-//!
-//! Promise: every figure that differs is there with both of its values, and where runs part is told as closely as their folders
-//! know it.
+//! Compares the results of two versions. Simulated metrics are exact, so every difference is reported.
 
 mod key;
 mod measured;
@@ -21,20 +18,16 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// Why nothing is judged of two sides that have no seeds in common, or not all.
 const OTHER_SEEDS: &str = "cannot be compared: both sides must run the same seeds";
 
-/// Why nothing is judged of two sides that ran too little.
 const TOO_FEW: &str = "cannot be compared: too few messages arrived on both sides; run more seeds";
 
 /// One figure of both sides.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Pair<'a> {
-    /// Its name.
     figure: &'a str,
-    /// What it was; null where there was none.
+    /// Null if the first side lacks the metric.
     before: &'a Value,
-    /// What it is.
     after: &'a Value,
 }
 
@@ -49,13 +42,13 @@ pub struct ScenarioPair<'a> {
     in_common: bool,
     /// Whether both sides recorded fingerprints.
     has_fingerprints: bool,
-    /// Whether a single run has another plan: then the scenario has changed, or what draws plans from it.
+    /// Whether the plans of two single runs differ, because the scenario or the generator changed.
     other_plan: bool,
-    /// The lowest seed that both ran and that gave other events.
+    /// The lowest common seed whose events differ.
     pub first_seed: Option<u64>,
-    /// The highest seed whose events can be compared, where there are seeds beyond it.
+    /// The highest seed with a recorded fingerprint, if more seeds ran.
     last_known: Option<u64>,
-    /// Of a single run: the events among which is the first that differs.
+    /// For single runs, the range of events that contains the first difference.
     among: Option<Range<u64>>,
     /// Every figure, whether it differs or not.
     figures: Vec<Pair<'a>>,
@@ -63,12 +56,12 @@ pub struct ScenarioPair<'a> {
     new_metrics: Vec<&'a str>,
 }
 
-/// Everything that both sides have.
+/// The differences between two sets of results.
 #[derive(Clone, Debug)]
 pub struct Comparison<'a> {
-    /// In the order of the second side.
+    /// The common scenarios, in the order of the second side.
     pub scenarios: Vec<ScenarioPair<'a>>,
-    /// Scenarios that only one side has, but for baselines that nobody asked for.
+    /// Scenarios on one side only, excluding unused baselines.
     alone: Vec<&'a str>,
 }
 
@@ -153,7 +146,7 @@ impl<'a> ScenarioPair<'a> {
         self.in_common && self.other_seeds.is_none() && self.is_unchanged()
     }
 
-    /// Both values of one percentile of each kind of message that has it on both sides. Of other seeds they say nothing about versions.
+    /// Both values of one percentile for each message class. Empty if the sides ran different seeds.
     fn latencies<'s>(&'s self, label: &'s str) -> impl Iterator<Item = (&'s Pair<'a>, u64, u64)> {
         let of_label = self
             .figures
@@ -170,8 +163,7 @@ impl<'a> ScenarioPair<'a> {
         all.filter(move |(pair, ..)| known.insert(pair.key().parent()))
     }
 
-    /// What rose by more than the scenario allows, and what could not be judged. A single run is looked at to see where it parts from
-    /// another, and has too few messages for most percentiles.
+    /// Latencies that exceed their thresholds or cannot be compared. A single run is allowed to have too few samples.
     fn failures(&self, after: &Measured) -> Vec<Failure> {
         let mut failures = Vec::new();
         for (label, percent) in &after.may_rise_percent {
@@ -195,14 +187,14 @@ impl<'a> ScenarioPair<'a> {
 }
 
 impl Comparison<'_> {
-    /// Whether it is known if messages take longer now.
+    /// Whether there is enough data to compare latencies.
     fn is_known(&self) -> bool {
         self.scenarios.iter().any(|pair| pair.highest().next().is_some())
             || self.scenarios.iter().all(ScenarioPair::gave_the_same)
     }
 }
 
-/// Compares what two versions gave, scenario by scenario, and judges it by the thresholds of the second side.
+/// Compares two sets of results, and returns a failure for each missed latency threshold of `after`.
 pub fn compare<'a>(before: &'a [Measured], after: &'a [Measured]) -> (Comparison<'a>, Vec<Failure>) {
     let has = |side: &[Measured], one: &Measured| side.iter().any(|other| other.scenario == one.scenario);
     let gone = before.iter().filter(|one| one.reason.is_none() && !has(after, one));

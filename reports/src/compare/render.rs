@@ -1,4 +1,4 @@
-//! A comparison in words, and for machines. Its first line says whether messages take longer now.
+//! Renders a comparison as text or JSON.
 
 use super::key::MetricKey;
 use super::{Comparison, Pair, ScenarioPair};
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 impl Comparison<'_> {
-    /// Whether messages take longer now, in a sentence; and how much differs, in another.
+    /// The headline: whether latency rose, and how many scenarios differ.
     fn answer(&self) -> String {
         let all =
             self.scenarios.iter().flat_map(|one| one.highest().map(move |latency| (one.scenario, latency)));
@@ -46,21 +46,21 @@ impl Comparison<'_> {
         [broken, Some(slower), differ, alone, new].into_iter().flatten().collect::<Vec<_>>().join(" ")
     }
 
-    /// The percentiles that the answer is about: of few messages there is no 99th.
+    /// The percentiles that had enough samples to be compared.
     fn looked_at(&self) -> String {
         let all = self.scenarios.iter().flat_map(ScenarioPair::highest);
         let labels = all.filter_map(|(pair, ..)| pair.key().percentile());
         labels.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
     }
 
-    /// The answer, and below it every difference, in lines of at most `width` columns.
+    /// Renders the headline and every difference in `width` columns.
     pub fn text(&self, width: usize) -> String {
         let differ = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged());
         let answer = wrapped(&self.answer(), width, 0);
         differ.fold(format!("{answer}\n"), |text, scenario| text + "\n" + &scenario.text(width))
     }
 
-    /// The same for machines; `exit` is how the command ends.
+    /// Renders the comparison as JSON, with `exit` as its verdict.
     pub fn json(&self, exit: Exit) -> Value {
         let scenarios: Vec<Value> = self.scenarios.iter().map(ScenarioPair::json).collect();
         json!({ "verdict": exit, "exit_code": exit.code(), "answer": self.answer(), "scenarios": scenarios, "only_one_side": self.alone })
@@ -68,7 +68,7 @@ impl Comparison<'_> {
 }
 
 impl ScenarioPair<'_> {
-    /// Where the two part.
+    /// Describes where the two sides diverge.
     fn parting(&self) -> String {
         let among = self.among.as_ref().map_or_else(String::new, |among| {
             format!(", among events {} to {}", count(among.start), count(among.end - 1))

@@ -1,4 +1,4 @@
-//! What was counted, and plots of what has one.
+//! The metric tables and charts of the HTML report.
 
 use super::Chapter;
 use super::frame::section;
@@ -11,7 +11,6 @@ use groundhog_sim::outcome::Outcome;
 use hdrhistogram::Histogram;
 use maud::{Markup, html};
 
-/// Every figure: how long messages took first; of one run also what it had over simulated time.
 pub(super) fn figures(totals: &Totals, run: Option<&Outcome>, charts: &mut Charts) -> Vec<Chapter<'static>> {
     let (small, large): (Vec<_>, Vec<_>) = sections(totals).into_iter().partition(Section::is_small);
     let latencies = |one: &Section| match totals.figures.get(one.id).map(|total| &total.figure.shape) {
@@ -34,7 +33,7 @@ pub(super) fn figures(totals: &Totals, run: Option<&Outcome>, charts: &mut Chart
     chapters
 }
 
-/// For each beginning a plot and a table.
+/// Charts and tables of corrected and uncorrected latency.
 fn latency(from_intended: &Section, latencies: &ByName<Latency>, charts: &mut Charts) -> Markup {
     let mut plot = |caption: &str, side: fn(&Latency) -> &Histogram<u64>| {
         let all = latencies.iter().enumerate().map(|(colour, (name, both))| (colour, *name, side(both)));

@@ -1,4 +1,4 @@
-//! What every page has: its head, its style, its verdict.
+//! The HTML elements that all reports share.
 
 use super::story::story;
 use crate::failure::{Failure, worst_first};
@@ -34,10 +34,10 @@ pub(super) fn verdict_line(verdict: &StyledCell, words: &str) -> Markup {
     html! { p.verdict.(class) { b { (verdict.text) } (words) } }
 }
 
-/// What kept it from passing, the worst first: what was seen, how to see it again, what else is known, and how it came to it.
+/// Renders failures, worst first.
 pub(super) fn failures(failures: &[Failure]) -> Markup {
     let sorted = worst_first(failures);
-    // One picture is looked at; of several the others are there for whoever asks.
+    // Only the first diagram starts expanded.
     let first = sorted.iter().position(|failure| failure.story.is_some());
     html! {
         @for (place, failure) in sorted.into_iter().enumerate() {
@@ -56,15 +56,14 @@ pub(super) fn failures(failures: &[Failure]) -> Markup {
     }
 }
 
-/// What is known beside the figures: what, and which.
+/// A definition list.
 pub(super) fn facts(known: &[(&str, Markup)]) -> Markup {
     html! { dl.facts { @for (what, which) in known { dt { (what) } dd { (which) } } } }
 }
 
-/// Rows of a table on the page.
 const MOST_ROWS: usize = 500;
 
-/// From so many columns on the cells of a row stand below each other on a narrow page.
+/// Tables with at least this many columns are stacked on narrow screens.
 const MANY_COLUMNS: usize = 5;
 
 /// The note and the table of a section.

@@ -1,4 +1,4 @@
-//! The page of many nights: what broke since when, what moved, what was not tried for long.
+//! The HTML report of the nightly history: failures, trends and stale coverage.
 
 use super::frame::{facts, page, section, verdict_line};
 use crate::failure::Exit;
@@ -11,16 +11,15 @@ use maud::{Markup, PreEscaped, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// From so many nights on without something it is stale.
+/// A scenario or coverage point is stale after this many runs without it.
 const STALE_NIGHTS: usize = 3;
 
 /// Nights with which the last one is compared.
 const BEFORE: usize = 14;
 
-/// Rows of tables that say the most first.
 const MOST_ROWS: usize = 20;
 
-/// Whoever opens the page is told how old it is: a night that no longer runs writes no page that could say so.
+/// Computes the report's age in the browser, because a nightly job that has stopped cannot update it.
 const AGE: &str = "const age = document.getElementById('age'), days = (Date.now() - Date.parse(age.dataset.at)) / 864e5;\
     if (days > 1.5) age.textContent = `No nightly run for ${Math.round(days)} days.`;";
 
@@ -66,7 +65,7 @@ fn stored_verdict(night: &Night) -> StyledCell {
     StyledCell::coloured(&night.verdict, exit.map_or(Tone::Incomplete, Tone::of))
 }
 
-/// How many nights ago something was last so, in words that are red where it was long ago.
+/// How many runs ago a condition last held.
 fn ago(nights: &[Night], is_so: impl Fn(&Night) -> bool) -> StyledCell {
     match nights.iter().rev().position(is_so) {
         None => StyledCell::coloured("stale: never", Tone::Failed),

@@ -1,7 +1,4 @@
-//! The page: one file, readable without scripts and without a network.
-//!
-//! Promise: the verdict stands first, and where an invariant was broken, how it came to it and the command that repeats it;
-//! the page refers to nothing outside itself.
+//! The HTML report: one self-contained file that needs no scripts or network. The verdict and failures come first.
 
 mod figures;
 mod frame;
@@ -29,10 +26,10 @@ use maud::{Markup, html};
 pub(crate) use search::search_page;
 use std::collections::BTreeSet;
 
-/// A file beside the page: its name, what it is for, and what is in it.
+/// The name, description and content of a file next to the HTML report.
 pub(crate) type Attachment = (&'static str, &'static str, String);
 
-/// What the list of contents leads to: a title, and what stands under it.
+/// A heading and its content.
 type Chapter<'r> = (&'r str, Markup);
 
 /// The page of a report, as HTML.
@@ -88,7 +85,6 @@ pub(crate) fn page_of(report: &Report<'_>, beside: &[Attachment], charts: &mut C
     page(&title, &body)
 }
 
-/// How to get the same again, and what lies beside the page.
 fn about(report: &Report<'_>, beside: &[Attachment]) -> Markup {
     let mut known = vec![("Command", html! { code { (report.command) } })];
     if let Some((plan, outcome)) = report.run {
@@ -126,7 +122,6 @@ fn verdict_words(outcome: &Outcome, totals: &Totals) -> String {
     }
 }
 
-/// What was simulated, and how.
 fn simulated(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     let mut known =
         vec![("Simulated", html! { (size(totals)) }), ("Messages", html! { (message_words(totals)) })];
@@ -206,7 +201,7 @@ fn of_scenario<'r>(
     chapters
 }
 
-/// Each invariant as it was first broken, and of one run folded every time.
+/// The first violation of each invariant and, for a single run, a collapsed list of all violations.
 fn broken(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
     let row = |broken: &Broken| {
         let Broken { invariant, violations, first_seed, first, .. } = broken;

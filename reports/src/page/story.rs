@@ -1,6 +1,5 @@
-//! What went wrong as a picture: a column for each node's life, messages as arrows, and beside each step what happened.
-//!
-//! Each row of the table draws its own part, so that words wrap as they must and the picture goes with them.
+//! Renders a sequence diagram as an HTML table. Each row draws its own slice, so the diagram stays aligned when text
+//! wraps.
 
 use crate::story::{Mark, Place, Step, Story};
 use groundhog_sim::units::NodeId;
@@ -57,7 +56,7 @@ fn words(step: &Step) -> Markup {
     html! { b { (who) } " " (step.words) }
 }
 
-/// The lives of all nodes while this step happens, and the step in their midst.
+/// The lifelines of all nodes during one step, with the step's marker.
 fn lives(step: &Step, nodes: &[NodeId]) -> Markup {
     let across = |place: usize| {
         let per_mille = (2 * place + 1) * 500 / nodes.len();

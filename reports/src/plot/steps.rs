@@ -1,4 +1,4 @@
-//! Figures over things that stand side by side: nights, or a load that doubles from point to point.
+//! Charts over evenly spaced categories, such as dates or loads.
 
 use super::theme::{Colour, FAILED};
 use super::{Axis, Line, Marker, Plot, place};

@@ -1,4 +1,4 @@
-//! What happened over simulated time: each kind of fault in a row of its own, and figures with the faults behind them.
+//! Charts of faults and metrics over simulated time.
 
 use super::theme::{Colour, FAILED, FAULT};
 use super::{Axis, Band, Line, Plot, place};
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 const NS_PER_S: u64 = 1_000_000_000;
 const FAULTS: &str = "active faults (stronger: more at once)";
 
-/// Faults named at most to whoever points at a place.
+/// The maximum number of faults in a tooltip.
 const MOST_NAMED: usize = 5;
 
 /// The charts of a run over simulated time: faults, latency, rates and limits. Empty ones are omitted.
@@ -22,7 +22,7 @@ pub(crate) fn over_time(outcome: &Outcome) -> Vec<Plot> {
     faults(outcome).into_iter().chain(plots(longest)).chain(plots(rates)).chain(limits(outcome)).collect()
 }
 
-/// How long the slowest of several things took, as dots: where there was none is nothing.
+/// The maximum latency of each time slice.
 fn longest(figure: &Figure, outcome: &Outcome) -> Option<Plot> {
     let Shape::Longest(lines) = &figure.shape else { return None };
     let all = || lines.values().flatten().copied().filter(|ns| *ns > 0);
@@ -39,7 +39,7 @@ fn longest(figure: &Figure, outcome: &Outcome) -> Option<Plot> {
 fn rates(figure: &Figure, outcome: &Outcome) -> Option<Plot> {
     let Shape::Rates(counts) = &figure.shape else { return None };
     let most = counts.values().flatten().copied().max().filter(|most| *most > 0)?;
-    // A week with a message a minute is told by the hour.
+    // Low rates are shown per hour.
     let is_frequent = u128::from(most) * u128::from(NS_PER_S) >= u128::from(outcome.slice_ns);
     let (unit_ns, unit) = if is_frequent { (NS_PER_S, "second") } else { (3_600 * NS_PER_S, "hour") };
     // In thousandths, so that a few events a day do not round to zero.
@@ -118,7 +118,7 @@ fn against_time(title: &str, y: Axis, outcome: &Outcome) -> Plot {
     Plot::new(title, "simulated time", x, y)
 }
 
-/// Where how many faults were on, slice by slice: the more at once, the darker, up to six.
+/// Background bands that darken with the number of active faults.
 fn behind(outcome: &Outcome, y: &Axis) -> Vec<Band> {
     let slice = |ns: u64| (ns.min(outcome.covered.0) / outcome.slice_ns.max(1)) as usize;
     let mut on = vec![Vec::new(); slice(u64::MAX) + 1];

@@ -1,4 +1,4 @@
-//! What was counted, as tables that a page and a terminal show alike: each shape of figure in one form, whatever it is about.
+//! Converts metrics to tables for both the terminal and the HTML report.
 
 pub(crate) mod adjusted;
 pub(crate) mod cases;
@@ -29,12 +29,11 @@ pub(crate) struct Section {
     pub rows: Vec<Vec<StyledCell>>,
     /// Whether each row is just a name, its count and its share.
     is_tally: bool,
-    /// Whether it is shown where not everything is asked for.
+    /// Whether the terminal shows it without `--verbose`.
     pub is_main: bool,
 }
 
 impl Section {
-    /// One that stands under a title of its own.
     pub(crate) fn of(head: Vec<&'static str>, rows: Vec<Vec<String>>) -> Self {
         let plain = |row: Vec<String>| row.into_iter().map(StyledCell::from).collect();
         Self::styled(head, rows.into_iter().map(plain).collect())
@@ -48,23 +47,21 @@ impl Section {
         self.rows.iter().map(|row| row.iter().map(|cell| cell.text.clone()).collect()).collect()
     }
 
-    /// The same, with names for machines and for people.
     pub(crate) fn named(self, id: &'static str, title: &'static str) -> Self {
         Self { id, title, ..self }
     }
 
-    /// The same, with what one must know to read it.
     pub(crate) fn noted(self, note: impl Into<String>) -> Self {
         Self { note: note.into(), ..self }
     }
 
-    /// Whether a few words can say it.
+    /// Whether the terminal shows it inline instead of as a table.
     pub(crate) fn is_small(&self) -> bool {
         self.rows.is_empty() || self.is_tally
     }
 }
 
-/// Everything that was counted, but for coverage points and faults, which are told apart.
+/// The tables of all metrics except coverage and faults.
 pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     let mut sections = vec![counts("messages", &totals.losses).named("not delivered", "Lost, by cause")];
     sections.extend(totals.figures.iter().filter_map(|(id, total)| of_figure(id, total)));
@@ -190,7 +187,6 @@ fn cell(cell: &Cell) -> String {
     }
 }
 
-/// How long something lasted.
 fn lasted(from: SimTime, until: SimTime) -> String {
     if from == until { "instantaneous".to_owned() } else { duration(until.0 - from.0) }
 }
@@ -200,7 +196,6 @@ pub(crate) fn span_words(span: &FaultSpan) -> String {
     format!("{}, {} from {}", span.label, lasted(span.from, span.until), span.from)
 }
 
-/// What lasted, for how long, from when.
 pub(crate) fn spans<'s>(
     unit: &'static str,
     spans: impl Iterator<Item = (&'s String, SimTime, SimTime)>,

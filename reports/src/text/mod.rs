@@ -1,4 +1,4 @@
-//! Text in lines of a width.
+//! Text wrapping and tables.
 
 mod table;
 
@@ -6,13 +6,13 @@ pub use table::table;
 
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
-/// `text` in lines of at most `width` columns, each after the first indented by `indent`. A word that fits no line is cut.
-/// Control characters become spaces.
+/// Wraps `text` to `width` columns, for a cursor that is already at `indent`. Overlong words are split, and control
+/// characters become spaces.
 pub fn wrapped(text: &str, width: usize, indent: usize) -> String {
     wrapped_after(indent, text, width, indent)
 }
 
-/// The same where the first line has `used` columns already, which a gap parts from the text.
+/// Like [`wrapped`], if the first line already has `used` columns.
 pub(crate) fn wrapped_after(used: usize, text: &str, width: usize, indent: usize) -> String {
     const GAP: usize = 3;
     let first_indent = " ".repeat(if used > indent { used + GAP } else { used });

@@ -38,10 +38,10 @@ impl Caption {
     }
 }
 
-/// A message, as far as an event tells it.
+/// Identifies a message in a caption.
 #[derive(Clone, Copy, Debug)]
 pub struct Message {
-    /// Whose it is, and its lane.
+    /// The origin and the lane.
     stream: Option<(NodeId, &'static str)>,
     pub(super) number: Option<u64>,
     copy: u32,
@@ -54,7 +54,7 @@ impl Message {
         Self { stream, number, copy }
     }
 
-    /// `control#`, and its origin before that where it is not this node.
+    /// A template such as `control#`, preceded by the origin unless that is `at`.
     pub(super) fn name(&self, at: NodeId) -> String {
         let name = match self.stream {
             None => "a message".to_owned(),

@@ -1,6 +1,4 @@
-//! A run as a picture in text: a column for each node that takes part, time from above, messages as arrows.
-//!
-//! Promise: what is told is what the ledger saw; what is left out is counted.
+//! Selects the nodes and events of a sequence diagram. Omitted events are counted.
 
 use super::caption::Describer;
 use super::layout;
@@ -15,29 +13,28 @@ use groundhog_sim::units::NodeId;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Lines of a page, without what is said below the picture.
+/// The height of a diagram, excluding notes.
 const MOST_LINES: usize = 52;
 
-/// What is planned is told up to so many actions and faults.
+/// Plans with more actions and faults are not listed.
 const MOST_PLANNED: usize = 12;
 
-/// Nodes named at most that have no column.
 const MOST_NAMED: usize = 8;
 
-/// Where what is shown of a run ends.
+/// The end of a timeline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Until {
-    /// With the first broken invariant.
+    /// The first violation.
     #[default]
     Broken,
-    /// With the first time that this invariant is broken.
+    /// The first violation of this invariant.
     Invariant(String),
-    /// With the run.
+    /// The end of the run.
     End,
 }
 
 impl Until {
-    /// Whether it ends with this.
+    /// Whether the timeline ends at this violation.
     pub fn is(&self, violation: &Violation) -> bool {
         match self {
             Self::Broken => true,
@@ -47,7 +44,7 @@ impl Until {
     }
 }
 
-/// Takes a run's events and chooses what is told of them.
+/// Builds a sequence diagram from the events of a run.
 #[derive(Default)]
 pub struct Diagram {
     planned: Vec<String>,
@@ -55,24 +52,24 @@ pub struct Diagram {
     until: Until,
     /// Nodes that were asked for: no other has a column.
     wanted: BTreeSet<NodeId>,
-    /// Nodes that the invariant is about, the one where it broke first.
+    /// The nodes involved in the violation, most relevant first.
     concerned: Vec<NodeId>,
     taken: u64,
     over: bool,
     seen: Vec<Violation>,
-    /// Invariants that broke on the way to the one that the picture is about.
+    /// Other invariants that were violated earlier.
     others: BTreeSet<&'static str>,
 }
 
 impl Diagram {
-    /// Of a run of `plan` that has not begun.
+    /// Creates an empty diagram. If `wanted` is not empty, only those nodes get columns.
     pub fn new(plan: &Plan, until: Until, wanted: BTreeSet<NodeId>, describer: Option<Describer>) -> Self {
         let is_short = plan.actions.len() + plan.faults.len() <= MOST_PLANNED;
         let planned = if is_short { plan.sentences() } else { Vec::new() };
         Self { planned, rows: Rows::new(plan, describer), until, wanted, ..Self::default() }
     }
 
-    /// Takes the next event; one that is not `shown` has no place in the picture.
+    /// Adds the next event. If it is not `shown`, it only updates the state that later rows need.
     pub fn take(&mut self, line: &Line<'_>, shown: bool) {
         if self.over {
             return;
@@ -101,9 +98,9 @@ impl Diagram {
         self.seen.push(violation.clone());
     }
 
-    /// The run is over: what of it fits a page of lines of at most `width` columns.
+    /// Selects the steps that fit one screen of `width` columns.
     pub fn story(mut self, outcome: &Outcome, width: usize) -> Story {
-        // Invariants that spoke when the run was over.
+        // End-of-run checks have no event.
         for violation in &outcome.violations {
             if !self.over && !self.seen.contains(violation) {
                 self.broken(violation);
@@ -144,8 +141,7 @@ impl Diagram {
         (nodes, others)
     }
 
-    /// Which rows fit on a page, the most telling first and of two alike the later one, which is nearer to what went wrong.
-    /// Whoever asks for a whole run gets all of it.
+    /// Selects rows by importance, then by closeness to the violation. [`Until::End`] has no height limit.
     fn chosen(&self, nodes: &[NodeId], width: usize) -> Vec<bool> {
         let has_column = |row: &Row| row.nodes().last().is_none_or(|node| nodes.contains(node));
         let rank = |row: &Row| match row.place {
@@ -170,7 +166,7 @@ impl Diagram {
     }
 }
 
-/// A story as a picture, in lines of at most `width` columns.
+/// Renders a diagram with its legend in `width` columns.
 pub fn picture(story: &Story, width: usize) -> String {
     let legend = "X crash, o boot, * fault, ! error, !!! violated invariant, --> delivery";
     let notes = [&story.notes, legend].map(|note| wrapped(note, width, 0));

@@ -1,7 +1,4 @@
-//! Steps as text: time at the left, a line for each node's life, words beside it, arrows between them.
-//!
-//! Promise: no line is wider than the width that was given, down to [`LEAST_WIDTH`]; every letter is ASCII unless an
-//! invariant's own words are not.
+//! Draws a sequence diagram in ASCII, for any width from [`LEAST_WIDTH`] up.
 
 use super::rows::Row;
 use crate::story::{Mark, Place, Step, Story};
@@ -12,15 +9,14 @@ use std::collections::BTreeSet;
 /// The narrowest width that a picture is laid out for.
 const LEAST_WIDTH: usize = 40;
 
-/// The narrowest column in which words are still read and not spelled, and the widest: beyond, the eye loses which line a word
-/// stands beside.
+/// The range of column widths that is comfortable to read.
 const LEAST_COLUMN: usize = 20;
 const MOST_COLUMN: usize = 44;
 
 /// Columns of the time and of the gap after it.
 const TIME: usize = 13;
 
-/// Lines after which the names of the nodes stand again.
+/// The header is repeated after this many lines.
 const LINES_A_HEADER: usize = 60;
 
 /// How many nodes' columns fit.
@@ -35,7 +31,6 @@ pub fn lines_of(row: &Row, nodes: &[NodeId], width: usize) -> usize {
     sheet.lines
 }
 
-/// A story, the last line ended.
 pub fn text(story: &Story, width: usize) -> String {
     let mut sheet = Sheet::new(&story.nodes, width);
     story.steps.iter().for_each(|step| sheet.step(step));
@@ -55,7 +50,6 @@ struct Sheet<'n> {
 }
 
 impl<'n> Sheet<'n> {
-    /// With the names of the nodes, in lines of at most `width` columns.
     fn new(nodes: &'n [NodeId], width: usize) -> Self {
         let width = width.max(LEAST_WIDTH);
         let column = ((width - TIME) / nodes.len().max(1)).min(MOST_COLUMN);
@@ -64,7 +58,6 @@ impl<'n> Sheet<'n> {
         sheet
     }
 
-    /// A step in its place.
     fn step(&mut self, step: &Step) {
         self.gap(step.passed);
         if self.lines > LINES_A_HEADER {
@@ -72,7 +65,7 @@ impl<'n> Sheet<'n> {
         }
         match step.place {
             Place::Broken(invariant) => {
-                // The event that broke it says when, if it is drawn.
+                // Show the time unless the previous row did.
                 if self.told != Some(step.at) {
                     self.row(step.at, self.lines(&step.down));
                 }
@@ -88,7 +81,7 @@ impl<'n> Sheet<'n> {
         }
     }
 
-    /// Where a node's line stands.
+    /// The column of a node's lifeline.
     fn line_of(&self, node: NodeId) -> Option<usize> {
         let place = self.nodes.iter().position(|with_column| *with_column == node)?;
         Some(TIME + place * self.column)
@@ -116,7 +109,7 @@ impl<'n> Sheet<'n> {
         format!("{:>width$} s ", format!("{}.{:06}", us / 1_000_000, us % 1_000_000), width = TIME - 3)
     }
 
-    /// The lines of all lives but of those that are `down`.
+    /// A row with the lifelines of all running nodes.
     fn lines(&self, down: &BTreeSet<NodeId>) -> Vec<char> {
         let mut letters = vec![' '; self.width];
         for (place, _) in self.nodes.iter().enumerate().filter(|(_, node)| !down.contains(node)) {
@@ -152,7 +145,7 @@ impl<'n> Sheet<'n> {
         let (label, length) = (&step.words, step.words.chars().count());
         let Some(head) = self.line_of(to) else { return };
         let tail = self.line_of(from).filter(|tail| tail.abs_diff(head) >= length + 7);
-        // Without room for the label, or without a column to come from, the arrow stands as words.
+        // Fall back to text if the label does not fit or the sender has no column.
         let Some(tail) = tail else {
             return self.at(step, to, &format!("<- n{} {label}", from.0), Mark::Plain);
         };

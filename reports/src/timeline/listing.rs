@@ -3,14 +3,14 @@
 use crate::text::wrapped;
 use groundhog_sim::outcome::Violation;
 
-/// From this width on time, place and kind stand in columns, and what happened is wrapped beside them.
+/// From this width up, continuation lines are aligned with the description.
 const WIDE: usize = 72;
 
-/// Digits of a digest that are shown, and hexadecimal digits in a row that are a digest and no number.
+/// Runs of at least `LEAST_DIGEST` hex digits are shortened to `DIGITS`.
 const DIGITS: usize = 6;
 const LEAST_DIGEST: usize = 16;
 
-/// What an invariant saw, with each digest cut short.
+/// Shortens the digests in a message.
 pub fn abbreviated(saw: &str) -> String {
     let short = |word: &str| {
         let digits = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
@@ -21,7 +21,7 @@ pub fn abbreviated(saw: &str) -> String {
     saw.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()).map(short).collect()
 }
 
-/// An invariant that was broken, in lines that are seen.
+/// A violation, wrapped and highlighted.
 pub fn violation_lines(violation: &Violation, width: usize, colour: bool) -> String {
     let (on, off) = if colour { ("\x1b[1;31m", "\x1b[0m") } else { ("", "") };
     let said = format!("{}: {}", violation.invariant, abbreviated(&violation.saw));

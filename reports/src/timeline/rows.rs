@@ -1,7 +1,4 @@
-//! A run's events as the rows of a picture.
-//!
-//! Promise: it reads lines of a timeline in their order and runs nothing. What it has no words of its own for stands as the
-//! timeline says it; the disk's work is told as a number with what comes of it.
+//! Converts events to diagram rows. Similar events are merged, and disk operations are only counted.
 
 use super::caption::{Caption, Describer, Message, SequenceNumbers, plain, spaced};
 use super::listing::abbreviated;
@@ -14,36 +11,31 @@ use groundhog_sim::plan::{Fault, FaultKind, Plan};
 use groundhog_sim::units::{FaultId, FrameNumber, Life, NodeId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How far apart two like rows may be to be told as one, in nanoseconds, and how many may stand between them.
+/// Similar rows are merged within this time and within `NEAR` rows.
 const TOGETHER_NS: u64 = 500_000;
 const NEAR: usize = 8;
 
-/// One thing that happened, or several alike.
+/// One event, or several similar ones.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// When: of several events the first.
+    /// The time of the first event.
     pub at: SimTime,
-    /// When the last did.
+    /// The time of the last event.
     until: SimTime,
-    /// How many events it tells.
     pub events: u64,
-    /// Where it stands.
     pub place: Place,
-    /// What is said, with `#` for the numbers of the messages.
+    /// A template in which `#` stands for the sequence numbers.
     text: String,
-    /// The messages' places in their stream.
     numbers: Vec<u64>,
-    /// Whether it is to be looked at.
     pub shown: bool,
 }
 
 impl Row {
-    /// One event of no message.
     pub fn new(at: SimTime, place: Place, text: &str) -> Self {
         Self { at, until: at, events: 1, place, text: text.to_owned(), numbers: Vec::new(), shown: true }
     }
 
-    /// In a few words: `control#0-3,5`.
+    /// The text with its sequence numbers: `control#0-3,5`.
     pub fn words(&self) -> String {
         let mut ranges: Vec<(u64, u64)> = Vec::new();
         for number in &self.numbers {
@@ -60,7 +52,6 @@ impl Row {
         self.text.replacen('#', &format!("#{}", ranges.join(",")), usize::from(!ranges.is_empty()))
     }
 
-    /// As a step of a story.
     pub fn step(&self, down: &BTreeSet<NodeId>, passed: u64) -> Step {
         Step { at: self.at, place: self.place, words: self.words(), down: down.clone(), passed }
     }
@@ -112,28 +103,24 @@ fn fault_label(plan: &Plan, fault: &Fault) -> Option<(NodeId, String)> {
     }
 }
 
-/// Grows event by event.
 #[derive(Default)]
 pub struct Rows {
-    /// In order.
     pub all: Vec<Row>,
-    /// Each with its label.
     faults: BTreeMap<FaultId, (NodeId, String)>,
     numbers: SequenceNumbers,
     describer: Option<Describer>,
     frames: BTreeMap<FrameNumber, Frame>,
-    /// Disk operations of each node that were not told yet.
+    /// Each node's disk operations since they were last reported.
     operations: BTreeMap<NodeId, u64>,
 }
 
 impl Rows {
-    /// Of a run of `plan` that has not begun.
     pub fn new(plan: &Plan, describer: Option<Describer>) -> Self {
         let faults = plan.faults.iter().filter_map(|fault| Some((fault.id, fault_label(plan, fault)?)));
         Self { faults: faults.collect(), describer, ..Self::default() }
     }
 
-    /// Takes the next event. One that is not `shown` has no row to look at, and changes those after it as ever.
+    /// Adds the next event. If it is not `shown`, it only updates the state that later rows need.
     pub fn take(&mut self, line: &Line<'_>, shown: bool) {
         let caption = match (line.event, self.describer) {
             (Event::Engine { .. } | Event::Seen { .. }, Some(describe)) => describe(line, &mut self.numbers),
@@ -145,12 +132,10 @@ impl Rows {
         }
     }
 
-    /// An invariant was broken: at the event that was taken last, or when the run was over.
     pub fn broken(&mut self, violation: &Violation) {
         self.push(violation.at, Place::Broken(violation.invariant), None, abbreviated(&violation.saw), true);
     }
 
-    /// What happens to a node as a whole, to all of them, and to frames.
     fn world(&mut self, line: &Line<'_>, event: &Event<'_>) -> Option<Caption> {
         match *event {
             Event::DiskAnswered { node, injected: false, .. } => {
@@ -187,7 +172,7 @@ impl Rows {
                 let sent = Message::new(line, number, copy);
                 self.frames.insert(frame, Frame { from, to, message: sent, arrived: false });
                 let who = if message.is_none() { "attacker sends " } else { "sends " };
-                // Its signature said so of the first copy.
+                // The signing event already shows the first copy.
                 if copy > 0 {
                     Some(Caption::of_message(from, sent, who, &format!(" to n{}", to.0)))
                 } else {
@@ -247,7 +232,6 @@ impl Rows {
         }
     }
 
-    /// Disk operations that were not told yet, in brackets.
     fn take_disk_operations(&mut self, node: NodeId) -> String {
         match self.operations.remove(&node).unwrap_or(0) {
             0 => String::new(),
@@ -256,10 +240,10 @@ impl Rows {
         }
     }
 
-    /// Rows that say the same of neighbouring messages are one: forty messages of a burst make one line, and not forty.
+    /// Adds a row, or merges it into a similar one, so that a burst takes one line.
     fn push(&mut self, at: SimTime, place: Place, number: Option<u64>, text: String, shown: bool) {
         let near = self.all.iter_mut().rev().take(NEAR);
-        // Nothing is told across a death, a boot, a fault or a broken invariant.
+        // Never merge across a crash, boot, fault or violation.
         let mut near =
             near.take_while(|row| matches!(row.place, Place::At(_, Mark::Plain) | Place::Between(..)));
         let alike = |row: &&mut Row| {

@@ -1,6 +1,4 @@
-//! Outcomes of many seeds as one: sums, first failures, merged latencies.
-//!
-//! Promise: what is kept does not grow with the number of seeds, and does not depend on the order in which they finish.
+//! Aggregates outcomes. The totals have bounded size and do not depend on the order of the seeds.
 
 pub(crate) mod adjusted;
 
@@ -24,12 +22,12 @@ const NOTHING_DELIVERED: &str = "nothing-delivered";
 /// Seeds of which the fingerprint is kept, at most.
 pub(crate) const MOST_FINGERPRINTS: usize = 100;
 
-/// How one invariant was broken over many seeds.
+/// The violations of one invariant over many seeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Broken {
     /// Its id.
     pub invariant: &'static str,
-    /// Violations in all.
+    /// The total number of violations.
     pub violations: u64,
     /// Seeds with at least one.
     pub seeds: u64,
@@ -39,59 +37,59 @@ pub struct Broken {
     pub first: Violation,
 }
 
-/// Runs in which one invariant was the first to break: whatever broke in them afterwards has the same cause.
+/// The runs that share their first violated invariant. Later violations are attributed to the same cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct Cause {
-    /// Seeds of such runs.
+    /// The number of such runs.
     pub seeds: u64,
-    /// Everything that broke in them, the first included.
+    /// All invariants violated in these runs.
     pub broken: BTreeMap<&'static str, Broken>,
 }
 
-/// How runs were cut short by one limit.
+/// The runs that one limit stopped early.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CutTotal {
-    /// The limit, by [`cut_id`].
+    /// The limit's id, such as `polls`.
     pub limit: &'static str,
-    /// Seeds that it cut.
+    /// The number of stopped runs.
     pub seeds: u64,
     /// The lowest of them.
     pub first_seed: u64,
-    /// The limit as that seed met it.
+    /// How that seed was stopped.
     pub first: Cut,
 }
 
-/// How often a tolerated deviation was met.
+/// The occurrences of a tolerated deviation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeviationUse {
     /// Its id.
     pub deviation: &'static str,
-    /// Times in all.
+    /// The total number of occurrences.
     pub times: u64,
-    /// Seeds that met it.
+    /// The number of seeds in which it occurred.
     pub seeds: u64,
     /// The most in one seed.
     #[serde(rename = "most_in_a_seed")]
     pub most: u64,
-    /// The ceiling of one seed; `None` where plans state none.
+    /// The maximum allowed in one seed, if the plans set one.
     #[serde(rename = "ceiling_of_a_seed")]
     pub ceiling: Option<u64>,
 }
 
-/// A figure over many seeds. What it had over simulated time is left out.
+/// A metric aggregated over seeds, without its time series.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct FigureTotal {
-    /// Of a limit the nearest that any seed came to it, of spans the longest of all seeds, of the rest sums.
+    /// The peak for a limit, the longest for spans, and otherwise the sum.
     #[serde(flatten)]
     pub figure: Figure,
-    /// The lowest seed that came so near, or had a span so long.
+    /// The lowest seed with that peak or span.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
 }
 
-/// Many outcomes of one scenario, in the form that machines read.
+/// The aggregated outcomes of one scenario.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct Totals {
@@ -102,12 +100,12 @@ pub struct Totals {
     /// Seeds that passed.
     #[serde(rename = "seeds_passed")]
     pub passed: u64,
-    /// Seeds of which a second run was not the same; none of them passed.
+    /// Seeds that failed the determinism check.
     #[serde(rename = "seeds_differ")]
     pub differ: u64,
-    /// The first 8 bytes of the fingerprints of the lowest seeds, to find where this version and another part.
+    /// The first 8 bytes of the fingerprints of the lowest seeds, for comparing versions.
     pub fingerprints: BTreeMap<u64, String>,
-    /// By how many per cent a latency may rise from another version to this one, by percentile, as the scenario says.
+    /// The permitted latency increase between versions, in percent, by percentile.
     pub may_rise_percent: BTreeMap<String, u64>,
     /// Injected bugs that were on.
     pub bugs: BTreeSet<String>,
@@ -123,23 +121,22 @@ pub struct Totals {
     /// Simulated time, summed.
     #[serde(rename = "simulated_ns")]
     pub covered_ns: u128,
-    /// Messages intended.
+    /// Messages that the workload tried to send.
     pub intended: u64,
     /// Messages dispatched at least once.
     pub dispatched: u64,
-    /// How often something arrived that a protection was asked about, or that was held.
+    /// Arrivals that a protection checked or held.
     pub arrived: u64,
     /// Messages lost for a known cause.
     pub lost: u64,
-    /// Messages intended that were neither dispatched nor lost for a known cause: in a run that was cut short also those that
-    /// were under way.
+    /// Messages neither dispatched nor lost for a known cause, including those in flight when a run was stopped.
     pub unexplained: u64,
-    /// How each invariant was broken, whatever the cause.
+    /// Violations by invariant.
     #[serde(rename = "invariants_broken", serialize_with = "listed")]
     pub broken: BTreeMap<&'static str, Broken>,
-    /// Causes of broken invariants, by the invariant that broke first.
+    /// Failing runs by their first violated invariant.
     pub causes: BTreeMap<&'static str, Cause>,
-    /// Runs cut short, by [`cut_id`].
+    /// Stopped runs by the id of the limit.
     #[serde(rename = "cut", serialize_with = "listed")]
     pub cuts: BTreeMap<&'static str, CutTotal>,
     /// Tolerated deviations met.
@@ -151,12 +148,12 @@ pub struct Totals {
     pub losses: BTreeMap<&'static str, u64>,
     /// Faults that took effect, by kind.
     pub faults: BTreeMap<&'static str, u64>,
-    /// What else was counted.
+    /// All other metrics, by id.
     #[serde(serialize_with = "adjusted::serialize_figures")]
     pub figures: ByName<FigureTotal>,
 }
 
-/// Each of them knows its own name: people need no other.
+/// Serialises a map as a list in JSON, since each value contains its key.
 fn listed<T: Serialize, S: Serializer>(all: &BTreeMap<&str, T>, serializer: S) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
         serializer.collect_seq(all.values())
@@ -177,12 +174,12 @@ pub const fn cut_id(cut: &Cut) -> &'static str {
 }
 
 impl Totals {
-    /// No seed yet of `scenario`.
+    /// Creates empty totals.
     pub fn new(scenario: &str) -> Self {
         Self { scenario: scenario.to_owned(), ..Self::default() }
     }
 
-    /// Those of one run; `differs` says that a second one was not the same.
+    /// The totals of one run. Set `differs` if it failed the determinism check.
     pub fn of_run(plan: &Plan, outcome: &Outcome, differs: bool) -> Self {
         let lost = outcome.losses.values().sum::<u64>() - outcome.losses.get(UNEXPLAINED).unwrap_or(&0);
         let mut faults = BTreeMap::new();
@@ -254,7 +251,7 @@ impl Totals {
         }
     }
 
-    /// How all of these seeds end together; their coverage is judged apart.
+    /// The result of all seeds, ignoring coverage.
     pub fn exit(&self) -> Exit {
         if self.differ > 0 {
             Exit::NotDeterministic

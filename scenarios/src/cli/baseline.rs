@@ -1,6 +1,4 @@
-//! `groundhog baseline`: what scenarios came to when somebody last said that it is right.
-//!
-//! Promise: a baseline changes only with its scenario's figures, and then says why.
+//! `groundhog baseline`: saves results for later comparison. Only changed baselines are rewritten.
 
 use crate::runner::exit::answered;
 use crate::support::Result;
@@ -32,7 +30,6 @@ pub enum What {
     },
 }
 
-/// Writes the baselines that moved.
 pub fn main(What::Update { run, reason, baselines }: &What) -> Result<Exit> {
     let folder = baselines.clone().or_else(|| own_folder(FOLDER));
     let folder = folder.ok_or("specify the baseline folder with --baselines")?;

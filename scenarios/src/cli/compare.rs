@@ -1,4 +1,4 @@
-//! `groundhog compare`: what changed from one version to the next, and where it begins.
+//! `groundhog compare`: reports the differences between two versions.
 
 use crate::runner::campaign::check;
 use crate::runner::exit::{at_once, print_failures};
@@ -26,7 +26,6 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Tells every difference.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let (before, after) = (measured(&arguments.before)?, measured(&arguments.after)?);
     let (comparison, failures) = compare(&before, &after);

@@ -1,4 +1,4 @@
-//! `groundhog corpus`: the regression cases, run, listed, and added to.
+//! `groundhog corpus`: runs, lists and adds regression cases.
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus, RegressionCase};
@@ -55,7 +55,6 @@ pub struct Folders {
     pub corpus: Vec<PathBuf>,
 }
 
-/// Runs, lists or adds.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     match &arguments.what {
         None => run(&arguments.run),
@@ -117,7 +116,6 @@ pub struct Add {
     replace: bool,
 }
 
-/// Adds it.
 fn add(arguments: &Add) -> Result<Exit> {
     let here = corpus::folder_here();
     let nowhere = "specify a folder for regression cases, such as --corpus corpus";
@@ -148,7 +146,7 @@ fn add(arguments: &Add) -> Result<Exit> {
     let item = |label, words: String| labelled(label, &words, 10, text::width());
     let expects = item("expects", format!("{invariant} must {must}, under {SCHEDULE_SEEDS} schedule seeds"));
     let runs = item("runs", runs.to_owned());
-    // In a line of its own, to be pasted.
+    // Commands are not wrapped, so that they can be pasted.
     answered(&format!("added     {}\n{expects}{runs}          {run}\n", path.display()))
 }
 
@@ -161,7 +159,7 @@ fn invariant(plan: &Plan, arguments: &Add) -> Result<String> {
     let nothing =
         "violates no invariant; if the bug is already fixed, specify the invariant with --invariant";
     let what = match (named, &broken[..]) {
-        // What was mended breaks nothing any more, and is worth having all the same.
+        // A plan for a fixed bug no longer fails, but is still a useful regression case.
         (Some(shows), _) if plan.bugs.is_empty() || broken.contains(&shows.as_str()) => return Ok(shows),
         (Some(shows), _) => format!("does not violate {shows}"),
         (None, [only]) => return Ok((*only).to_owned()),

@@ -1,4 +1,4 @@
-//! `groundhog explain`: what one name stands for.
+//! `groundhog explain`: prints every definition of a term.
 
 use crate::runner::exit::answered;
 use crate::runner::incidents::{self, Compared, Incident};
@@ -18,7 +18,6 @@ pub struct Arguments {
     word: Vec<String>,
 }
 
-/// Explains it, in each of its senses.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let (asked, known) = (arguments.word.join(" "), names::everything());
     let find = |asked: &str| -> Vec<&Named> {
@@ -44,12 +43,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     answered(&told.join("\n"))
 }
 
-/// A name as every output has it: some write a hyphen where others have a blank.
+/// Normalises case and hyphens.
 fn plain(name: &str) -> String {
     name.to_lowercase().replace('-', " ")
 }
 
-/// That a word is none that is known here, and who may know it.
 fn not_known(asked: &str, known: &[Named]) -> String {
     let unknown = unknown("term", asked, known.iter().map(|named| named.name));
     let reasons = "for the refusal reasons of a third-party protection, see its source";
@@ -59,7 +57,7 @@ fn not_known(asked: &str, known: &[Named]) -> String {
 fn explained(Named { sense, name, about, more }: &Named) -> String {
     let width = text::width();
     let more = more.iter().map(|(what, which)| {
-        // What is pasted stands on one line.
+        // Commands are not wrapped, so that they can be pasted.
         let which = if *what == "shown by" { which.clone() } else { wrapped(which, width, 18) };
         format!("{what:<17} {which}\n")
     });
@@ -68,7 +66,7 @@ fn explained(Named { sense, name, about, more }: &Named) -> String {
     format!("{name}   {sense}\n\n{}\n{gap}{more}", wrapped(about, width, 0))
 }
 
-/// What was published of an injected bug that was real, beside what two runs show now.
+/// Compares a published incident with its simulation.
 fn happened(incident: &Incident) -> Result<String> {
     let (Incident { source, about, tolerance_percent, .. }, shown) = (incident, incident.command()?);
     let width = text::width();

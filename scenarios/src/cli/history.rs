@@ -1,4 +1,4 @@
-//! `groundhog history`: what nights found over time.
+//! `groundhog history`: queries the nightly history.
 
 use crate::runner::exit::answered;
 use crate::runner::results::history_file::History;
@@ -23,7 +23,6 @@ pub struct Arguments {
 /// Columns of a label, its indent included.
 const LABEL: usize = 20;
 
-/// Answers.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let history = History::read(&arguments.file)?;
     let is_cut = history.ends_truncated;
@@ -115,7 +114,7 @@ fn told(what: &str, Trouble { last, since, without }: &Trouble<'_>, nights: usiz
     lines += &item("first bad commit", &when(since));
     let good = without.map_or_else(|| format!("none in {}", counted(nights as u64, "nightly run")), when);
     lines += &item("last good", &good);
-    // What is pasted stands on one line.
+    // Commands are not wrapped, so that they can be pasted.
     let repeat = seen.repeat.iter().map(|repeat| format!("  {:<1$}{repeat}\n", "repeat", LABEL - 2));
     lines + &repeat.collect::<String>()
 }

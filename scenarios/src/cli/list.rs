@@ -1,4 +1,4 @@
-//! `groundhog list`: everything that has a name.
+//! `groundhog list`: lists scenarios, invariants and other topics.
 
 use crate::runner::exit::answered;
 use crate::support::Result;
@@ -19,7 +19,6 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Lists it.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut kinds = match arguments.kind {
         None => Kind::shown(),
@@ -29,7 +28,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let width = text::width();
     if !arguments.json {
-        // A protection that somebody brought may have no injected bugs, and has no record of behaviours.
+        // A third-party protection may have empty topics.
         kinds.retain(|kind| Some(*kind) == arguments.kind || !names::all(*kind).is_empty());
     }
     answered(&match (arguments.json, arguments.kind) {
@@ -76,7 +75,7 @@ fn lines(kinds: &[Kind], width: usize) -> String {
     kinds.iter().map(of_kind).collect::<Vec<_>>().join("\n")
 }
 
-/// What a reader of a whole list is told once, and what with each name: a coverage point says little without how often it is due.
+/// A topic's introductory note, and the details to show with each entry.
 const fn read_together(kind: Kind) -> (&'static str, &'static [&'static str]) {
     match kind {
         Kind::Bugs => {

@@ -1,6 +1,4 @@
-//! `groundhog merge`: several machines did a night, and this tells of it as one would have.
-//!
-//! Promise: a shard that is missing, or was killed, makes the night incomplete, and never passes for one that found nothing.
+//! `groundhog merge`: combines the shards of a nightly run. A missing or killed shard makes the result incomplete.
 
 use crate::cli::nightly;
 use crate::runner::campaign::monitor::{Limits, Monitor};
@@ -33,7 +31,6 @@ pub struct Arguments {
     limits: Limits,
 }
 
-/// Joins them.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     for folder in &arguments.folders {
         if is_within(folder, &arguments.out) {
@@ -59,7 +56,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             }
         }
     }
-    // So that everything comes in the order in which one machine meets it.
+    // Use the order of an unsharded run.
     shards.sort_by_key(|(saved, _)| saved.share.shards.first().copied());
     let shares: Vec<_> = shards.iter().map(|(saved, folder)| (&saved.share, *folder)).collect();
     let share = Share::join(&shares)?;

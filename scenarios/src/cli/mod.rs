@@ -1,4 +1,4 @@
-//! What the command line can say.
+//! The top layer: argument parsing, and one module per subcommand.
 
 mod baseline;
 mod bench;
@@ -42,7 +42,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::LazyLock;
 
-/// What it is, for somebody who called it with nothing.
+/// Printed if there are no arguments.
 const INTRODUCTION: &str = "\
 Groundhog tests replay protection. It runs many simulated nodes through crashes,
 failing disks, wrong clocks and hostile networks, and checks at every step that
@@ -135,12 +135,11 @@ enum Command {
 
 /// Parses the arguments of this process. Exits if they are invalid or ask for help.
 fn parse_arguments() -> clap::ArgMatches {
-    // A negative number is a wrong value, and no option that nobody knows.
+    // Report a negative number as an invalid value, not as an unknown option.
     let cli = Cli::command().mut_subcommands(|command| command.allow_negative_numbers(true));
     command_line::parse(cli.term_width(text::width().min(100)), time)
 }
 
-/// Does what the command line says.
 pub fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
         text::err(format_args!("error: internal error in groundhog, please report it: {panic}\n"));
@@ -202,7 +201,6 @@ pub fn main() -> ExitCode {
     exit.code().into()
 }
 
-/// Prints what a shell reads at its start.
 fn completions(shell: Shell) -> Result<Exit> {
     let mut script = Vec::new();
     let all = Cli::command();
@@ -213,7 +211,6 @@ fn completions(shell: Shell) -> Result<Exit> {
     answered(&String::from_utf8(script)?)
 }
 
-/// Writes a page for each command.
 fn manual(folder: &Path) -> Result<Exit> {
     let written = std::fs::create_dir_all(folder);
     written.and_then(|()| clap_mangen::generate_to(Cli::command(), folder)).map_err(unusable(folder))?;

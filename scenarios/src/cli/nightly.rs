@@ -1,8 +1,7 @@
-//! `groundhog nightly`: everything that is worth trying before anybody gets up.
+//! `groundhog nightly`: runs regression cases, the self-test, random settings and new seeds.
 //!
-//! Promise: it stops in time, ends with the worst exit code of all of its parts, and says what it had no time for. When the time is over runs
-//! stop, whichever part they are of; what there was no time for is told as that, and neither as passed nor as failed. Which seeds it
-//! takes is known before it begins.
+//! The seed list is fixed in advance. Every phase stops at the deadline, and required work that is left over is
+//! reported as incomplete. The worst phase determines the exit code.
 
 use crate::cli::corpus::Folders;
 use crate::cli::random_settings::NightlyPhase;
@@ -97,7 +96,7 @@ pub fn repeat(target: &Target, seed: u64, bugs: &[Bug]) -> String {
         + &given(&["max-memory", "watchdog"])
 }
 
-/// Says no where a night cannot find an injected bug, for none of its scenarios has the protection that has it.
+/// Rejects an injected bug that none of the scenarios can have.
 fn can_find(bugs: &[Bug], targets: &[Target]) -> Result<()> {
     let has = |bug: &Bug| targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug));
     let Some(bug) = bugs.iter().find(|bug| !has(bug)) else { return Ok(()) };
@@ -105,7 +104,6 @@ fn can_find(bugs: &[Bug], targets: &[Target]) -> Result<()> {
     Err(format!("--bug {id}: no selected scenario uses the protection with this bug; try {scenario}").into())
 }
 
-/// Runs it.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let now_s = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
     if let Some(file) = &arguments.write_list {
@@ -136,7 +134,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     corpus.cases.retain(|case| has(&case.plan.scenario));
     corpus.cases = shard.part(&corpus.cases);
     let mut injected = protection::bugs();
-    // The self-test says so where no scenario detects one.
+    // Keep bugs without a scenario, so that the self-test reports them.
     injected.retain(|bug| scenario_of(*bug).ok().is_none_or(has));
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat = |target: usize, seed: u64| repeat(&targets[target], seed, &bugs);
@@ -194,7 +192,7 @@ fn resumes(arguments: &Arguments, requested: &Share, saved: &Share) -> bool {
     false
 }
 
-/// Which seeds it takes: as a list says, or else as the day, the scenarios of this commit and the history have it.
+/// Reads the seed list from `--list`, or derives it from the date and the history.
 fn listed(arguments: &Arguments, now_s: u64) -> Result<Night> {
     if let Some(file) = &arguments.list {
         let list = read_text(file).map_err(unusable(file))?;
@@ -203,7 +201,7 @@ fn listed(arguments: &Arguments, now_s: u64) -> Result<Night> {
     let shares = night::shares(&arguments.scenarios)?;
     let nights =
         arguments.history.as_deref().map(History::read).transpose()?.unwrap_or_default().into_nights();
-    // The first seed of a day is the same on every machine, and is told, so that a night can be repeated.
+    // Every machine derives the same first seed from the date.
     let day = night::first_seed_of_day(now_s);
     let today =
         nights.iter().map(|night| night.next_seed).filter(|next| (day..day + SEEDS_A_DAY).contains(next));
@@ -235,16 +233,16 @@ fn whole(arguments: &Arguments, night: &Night) -> String {
     let from = night.first_seed.to_string();
     let scenarios = arguments.scenarios.iter().map(String::as_str);
     let whole = command(["nightly"].into_iter().chain(scenarios).chain([option, &value, "--from", &from]));
-    // Without any night before it the history has no say.
+    // An empty history does not affect the weights.
     let is_weighed = night::shares(&arguments.scenarios).is_ok_and(|shares| shares != night.shares);
     let options: &[&str] = if is_weighed { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
     whole + &given(options) + &given(&["random-runs"])
 }
 
-/// One fresh seed in so many is run again in another process.
+/// One seed in this many is checked for determinism.
 const CHECKED_EVERY: u64 = 20;
 
-/// Fresh seeds stop when so much of the time is left, in thousandths: for the last runs, and for what is written.
+/// The share of the time limit reserved for finishing runs and writing reports.
 const LEFT_PER_MILLE: u32 = 30;
 
 /// Seeds in which each injected bug must be detected. The rarest shows in about one seed of 100, and each nightly run uses new
@@ -254,7 +252,7 @@ const SELF_TEST_SEEDS: u64 = 2_000;
 /// The most of the time that the self-test may take, in thousandths.
 const SELF_TEST_PER_MILLE: u32 = 400;
 
-/// How long fresh seeds go on at most before somebody looks whether they broke an invariant.
+/// The maximum time between shrinking passes.
 const LOOK_AFTER: Duration = Duration::from_secs(20);
 
 /// By default, random settings take the first fifth of each round and fresh seeds the rest, so that an interrupted run has both.
@@ -266,13 +264,10 @@ const LEAST_STRETCH: Duration = Duration::from_secs(1);
 /// What the self-test is called among the parts of a night.
 const DETECTED: &str = "injected bugs detected";
 
-/// Whoever does one shard of a night.
+/// Runs one shard.
 struct Worker<'a> {
-    /// What was asked.
     arguments: &'a Arguments,
-    /// What there is to do.
     night: Night,
-    /// What came of it so far.
     results: &'a Results<'a>,
     /// Limits of time and memory, and requests to end.
     monitor: &'a Monitor,
@@ -296,7 +291,7 @@ impl Worker<'_> {
         self.until(self.part(1_000), &manner.stop, write);
     }
 
-    /// When so many thousandths of the time are over.
+    /// The instant at which this share of the time limit has passed.
     fn part(&self, per_mille: u32) -> Instant {
         let time = if self.night.seeds.is_some() { YEAR } else { self.arguments.time };
         self.results.began + time * per_mille / 1_000
@@ -307,7 +302,7 @@ impl Worker<'_> {
         self.monitor.until(time, stop, &|| self.results.give_up(self.monitor), work)
     }
 
-    /// Each injected bug from one start, on tonight's seeds, without shrinking: the self-test that a night has time for.
+    /// Searches once for each injected bug, without shrinking.
     fn self_test(&self, bugs: &[Bug], jobs: usize) {
         if bugs.is_empty() || self.results.has_part(DETECTED) {
             return;
@@ -378,7 +373,7 @@ impl Worker<'_> {
         }
     }
 
-    /// Fresh seeds of every scenario until the time is nearly over; what fails is cut down between two stretches of them.
+    /// Runs new seeds until shortly before the deadline, pausing to shrink failures.
     fn fresh_seeds(&self, jobs: usize) {
         let progress = Progress::new(None, "runs");
         let (results, end) = (self.results, self.part(1_000 - LEFT_PER_MILLE));
@@ -390,7 +385,7 @@ impl Worker<'_> {
             manner: Manner::default(),
             check_every: Some(CHECKED_EVERY),
         };
-        // A night that goes on has some of them.
+        // A resumed run skips completed seeds.
         let is_pending = |(seed, target): &(u64, usize)| results.tally().lanes[*target].is_pending(*seed);
         let mut runs = self.night.runs(self.arguments.shard).filter(is_pending).peekable();
         let shrink = || {
@@ -411,8 +406,8 @@ impl Worker<'_> {
                 self.random_runs_until(now + round / 5, jobs);
             }
             let left = end.saturating_duration_since(Instant::now());
-            // Most of a short night is left for what its first seeds break. Where the seeds are counted all of them come first, so that
-            // what is cut down does not depend on how fast they were.
+            // Leave time to shrink early failures. With `--seeds`, run all seeds first, so that the choice of what to
+            // shrink does not depend on speed.
             let is_counted = self.night.seeds.is_some();
             let time = if is_counted { left } else { (left / 4).clamp(LEAST_STRETCH.min(left), LOOK_AFTER) };
             let look = Instant::now() + time;

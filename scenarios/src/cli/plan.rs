@@ -18,7 +18,6 @@ pub struct Arguments {
     drawing: Drawing,
 }
 
-/// Prints it.
 pub fn main(Arguments { scenario, seed, drawing }: &Arguments) -> Result<Exit> {
     let target = drawing.target(scenario, seed.unwrap_or(0))?;
     if let Err(why) = target.draws("--seed", seed.is_some()) {

@@ -1,4 +1,4 @@
-//! `groundhog run`: plans are drawn, run and judged; what came of them is printed, and written where it is asked for.
+//! `groundhog run`: generates and runs plans, and reports the results.
 
 use crate::cli::corpus::Folders;
 use crate::runner::campaign::Campaign;
@@ -79,7 +79,7 @@ pub struct Arguments {
     pub plant: Option<Plant>,
 }
 
-/// Options that change what comes of a seed.
+/// The options that a repeat command must include.
 const OF_A_SEED: &str = "set bug swarm invariants check no-shrink max-polls max-memory watchdog plant";
 
 impl Arguments {
@@ -138,14 +138,12 @@ fn is_small(target: &Target) -> bool {
     matches!(&target.source, Source::Plan(plan) if plan.shows.is_some())
 }
 
-/// Runs it.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let targets = arguments.targets()?;
     let seeds = arguments.series();
-    // What lies there from an earlier run is not taken for this one, however this one ends.
+    // Archive old results first, so that they cannot be mistaken for this run's.
     let out = arguments.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
     targets.iter().try_for_each(|target| arguments.drawing.check(target, seeds.first))?;
-    // Whoever runs everything runs the regression cases first.
     let corpus = (arguments.target == "all").then(|| corpus::all(&arguments.folders.corpus)).transpose()?;
     let corpus = corpus.filter(|corpus| !corpus.is_empty());
     let monitor = Monitor::listen(arguments.limits)?;
@@ -176,7 +174,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let (end, stop) = (results.began + arguments.for_time.unwrap_or(YEAR), &campaign.manner.stop);
     let runs = || {
         if let Some(corpus) = &corpus {
-            // They are judged as they stand, whatever else is asked for.
+            // Regression cases ignore the other options.
             let manner = Manner::stopped_by(stop);
             results.add_corpus(corpus::examine_all(corpus, campaign.jobs, &manner, || {}));
         }
@@ -191,14 +189,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let reason = monitor.during(&give_up, || monitor.until(end, stop, &give_up, runs));
     results.runs_are_done();
     let met = results.check_requirements(&arguments.require);
-    // A plan that was cut down already is not again.
+    // Do not shrink a minimal case again.
     let is_whole = arguments.plant.is_none() && !campaign.targets.iter().any(is_small);
     if reason.is_none() && is_whole && !arguments.no_shrink {
-        // The shrinker has a watch of its own: interrupted, it hands over what it has.
+        // The shrinker handles interrupts itself.
         let budget = Budget { max_polls, ..arguments.jobs.budget() };
         results.cut_down(None, &budget, &give_up);
     }
-    // What failed is told even when the time for runs is over.
+    // Failures are reported even after the time limit.
     let manner = Manner { stop: Arc::clone(&monitor.stop), ..campaign.manner.clone() };
     monitor.during(&give_up, || results.write_failing(&manner, &monitor));
     let exit = results.finish(reason.as_ref());
@@ -227,7 +225,7 @@ pub fn failures_of_one(plan: &Plan, outcome: &Outcome, repeat: &str) -> Vec<Fail
     failures
 }
 
-/// Where each injected bug of a campaign that held is detected, a command each; nothing without injected bugs.
+/// Suggests a command that detects each injected bug, for a campaign that passed despite them.
 fn hints(campaign: &Campaign) -> String {
     let hint = |bug: &Bug| {
         let scenario = match scenario_of(*bug) {

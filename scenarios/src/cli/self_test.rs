@@ -1,5 +1,4 @@
-//! `groundhog self-test`: is every injected bug detected, how soon, by the invariant that is named for it, in how
-//! small a case?
+//! `groundhog self-test`: checks that each injected bug is detected.
 
 use crate::runner::campaign::monitor::watched;
 use crate::runner::campaign::{pool, signals};
@@ -57,10 +56,9 @@ pub struct Arguments {
     json: bool,
 }
 
-/// How long runs and shrinkers have to stop themselves once they are told to.
+/// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(20);
 
-/// Examines them.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { seeds, from, swarm, json, .. } = *arguments;
     let every = protection::bugs();
@@ -109,9 +107,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     Ok(print_failures(&failures, json))
 }
 
-/// Examines injected bugs on several cores and tells of each in their order. Fewer cases come back when it was interrupted.
+/// Tests bugs in parallel and passes each result to `tell` in order. Returns fewer cases if interrupted.
 pub fn examine_all(bugs: &[Bug], terms: &Terms<'_>, tell: impl Fn(&Case) + Sync) -> Result<Vec<Case>> {
-    // Nobody waits for all the others to hear that one has no scenario.
+    // Fail early if a bug has no scenario.
     bugs.iter().try_for_each(|bug| scenario_of(*bug).map(drop))?;
     let progress = Progress::new(Some(bugs.len() as u64), "injected bugs");
     let (mut cases, mut failed) = (Vec::new(), Ok(()));
@@ -136,7 +134,6 @@ pub fn examine_all(bugs: &[Bug], terms: &Terms<'_>, tell: impl Fn(&Case) + Sync)
     failed.map(|()| cases)
 }
 
-/// One case, for a person.
 fn told(case: &Case, width: usize) -> String {
     let word = match (case.is_detected(), case.is_well(), case.also().is_empty()) {
         (true, true, _) => "detected",

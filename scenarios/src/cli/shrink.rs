@@ -1,4 +1,4 @@
-//! `groundhog shrink`: the smallest plan that still breaks the same invariant.
+//! `groundhog shrink`: reduces a failing plan to a minimal case.
 
 use crate::runner::campaign::signals;
 use crate::runner::exit::{Unwritten, print_failures};
@@ -18,7 +18,6 @@ use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// What the numbers mean that it ends with.
 const EXITS: &str = "Exit codes:\n  1  the plan was shrunk, or is already minimal\n  2  invalid arguments or plan, \
          or the plan violates no invariant\n  3  a run was stopped by a limit\n  4  the original or the \
          shrunk plan is not deterministic";
@@ -49,12 +48,11 @@ pub struct Arguments {
 /// Sentences of a plan that are printed at most: a plan that could not be cut down has hundreds.
 const MOST_SENTENCES: usize = 40;
 
-/// Shrinks it.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { plan: path, json, polls: Polls { max_polls }, .. } = arguments;
     let plan = target::plan(path)?;
     let file = file(arguments)?;
-    // Whoever waits a minute for a plan wants to keep it.
+    // Check the output path before spending time on shrinking.
     let folder = folder_of(&file);
     let held = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
     held.map_err(|why| format!("cannot write {}: {why}", file.display()))?;
@@ -98,7 +96,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     Ok(print_failures(&failures, *json))
 }
 
-/// Where the smaller plan goes: neither it nor its picture takes the place of another file.
+/// Chooses an output path that overwrites neither a plan nor a timeline.
 fn file(arguments: &Arguments) -> Result<PathBuf> {
     let is_free = |file: &Path| !file.exists() && !file.with_extension("txt").exists();
     let Some(file) = &arguments.out else {

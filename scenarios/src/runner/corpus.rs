@@ -1,8 +1,7 @@
-//! The corpus: plans that once failed, in the command itself and in folders that are named.
+//! The regression corpus: plans that once failed.
 //!
-//! Promise: a plan with injected bugs must still break the invariant that it shows; without them, and where there are none,
-//! that invariant must hold. It alone counts: a plan that was cut down to what breaks one invariant may end before others
-//! could hold.
+//! A case must violate its invariant with its injected bugs, and satisfy it without them. Other invariants are ignored,
+//! because a shrunk plan may end too early for them.
 
 use crate::compat::side_files::parse_plan;
 use crate::runner::campaign::pool;
@@ -46,9 +45,7 @@ impl Corpus {
 /// One regression case.
 #[derive(Clone, Debug)]
 pub struct RegressionCase {
-    /// Its name.
     pub name: String,
-    /// The plan.
     pub plan: Plan,
     /// The invariant that it shows.
     pub shows: String,
@@ -135,18 +132,14 @@ pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<Path
     Ok(path)
 }
 
-/// What came of the regression cases.
+/// The results of the regression cases.
 #[derive(Debug, Default)]
 pub struct Account {
-    /// How many there are.
     of: u64,
-    /// Those that are not as they must be.
     failed: u64,
     /// Those that were not examined, because the command was told to stop.
     pub left: u64,
-    /// Runs that it took.
     pub runs: u64,
-    /// Everything that is wrong.
     pub failures: Vec<Failure>,
 }
 
@@ -176,7 +169,7 @@ pub fn examine_all(corpus: &Corpus, jobs: usize, manner: &Manner, progress: impl
     account
 }
 
-/// How many runs it took, and what is wrong; `None` when it was told to stop.
+/// Returns the number of runs and any failure, or `None` if stopped.
 fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failure>)> {
     let RegressionCase { name, plan, shows, folder, .. } = case;
     let folder = folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
@@ -223,7 +216,6 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
 }
 
 impl Account {
-    /// How they stand.
     pub fn part(&self) -> Part {
         let left = if self.left > 0 { Exit::Incomplete } else { Exit::Passed };
         let (passed, verdict) = (self.of - self.failed - self.left, exit(&self.failures).max(left));

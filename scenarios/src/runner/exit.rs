@@ -1,4 +1,4 @@
-//! How a command ends: what kept it from passing, last on the screen, files that could not be written, and requests to end.
+//! Ends a command: prints failures, handles interrupts and reports write errors.
 
 use crate::runner::campaign::monitor::watched;
 use crate::runner::campaign::signals;
@@ -11,14 +11,12 @@ use std::fmt::Display;
 use std::path::Path;
 use std::time::Duration;
 
-/// Files named one by one at most that could not be written.
+/// The maximum number of write errors to list.
 const MOST: usize = 3;
 
-/// Prints the block that every failing path ends with, where a machine reads the output on the standard error. Returns how
-/// the command ends because of it.
+/// Prints the failure block, to standard error if the output is JSON, and returns the exit status.
 pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
     let block = block(failures, text::width(), text::colour());
-    // Where the output is lost the block is all the more wanted.
     if json || text::is_lost() {
         text::err(block);
     } else if !block.is_empty() {
@@ -38,26 +36,21 @@ pub fn with_verdict(kind: &str, mut body: Value, failures: &[Failure]) -> Value 
     body
 }
 
-/// Prints what was asked for, where nothing can have failed.
+/// Prints `answer` and succeeds.
 pub fn answered(answer: &str) -> Result<Exit> {
     text::out(answer);
     Ok(Exit::Passed)
 }
 
-/// That somebody ended the command.
 pub fn interrupted(saw: impl Into<String>) -> Failure {
     Failure::new(Exit::Incomplete, "interrupted", saw).repeat(this_call())
 }
 
-/// Does `work` that has nothing to tell before it is done, and ends the process at once when it is asked to end meanwhile;
-/// `repeat` is the command that does the same again.
-///
-/// # Errors
-/// When the system gives no thread or no signal handler.
+/// Runs `work` that has no partial results. An interrupt prints `repeat` and exits immediately.
 pub fn at_once<T>(repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
     signals::listen()?;
     let give_up = || {
-        // Whoever writes meanwhile writes nothing after the block.
+        // Keep other threads from printing after the failure block.
         std::mem::forget(std::io::stdout().lock());
         print_failures(&[interrupted("before completion").repeat(repeat)], !given(&["json"]).is_empty())
     };
@@ -70,10 +63,7 @@ pub fn is_within(folder: &Path, out: &Path) -> bool {
     whole(folder).zip(whole(out)).is_some_and(|(folder, out)| folder.starts_with(out))
 }
 
-/// Takes a folder for what this command writes: what an earlier one left there is moved apart, but for `kept`.
-///
-/// # Errors
-/// When it cannot be written.
+/// Locks an output folder and archives its contents, unless it contains the file `kept`.
 pub fn taken(folder: &Path, kept: Option<&str>) -> Result<RunFolder> {
     RunFolder::begin(folder, &now(), kept).map_err(|error| format!("--out: {error}").into())
 }
@@ -83,18 +73,17 @@ pub fn now() -> String {
     jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%SZ").to_string()
 }
 
-/// What was asked for and could not be written, and why. A full disk takes away files, never a verdict: only a command that
-/// holds ends as one whose files are wrong.
+/// Collects write errors. They fail a passing command, but never replace another verdict.
 #[derive(Debug, Default)]
 pub struct Unwritten(Vec<String>);
 
 impl Unwritten {
-    /// What a write gave, if it went well.
+    /// Returns the value or records the error.
     pub fn take<T>(&mut self, written: Result<T, impl Display>) -> Option<T> {
         written.map_err(|error| self.0.push(error.to_string())).ok()
     }
 
-    /// Says on the standard error what is missing, and puts it among `failures` where there is none.
+    /// Prints the errors, then calls [`Self::amend`].
     pub fn tell(&self, failures: &mut Vec<Failure>) {
         for why in self.0.iter().take(MOST) {
             text::err(format_args!("error: not written: {why}\n"));

@@ -1,5 +1,4 @@
-//! Injected bugs that were real, with what was published of each incident: the simulation must show the same figures with the bug,
-//! and those of the repair without it.
+//! Published incidents. The simulation must reproduce their measurements with and without the injected bug.
 
 use crate::support::Result;
 use crate::support::invocation::command;
@@ -69,7 +68,6 @@ impl Compared {
     }
 }
 
-/// All of them.
 pub fn all() -> &'static [Incident] {
     static INCIDENTS: LazyLock<BTreeMap<String, Vec<Incident>>> =
         LazyLock::new(|| toml::from_str(include_str!("incidents.toml")).expect("a test reads it"));

@@ -1,7 +1,4 @@
-//! Which runs a night has, and which of them one machine of several makes.
-//!
-//! Promise: the list is fixed before the night begins, and begins with a seed of every scenario; N shards have between them what one
-//! whole night has.
+//! The seed list of a nightly run and its division into shards. The list starts with one seed of every scenario.
 
 use crate::runner::campaign::series;
 use crate::support::catalogue::{CATALOGUE, plans};
@@ -10,19 +7,19 @@ use crate::support::target::{self, Target, unknown};
 use groundhog_reports::history;
 use serde::{Deserialize, Serialize};
 
-/// What follows from it is the same on every machine.
+/// Determines the runs, identically on every machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Night {
     /// The first seed, which every scenario takes.
     pub first_seed: u64,
-    /// How many seeds there are; without end where only the time counts.
+    /// The number of seeds, or `None` if only time limits them.
     pub seeds: Option<u64>,
     /// Each scenario, and how many of a thousand seeds it takes.
     pub shares: Vec<(String, u64)>,
     /// Injected bugs that are on in all of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bugs: Vec<String>,
-    /// The commit that is tried, where that is known.
+    /// The commit under test, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
 }
@@ -36,20 +33,19 @@ pub const fn first_seed_of_day(time_s: u64) -> u64 {
     (time_s / SECONDS_A_DAY).saturating_mul(SEEDS_A_DAY)
 }
 
-/// How many nights back something counts that a scenario found, or cost.
+/// The number of recent runs that affect the weights.
 const RECENT: usize = 7;
 
-/// How much more a scenario is worth that recently found something.
+/// The weight of a scenario that failed recently.
 const WORTH: u64 = 4;
 
 /// The least that a scenario takes of a thousand seeds.
 const LEAST: u64 = 10;
 
-/// How many of a thousand seeds each scenario takes, as its share says, and as recent nights advise: most have the same number of
-/// events in all, those that found something several times that, and none has nothing.
+/// Adjusts the shares so that scenarios get similar numbers of events, and recently failing ones get more.
 pub fn weighed(mut shares: Vec<(String, u64)>, nights: &[history::Night]) -> Vec<(String, u64)> {
     let recent = &nights[nights.len().saturating_sub(RECENT)..];
-    // Seeds that so many events give, for each scenario that is known.
+    // Weighted seeds per million events.
     let worth = |name: &str| {
         let all = || recent.iter().filter_map(|night| night.scenarios.get(name));
         let (seeds, events) =
@@ -66,10 +62,7 @@ pub fn weighed(mut shares: Vec<(String, u64)>, nights: &[history::Night]) -> Vec
     shares
 }
 
-/// Each of these scenarios, or of all where none is named, and how many of a thousand seeds it takes where no history has a say.
-///
-/// # Errors
-/// When no scenario is called so.
+/// The default seeds per thousand of the named scenarios, or of all.
 pub fn shares(names: &[String]) -> Result<Vec<(String, u64)>, String> {
     let mut all = target::find("all", &[])?;
     let known = || CATALOGUE.iter().map(|entry| entry.name);
@@ -105,17 +98,15 @@ impl Night {
     }
 }
 
-/// Whoever does every N-th of everything that a night has to do.
+/// Selects every N-th item of a nightly run's work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
-    /// Which it is, from 1 on.
+    /// The shard number, from 1.
     pub number: u32,
-    /// How many there are.
     pub of: u32,
 }
 
 impl Shard {
-    /// Whether what stands at this place of a list is its business.
     pub const fn has(self, place: usize) -> bool {
         place % self.of as usize == self.number as usize - 1
     }

@@ -19,7 +19,6 @@ pub struct Jobs {
 }
 
 impl Jobs {
-    /// How many.
     pub fn threads(self) -> usize {
         self.jobs.map_or_else(crate::runner::campaign::cores, usize::from)
     }
@@ -71,8 +70,7 @@ impl Drawing {
         self.profile.as_deref().map(profile::setting).into_iter().chain(self.set.iter().cloned()).collect()
     }
 
-    /// What `name` stands for, with the settings on top. Of several scenarios only those are run whose protection has the injected
-    /// bugs that are asked for.
+    /// Resolves `name` and applies the settings. Keeps only scenarios whose protection has the requested bugs.
     pub fn targets(&self, name: &str) -> Result<Vec<Target>> {
         let mut targets = target::swarmed(target::find(name, &self.settings())?, self.swarm)?;
         let strange = |target: &Target| {
@@ -93,8 +91,8 @@ impl Drawing {
         self.check(&target, seed).map(|()| target)
     }
 
-    /// Refuses a target whose plan of this seed cannot be run, with the one setting without which it can, or everything that was
-    /// asked for. Only a scenario of the catalogue as it stands that gives such a plan is a defect, and not the user's.
+    /// Rejects an invalid plan, naming the responsible setting if there is one. For an unmodified catalogue scenario,
+    /// the run reports an internal error instead.
     pub fn check(&self, target: &Target, seed: u64) -> Result<()> {
         let Err(why) = target.plan(seed, &self.bug).check() else { return Ok(()) };
         if target.pristine && !target.swarm {

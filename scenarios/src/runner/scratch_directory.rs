@@ -1,4 +1,4 @@
-//! Where the bench writes: a fresh directory inside the one that was given, gone afterwards.
+//! Temporary directories for disk measurements.
 
 use crate::runner::campaign::pool;
 use crate::support::print::text;

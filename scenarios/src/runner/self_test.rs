@@ -1,9 +1,7 @@
-//! The testbed examines itself: is an injected bug detected, how soon, by the invariant that is named for it, and in
-//! how small a case?
+//! Tests whether one injected bug is detected.
 //!
-//! Promise: an injected bug counts as detected only by the outcome invariant named for it, and by the mechanism
-//! invariant where one is named, from every start; and only if the same seeds hold without the injected bug. Signatures
-//! are replaced by a keyed hash, which changes no verdict.
+//! Every search must violate the bug's outcome invariant, and its mechanism invariant if it has one. The same seeds
+//! must pass without the bug.
 
 use crate::runner::campaign::monitor::GiveUp;
 use crate::runner::shrinking::{self, Budget};
@@ -22,10 +20,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-/// How one injected bug fared before one invariant that is named for it.
+/// The detections of a bug by one invariant.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Trial {
-    /// The invariant.
     pub invariant: &'static str,
     /// For each start: seeds until the invariant broke, the breaking one included; `null` when it never did.
     pub seeds: Vec<Option<u64>>,
@@ -43,7 +40,6 @@ impl Trial {
 pub struct Shrunk {
     /// The seed that was shrunk.
     pub seed: u64,
-    /// What is left.
     #[serde(flatten)]
     pub size: Size,
     /// Whether nothing more can be left out.
@@ -52,16 +48,14 @@ pub struct Shrunk {
     pub words: String,
 }
 
-/// How one injected bug fared.
+/// The self-test result of one bug.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Case {
     /// The injected bug's id.
     pub bug: &'static str,
     /// The scenario that was chosen for it.
     pub scenario: &'static str,
-    /// Before the outcome invariant named for it.
     pub outcome: Trial,
-    /// Before the mechanism invariant, where one is named.
     pub mechanism: Option<Trial>,
     /// Every invariant that its first failing seeds break, the named ones included.
     pub broken: BTreeSet<&'static str>,
@@ -76,22 +70,20 @@ pub struct Case {
 }
 
 impl Case {
-    /// Before the invariants named for it.
     pub fn trials(&self) -> impl Iterator<Item = &Trial> {
         std::iter::once(&self.outcome).chain(&self.mechanism)
     }
 
-    /// The same, to be written to.
     pub fn trials_mut(&mut self) -> impl Iterator<Item = &mut Trial> {
         std::iter::once(&mut self.outcome).chain(&mut self.mechanism)
     }
 
-    /// Whether it is detected by every invariant named for it, its seeds left out of account that do not hold without it.
+    /// Whether every expected invariant detected the bug.
     pub fn is_detected(&self) -> bool {
         self.trials().all(Trial::detects)
     }
 
-    /// Whether all is as it must be.
+    /// Whether the self-test of this bug passed.
     pub fn is_well(&self) -> bool {
         self.is_detected() && self.broken_without.is_none() && self.not_shrunk.is_none()
     }
@@ -103,7 +95,7 @@ impl Case {
     }
 }
 
-/// Seeds between two starts: none is tried from two of them.
+/// The distance between the first seeds of two searches.
 pub const APART: u64 = 1_000_000;
 
 /// How injected bugs are examined.
@@ -112,7 +104,7 @@ pub struct Terms<'a> {
     pub seeds: u64,
     /// The first seed of the first start; the others begin [`APART`] further on each.
     pub from: u64,
-    /// Starts.
+    /// The number of searches.
     pub starts: u64,
     /// Whether the first failing plan of each is cut down.
     pub shrinks: bool,

@@ -1,8 +1,7 @@
-//! Shrinking on this machine: its cores, its clock, its interrupts, and the files that come of it.
+//! Runs the shrinker in parallel and writes its results.
 //!
-//! Promise: the shrinker stops at its deadline and at Ctrl-C with the smallest plan that it has; a candidate that cannot be
-//! stopped ends the command, after whoever waits has said what is known. Which candidate wins does not
-//! depend on the number of cores.
+//! At the deadline or on Ctrl-C, it returns the smallest plan so far. The choice among candidates does not depend on
+//! the number of cores.
 
 use crate::runner::campaign::monitor::{GiveUp, watched};
 use crate::runner::campaign::{check, pool, signals};
@@ -38,7 +37,7 @@ pub fn time_limit() -> Duration {
     TIME_OVERRIDE.get().copied().unwrap_or(DEFAULT_TIME)
 }
 
-/// How long a candidate that was told to stop, and the runs that a shrinker ends with, may take.
+/// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(300);
 
 /// How wide a text file is.
@@ -53,27 +52,23 @@ pub struct Budget {
     pub jobs: usize,
     /// Polls that one run may use.
     pub max_polls: u64,
-    /// Whether a terminal is shown where the shrinker stands; not where several shrink at the same time.
+    /// Whether to show a progress bar.
     pub shown: bool,
 }
 
-/// A plan that was cut down here.
+/// A shrunk plan.
 #[derive(Clone, Debug)]
 pub struct Small {
-    /// What came out.
     pub shrunk: Shrunk,
     /// The seed that the original was drawn with.
     seed: u64,
     /// Real time that it took.
     pub took: Duration,
-    /// What the simulator said when it failed at a candidate, which it should not.
+    /// An internal error in a candidate run. It does not end the search.
     defect: Option<String>,
 }
 
-/// Cuts `plan` down for as long as `invariant` is broken. `fingerprint` is that of the run that was seen to break it, if any.
-///
-/// # Errors
-/// [`ShrinkError`].
+/// Shrinks `plan` while it violates `invariant`. The original run must reproduce `fingerprint`, if given.
 pub fn shrink(
     plan: &Plan,
     invariant: &str,
@@ -110,7 +105,6 @@ pub fn shrink(
     Ok(Small { shrunk, seed: plan.seed, took: begun.elapsed(), defect: cores.defect })
 }
 
-/// That two runs of a plan that was to be cut down are not the same.
 pub fn flaky(error: &ShrinkError) -> Failure {
     check::not_the_same(match error {
         ShrinkError::Flaky(runs) => runs.to_string(),
@@ -162,10 +156,7 @@ impl Small {
         )
     }
 
-    /// Writes the plan into a file, and beside it, as .txt, the plan in words and a picture of its run. Gives what the picture tells.
-    ///
-    /// # Errors
-    /// [`ReportError`] when the folder cannot be written; nothing is half-written.
+    /// Writes the plan and its `.txt` timeline, and returns the diagram.
     pub fn write(&self, file: &Path) -> Result<Option<Story>, ReportError> {
         if let Some(why) = &self.defect {
             text::err(format_args!(
@@ -197,7 +188,6 @@ const LEAST_POLLS: u64 = 1_000_000;
 
 /// Runs candidates.
 pub struct Cores<'a> {
-    /// Workers.
     pub jobs: usize,
     /// No candidate is run after this.
     pub deadline: Instant,
@@ -209,7 +199,7 @@ pub struct Cores<'a> {
     pub candidate_polls: u64,
     /// Told where the shrinker stands.
     pub progress: &'a (dyn Fn(Size, u64) + Sync),
-    /// What the simulator said when it failed at a candidate: a defect of Groundhog, which ends no search.
+    /// An internal error in a candidate run. It does not end the search.
     pub defect: Option<String>,
 }
 

@@ -10,7 +10,6 @@ pub const SEEDS: u64 = 200;
 /// A scenario or a plan.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
-    /// Its name.
     pub name: &'static str,
     /// Its file's text.
     pub text: &'static str,
@@ -64,17 +63,14 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",
 };
 
-/// The scenario whose schedules contain what the injected bug needs to show.
-///
-/// # Errors
-/// When no scenario says that it detects it. Of Groundhog's own one does for each.
+/// The scenario that lists `bug` under `detects`.
 pub fn scenario_of(bug: Bug) -> Result<&'static str, String> {
     let scenario = CATALOGUE.iter().find(|entry| entry.detects(bug)).map(|entry| entry.name);
     let id = bug.id();
     scenario.ok_or_else(|| format!("no scenario detects {id}: add `detects = [\"{id}\"]` to one"))
 }
 
-/// Every plan that has a name: none where somebody brought a protection. None of them is among `all`.
+/// The built-in plans. `all` excludes them, and third-party commands have none.
 pub fn plans() -> &'static [Entry] {
     BROUGHT.get().map_or(PLANS, |_| &[])
 }

@@ -1,4 +1,4 @@
-//! Commands that are printed to be pasted into a shell.
+//! The arguments of this process, and commands to paste into a shell.
 
 use crate::support::print::escape::starts_command;
 use clap::parser::ValueSource;
@@ -26,7 +26,7 @@ pub fn subcommands() -> impl Iterator<Item = &'static Command> {
 
 /// The program as it was called: by cargo, by a path, or by its name, so that a command works when pasted.
 pub fn program() -> String {
-    // Cargo says to what it runs which package it is.
+    // `cargo run` sets this variable.
     if let Some(package) = std::env::var_os("CARGO_PKG_NAME") {
         return if package == env!("CARGO_PKG_NAME") { ALIAS } else { OWN }.to_owned();
     }
@@ -47,7 +47,7 @@ pub fn this_call() -> String {
     command(std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()))
 }
 
-/// Those of these options that this call was given, each after a blank.
+/// The named options as they were passed to this process, each preceded by a space.
 pub fn given(options: &[&str]) -> String {
     let Some((mut command, mut called)) = INVOCATION.get().cloned() else { return String::new() };
     while let Some((name, inner)) = called.remove_subcommand() {

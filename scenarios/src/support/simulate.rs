@@ -1,4 +1,4 @@
-//! The seam to the world: one plan in, one outcome out.
+//! Runs one plan in the simulator.
 
 use groundhog_sim::invariants::{InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
@@ -22,7 +22,6 @@ pub enum Invariants {
 }
 
 impl Invariants {
-    /// As a ledger takes it.
     pub fn selection(self) -> InvariantSelection {
         match self {
             Self::All => InvariantSelection::All,
@@ -41,9 +40,9 @@ pub struct Manner {
     pub max_polls: u64,
     /// Set to interrupt every run.
     pub stop: Arc<AtomicBool>,
-    /// Told how far the run is, in simulated microseconds; of several at a time by whichever told last.
+    /// Receives the simulated time of the run that advanced most recently.
     pub reached_us: Arc<AtomicU64>,
-    /// What is planted in it, to examine the examination.
+    /// Nondeterminism or a hang to inject, to test Groundhog's own checks.
     pub plant: Option<Plant>,
 }
 
@@ -75,10 +74,7 @@ fn run_with(plan: &Plan, manner: &Manner, sink: Option<Sink>) -> Result<Outcome,
     run::run(plan, RunOptions { ledger, poll_budget, stop, reached_us, plant })
 }
 
-/// Runs a plan, gives `take` every line of it in order, with something that gathers them, and gives that back.
-///
-/// # Errors
-/// [`RunError`].
+/// Runs a plan and folds its events into `gatherer`.
 pub fn gather<T: Send + 'static>(
     plan: &Plan,
     manner: &Manner,

@@ -1,4 +1,4 @@
-//! What a person asks to run: a scenario of the catalogue, all of them, a scenario file, or a plan; and other names of the call.
+//! Resolves names on the command line to scenarios, plans, invariants and bugs.
 
 use crate::compat;
 use crate::support::catalogue::{CATALOGUE, plans, questions};
@@ -11,14 +11,13 @@ use groundhog_sim::run::Plant;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Something that plans come from.
+/// A scenario or a fixed plan.
 #[derive(Clone, Debug)]
 pub struct Target {
     /// As the command line names it.
     pub spelled: String,
-    /// Where plans come from.
     pub source: Source,
-    /// Whether it is a scenario of the catalogue as it stands, with no setting on top.
+    /// Whether this is an unmodified catalogue scenario.
     pub pristine: bool,
     /// Whether each seed has kinds of fault off, light or heavy.
     pub swarm: bool,
@@ -27,9 +26,7 @@ pub struct Target {
 /// Where plans come from.
 #[derive(Clone, Debug)]
 pub enum Source {
-    /// Drawn from a scenario.
     Scenario(Box<Scenario>),
-    /// Written down.
     Plan(Box<Plan>),
 }
 
@@ -41,7 +38,7 @@ impl Target {
             Source::Scenario(scenario) => generate(scenario, seed),
             Source::Plan(plan) => (**plan).clone(),
         };
-        // Of several scenarios some may have another protection, which knows nothing of it.
+        // With several targets, a bug may belong to another target's protection.
         let protection = self.protection();
         let known = &protection.vocabulary().bugs;
         for bug in bugs.iter().filter(|bug| known.contains(bug)) {
@@ -52,12 +49,12 @@ impl Target {
         plan
     }
 
-    /// The scenario that its plans are drawn from; none where a plan is written down.
+    /// The scenario, unless this is a fixed plan.
     pub fn drawn(&self) -> Option<&Scenario> {
         if let Source::Scenario(scenario) = &self.source { Some(scenario) } else { None }
     }
 
-    /// Of a thousand seeds of a series over several targets, so many are run.
+    /// The target's share of the seeds if several targets run.
     pub fn seeds_per_thousand(&self) -> u64 {
         self.drawn().map_or(1_000, |scenario| scenario.seeds_per_thousand.into())
     }
@@ -70,7 +67,7 @@ impl Target {
         }
     }
 
-    /// By how many per cent a latency may rise from one version to the next, by percentile.
+    /// The permitted latency increase between versions, in percent, by percentile.
     pub fn may_rise_percent(&self) -> BTreeMap<String, u64> {
         self.drawn().map(|scenario| scenario.may_rise_percent.clone()).unwrap_or_default()
     }
@@ -88,7 +85,7 @@ impl Target {
         self.drawn().map_or_else(String::new, |_| format!(" --seed {seed}"))
     }
 
-    /// Refuses an option, if it is given, that draws from a scenario where this is a plan.
+    /// Rejects a scenario-only option for a fixed plan.
     pub fn draws(&self, option: &str, is_given: bool) -> Result<(), String> {
         if !is_given || self.drawn().is_some() {
             return Ok(());
@@ -98,7 +95,7 @@ impl Target {
     }
 }
 
-/// That nothing of a kind is called so, and what was probably meant.
+/// An error message for an unknown name, with a suggestion.
 pub fn unknown<'n>(kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
     unknown_in("list", kind, name, names)
 }
@@ -110,7 +107,7 @@ pub fn unknown_in<'n>(list: &str, kind: &str, name: &str, names: impl Iterator<I
     format!("unknown {kind} `{name}`; {near}")
 }
 
-/// That a file or folder cannot be used.
+/// Prefixes an I/O error with its path.
 pub fn unusable(path: &Path) -> impl Fn(std::io::Error) -> String {
     move |error| format!("{}: {error}", path.display())
 }
@@ -150,10 +147,7 @@ pub fn plan(name: &str) -> Result<Plan, String> {
     }
 }
 
-/// What `name` stands for.
-///
-/// # Errors
-/// When there is no such thing, or it is wrong.
+/// Resolves a catalogue name, `all` or a file path.
 pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let target = |spelled, source, pristine| Target { spelled, source, pristine, swarm: false };
     let scenario = |file: &str, text: &str| -> Result<Source, String> {
@@ -213,7 +207,7 @@ pub fn read_text(path: &Path) -> std::io::Result<String> {
     Err(std::io::Error::other("not a regular file; save the input to a file first"))
 }
 
-/// The same, wherever a later run moved the file.
+/// Reads a file, or its archived copy if a later run moved it.
 pub fn text_of(path: &Path) -> Result<String, String> {
     let text = read_text(path).or_else(|error| {
         let moved = groundhog_reports::moved(path).ok_or(error)?;

@@ -1,4 +1,4 @@
-//! `groundhog bench`: how fast it is here, in this machine's real time.
+//! `groundhog bench`: benchmarks in real time.
 
 pub mod swarm;
 

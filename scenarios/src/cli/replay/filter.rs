@@ -1,7 +1,7 @@
-//! Which events are wanted: by node, by stream, by time.
+//! Filters events by node, stream and time.
 //!
-//! Promise: what happens to a stream's ends as a whole - boots, deaths, their faults - belongs to the stream; a fault belongs
-//! to every node that it touches, and a lost frame to both of its ends.
+//! A stream includes the boots, crashes and faults of its endpoints. A fault matches every node it affects, and a lost
+//! frame matches both ends.
 
 use super::Arguments;
 use crate::support::Result;
@@ -17,7 +17,7 @@ use std::ops::RangeInclusive;
 /// Streams of a plan that an error names, at most.
 const MOST_NAMED: usize = 8;
 
-/// The traffic of a run: what there is, only the run tells.
+/// The streams that occur in a run.
 #[derive(Default)]
 pub struct Traffic {
     /// Each with its lane's name.
@@ -47,7 +47,6 @@ pub fn name(of: &Subject, lane: &str) -> String {
     format!("n{}->n{}/{lane}", of.origin.0, of.destination.0)
 }
 
-/// What is wanted.
 pub struct Filter {
     /// The nodes that were asked for.
     nodes: BTreeSet<NodeId>,
@@ -107,7 +106,7 @@ impl Filter {
         self.around_us.as_ref().is_none_or(|around| around.contains(&at.as_us()))
     }
 
-    /// Whether an event is wanted. A broken invariant is wherever it broke.
+    /// Whether to show an event. Violations ignore the node and stream filters.
     pub fn wants(&self, line: &Line<'_>) -> bool {
         let is_at = self.nodes.is_empty() || self.at(line, &self.nodes);
         self.is_near(line.at)
@@ -157,7 +156,7 @@ impl Streams {
             && self.class.as_ref().is_none_or(|class| class == lane)
     }
 
-    /// The same, with the name of the class in full where a beginning was written that only one has.
+    /// Expands an unambiguous class prefix.
     fn spelled(&self, lanes: &[&str]) -> Self {
         let full = |word: &String| {
             let mut named = lanes.iter().filter(|lane| lane.starts_with(&**word));

@@ -1,4 +1,4 @@
-//! `groundhog replay`: a plan again, as a timeline that a person reads, or as a picture.
+//! `groundhog replay`: reruns a plan and prints a listing or a sequence diagram.
 
 mod filter;
 mod printer;
@@ -66,7 +66,7 @@ fn events(text: &str) -> Result<usize, String> {
 }
 
 impl Arguments {
-    /// What is wanted, and where it ends. Which traffic there is, and which invariant the verdict names, only a run tells.
+    /// Builds the filter. Finding the streams or the verdict's invariant takes a preliminary run.
     fn asked(&self, plan: &Plan, manner: &Manner) -> Result<(Filter, Until)> {
         let whole = (self.all || self.around.is_some()).then_some(Until::End);
         let mut until = self.invariant.clone().map(Until::Invariant).or(whole);
@@ -90,7 +90,6 @@ impl Arguments {
     }
 }
 
-/// Prints it.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::plan(&arguments.plan)?;
     let manner = Manner { max_polls: arguments.polls.max_polls, ..Manner::default() };
@@ -158,12 +157,10 @@ fn said(outcome: &Outcome, (wanted, shown): (u64, u64), words: &str, until: &Unt
     )
 }
 
-/// What stands last whatever was shown.
 fn ending(outcome: &Outcome) -> String {
     format!("{}\nfingerprint {}\n", counted(outcome.events, "event"), hex(&outcome.fingerprint))
 }
 
-/// What a machine reads last.
 fn last_object(outcome: &Outcome) -> String {
     let violation = |violation: &Violation| {
         serde_json::json!({

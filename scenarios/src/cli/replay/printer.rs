@@ -1,6 +1,4 @@
-//! Prints the events that are wanted: at once, or the last of them once it is known which those are.
-//!
-//! Promise: what is not shown between two that are is counted, where it is enough to matter.
+//! Prints matching events as they occur, or buffers the last few until the timeline ends.
 
 use super::filter::{Filter, name};
 use crate::support::print::escape::escape;
@@ -11,7 +9,7 @@ use groundhog_sim::outcome::Violation;
 use std::collections::VecDeque;
 use std::io::{BufWriter, Stdout, Write};
 
-/// Events that somebody filtered out are counted from so many in a row on: nobody needs to hear of each.
+/// Shorter runs of filtered events are not mentioned.
 const LEAST_GAP: u64 = 10;
 
 /// Takes every event of a run and prints those that are wanted.
@@ -20,25 +18,21 @@ pub struct Printer {
     until: Until,
     /// How many are shown, where it ends before the run does.
     last: usize,
-    /// Whether a machine reads it.
     json: bool,
-    /// Columns that a line may have for a person.
     width: usize,
-    /// Whether what is broken is coloured.
     colour: bool,
     output: BufWriter<Stdout>,
     /// Places and texts of the last events that were wanted.
     kept: VecDeque<(u64, String)>,
     over: bool,
     seen: Vec<Violation>,
-    /// How many events were wanted until the end of what is shown, and how many shown.
+    /// The numbers of matching and of printed events.
     pub counts: (u64, u64),
-    /// The place of the event that would be next, had none been left out.
+    /// The index after the last printed event.
     next: u64,
 }
 
 impl Printer {
-    /// Nothing is told yet.
     pub fn new(filter: Filter, until: Until, last: usize, json: bool) -> Self {
         let (width, colour, output) = (text::width(), text::colour(), BufWriter::new(std::io::stdout()));
         let (kept, over, seen, counts, next) = Default::default();
@@ -64,8 +58,7 @@ impl Printer {
         self.over = line.broken.iter().any(|violation| self.until.is(violation));
     }
 
-    /// The run is over, after so many events and with these violations: prints what was kept, and what invariants said at the
-    /// end.
+    /// Prints the buffered events and the violations of end-of-run checks.
     pub fn finish(&mut self, events: u64, violations: &[Violation]) {
         for (index, text) in std::mem::take(&mut self.kept) {
             self.print(index, &text);
@@ -76,7 +69,7 @@ impl Printer {
                 |violation: &&Violation| self.filter.is_near(violation.at) && !self.seen.contains(violation);
             self.write(&self.broken(violations.iter().filter(is_new)));
         }
-        // Whoever no longer reads has seen enough.
+        // A closed pipe must not change the verdict.
         let _ = self.output.flush();
     }
 
@@ -97,7 +90,7 @@ impl Printer {
     }
 
     fn write(&mut self, text: &str) {
-        // The run goes on for its verdict when nobody reads any more.
+        // A closed pipe must not change the verdict.
         let _ = self.output.write_all(escape(text, self.colour).as_bytes());
     }
 

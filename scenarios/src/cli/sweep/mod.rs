@@ -1,8 +1,6 @@
-//! `groundhog sweep`: every crash point of a plan.
+//! `groundhog sweep`: tests every crash point of a plan.
 //!
-//! Promise: what is printed as done was done, by this command or by one like it that was interrupted; a failing point is
-//! left behind as a plan that fails when it is run. A journal has the name of the sweep
-//! that it is of: the same plan, swept in the same way by the same build.
+//! Failing points are saved as plans. A journal lets an interrupted sweep resume with the same plan, options and build.
 
 mod report;
 
@@ -36,7 +34,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 /// Real time that one run may take, and memory that the process may hold.
 const LIMITS: Limits = Limits { run_time: Duration::from_secs(300), memory_bytes: 4 << 30 };
 
-/// Points that are explored together and written down as one part, for each thread.
+/// Crash points per thread in one journal entry.
 const POINTS_A_THREAD: u64 = 4;
 
 #[derive(Args)]
@@ -87,7 +85,6 @@ pub struct Arguments {
     json: bool,
 }
 
-/// A sweep: what is swept, and what was done.
 struct Sweep<'a> {
     arguments: &'a Arguments,
     target: Target,
@@ -101,7 +98,7 @@ struct Sweep<'a> {
     known: Mutex<Known>,
 }
 
-/// What was done.
+/// The progress of a sweep.
 #[derive(Clone, Debug, Default)]
 struct Known {
     survey: Survey,
@@ -117,7 +114,6 @@ struct Known {
     unwritten: Option<String>,
 }
 
-/// Sweeps.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let sweep = Sweep::new(arguments)?;
     let give_up = || {
@@ -130,7 +126,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let shrinks = reason.is_none() && !arguments.no_shrink;
     let exit = sweep.finish(reason.as_ref(), shrinks.then_some(&give_up));
     if is_whole {
-        // Only now is everything that was found in a file of its own. A journal that stays is gone on with, to the same result.
+        // All findings are saved now. A leftover journal is harmless.
         let _ = fs::remove_file(&sweep.journal);
     }
     Ok(exit)
@@ -141,7 +137,7 @@ impl<'a> Sweep<'a> {
         let (drawing, seed) = (&arguments.drawing, arguments.seed.unwrap_or(0));
         let target = drawing.target(&arguments.target, seed)?;
         target.draws("--seed", arguments.seed.is_some())?;
-        // Replaces what thousands of runs would do again and again, and changes no verdict.
+        // A keyed hash is faster and produces the same verdicts.
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, &drawing.bug) };
         let nodes: BTreeSet<NodeId> =
             arguments.node.iter().map(|node| plan_node(&plan, *node)).collect::<Result<_, _>>()?;
@@ -180,7 +176,7 @@ impl<'a> Sweep<'a> {
         self.known.lock().expect("nobody panics while holding it")
     }
 
-    /// Sweeps part by part, each written down once it is done. Gives whether all was swept.
+    /// Sweeps and journals all parts. Returns whether the sweep is complete.
     fn all(&self) -> Result<bool> {
         let survey = match Survey::of(&self.plan, &self.settings, &mut &*self) {
             Ok(survey) => survey,
@@ -219,12 +215,12 @@ impl<'a> Sweep<'a> {
         Ok(true)
     }
 
-    /// Sweeps one part and writes it down. Gives whether the sweep goes on.
+    /// Sweeps and journals one part. Returns whether to continue.
     fn part(&self, survey: &Survey, node: NodeId, points: Range<u64>, journal: &File) -> bool {
         let (tally, stopped) =
             sweep::explore(&self.plan, survey, &self.settings, node, points.clone(), &mut &*self);
         if stopped.is_some() {
-            // Counts of half a part would be counted again when it is gone on with; what was found is told.
+            // Keep the findings but not the counts, which a resumed sweep would repeat.
             self.known().tally.add(Tally { levels: Vec::new(), ..tally });
             self.known().stopped = stopped;
             return false;
@@ -243,7 +239,7 @@ impl<'a> Sweep<'a> {
         known.unwritten.is_none()
     }
 
-    /// A sweep of nothing would hold whatever the engine does.
+    /// An empty sweep is an error, because it would always pass.
     fn nothing_to_sweep(&self) -> String {
         let within = &self.settings.within;
         let until =
@@ -269,7 +265,7 @@ impl Runner for &Sweep<'_> {
             return None;
         }
         let work = |worker, job: &Job| {
-            // Nobody asks for the fingerprint of one of thousands of runs.
+            // Fingerprints are not needed here.
             let invariants = self.arguments.invariants.selection();
             let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
             let options =
@@ -294,20 +290,18 @@ impl Runner for &Sweep<'_> {
 /// One part that is done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
-    /// Whose life.
     pub node: NodeId,
     /// Its points, by number.
     pub points: Range<u64>,
-    /// What came of them.
     pub tally: Tally,
 }
 
-/// The file of the journal of a sweep: it names the plan, what of it is swept, which invariants are asked, and the program.
+/// A file name derived from the plan, the options and the build.
 fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> String {
     let mut hash = Sha256::new_with_prefix(b"groundhog sweep\0");
     hash.update(plan.to_json());
     hash.update(format!("{settings:?} {:?} {}", arguments.invariants, arguments.down_us));
-    // Another build may do other things; where the system does not say what the program is, its version has to do.
+    // Another build may behave differently. Fall back to the version if the executable cannot be found.
     let program = crate::runner::campaign::executable::path().and_then(fs::metadata);
     let built = program.and_then(|program| Ok((program.len(), program.modified()?)));
     if let Ok((length, modified)) = built {

@@ -1,4 +1,4 @@
-//! What a sweep prints and leaves behind.
+//! Reports the results of a sweep.
 
 use super::{Known, Sweep};
 use crate::runner::campaign::monitor::{GiveUp, Reason};
@@ -39,7 +39,7 @@ fn points(known: &Known) -> Vec<Point<'_>> {
 }
 
 impl Sweep<'_> {
-    /// Writes the failing plans and prints everything. What failed is cut down where somebody can give that up.
+    /// Writes and reports failing plans. They are shrunk only if `give_up` is set.
     pub fn finish(&self, reason: Option<&Reason>, give_up: Option<GiveUp<'_>>) -> Exit {
         let (known, mut unwritten) = (self.known().clone(), Unwritten::default());
         // The worst last, where the eye falls first.
@@ -128,7 +128,7 @@ impl Sweep<'_> {
         failures
     }
 
-    /// One failing point: its plan is written, and cut down where somebody can give that up.
+    /// Writes and reports failing plans. They are shrunk only if `give_up` is set.
     fn of_point(
         &self,
         point: &Point<'_>,

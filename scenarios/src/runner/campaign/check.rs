@@ -1,9 +1,7 @@
-//! The same plan in another process, and what the two runs do not share.
+//! The determinism check: reruns a plan in a child process and compares all events and metrics.
 //!
-//! Promise: runs are compared over everything, their events and every figure of their outcomes. Where events differ, the
-//! first that does is named, of two runs that were compared event by event while both went on: what makes runs differ may
-//! make them differ otherwise each time. The other process is told everything that its outcome depends on, and ends with
-//! whoever asked. Of an event that differs both sides are told, and time, node and task, each once where the two sides agree.
+//! Nondeterministic runs may diverge at a different point each time, so the first differing event is found with a new
+//! pair of runs in lockstep. The child exits with its parent.
 
 use super::monitor::LOOK_EVERY;
 use crate::support::print::text::id;
@@ -44,7 +42,7 @@ pub struct Arguments {
     plant: Option<Plant>,
 }
 
-/// What it says of its run.
+/// The child's result.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Said {
@@ -52,10 +50,7 @@ enum Said {
     Failed(String),
 }
 
-/// Runs `plan`, whose run here gave `outcome`, in another process and says what the two do not share.
-///
-/// # Errors
-/// When that process cannot be started or says something else.
+/// Reruns `plan` in a child process and returns any difference from `outcome`.
 pub fn again(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Option<Failure>> {
     let program = super::executable::path()?;
     let (process, input) = started(&program, plan, manner, false)?;
@@ -84,7 +79,7 @@ pub fn again(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Opti
     Ok(Some(failure))
 }
 
-/// What the process says, which ends early when its input is closed: once everything is told to stop.
+/// Waits for the child's output. Setting `stop` closes its input, which ends it.
 fn heard(process: Child, input: ChildStdin, stop: &AtomicBool) -> io::Result<Output> {
     std::thread::scope(|scope| {
         let (hearing, is_over) = mpsc::channel::<()>();
@@ -123,11 +118,7 @@ fn answered(status: &std::process::ExitStatus, said: &str) -> io::Error {
     io::Error::other(format!("the second process ended with {status}: {said}"))
 }
 
-/// Runs the plan here and in another process of `program`, which is this command or another version of it, and compares the two
-/// while they go on; `None` when they are equal, or when this run was interrupted.
-///
-/// # Errors
-/// When that process cannot be started or says something else.
+/// Runs the plan in lockstep here and in `program`. Returns `None` if the runs are identical or were interrupted.
 pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Result<Option<Failure>> {
     let (mut process, input) = started(program, plan, manner, true)?;
     let events =
@@ -139,7 +130,7 @@ pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Resul
             enough.store(true, Ordering::Relaxed);
         }
     });
-    // Where it said no more, its run was over, or it is itself.
+    // Whether the child's output ended first, because its run finished or it crashed.
     let mut said_all = false;
     let difference = match run {
         _ if manner.stop.load(Ordering::Relaxed) => None,
@@ -166,28 +157,28 @@ fn started(program: &Path, plan: &Plan, manner: &Manner, events: bool) -> io::Re
     let polls = manner.max_polls.to_string();
     command.args(["say-checkpoints", "--max-polls", &polls, "--invariants", &id(&manner.invariants)]);
     command.args(manner.plant.iter().flat_map(|plant| ["--plant", plant.id()]));
-    // Nobody would read what it says beside its events before it ends.
+    // In lockstep nothing drains standard error, so a pipe could fill up.
     command.args(events.then_some("--events"));
     command.stderr(if events { Stdio::null() } else { Stdio::piped() });
-    // A signal to the group ends whoever asks in good order, and this one by its closed input.
+    // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut input = process.stdin.take().expect("its input is piped");
     // The program may be an earlier release, which rejects this field.
     let mut plan = plan.clone();
     plan.clear_adjustments();
-    // The other process reads its one line before it says anything.
+    // The child reads the whole plan before writing, so this cannot deadlock.
     serde_json::to_writer(&mut input, &plan)?;
     input.write_all(b"\n")?;
     Ok((process, input))
 }
 
-/// Runs the plan on the standard input and says what was asked: this is the other process.
+/// The entry point of the child process.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut plan = String::new();
     io::stdin().lock().read_line(&mut plan)?;
     let plan = Plan::from_json(&plan)?;
-    // The input is held open by whoever asked: once it closes nobody listens, and a run that hangs must not outlive them.
+    // Exit when the parent closes standard input, even if the run hangs.
     let listen = || {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
         std::process::exit(Exit::Incomplete.code().into());
@@ -198,10 +189,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut output = BufWriter::new(io::stdout());
     if events {
         let stop = Arc::clone(&manner.stop);
-        // A run that fails has said its last event.
+        // The parent sees a failed run as the end of the events.
         let _ = simulate::gather(&plan, &manner, output, move |output, line| {
             if write_record(output, &RecordedEvent::of(line)).is_err() {
-                // Whoever asked has heard enough.
+                // The parent has stopped reading.
                 stop.store(true, Ordering::Relaxed);
             }
         });
@@ -219,18 +210,17 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     Ok(Exit::Passed)
 }
 
-/// That two runs of one plan are not the same.
 pub fn not_the_same(saw: String) -> Failure {
     Failure::new(Exit::NotDeterministic, "not deterministic", saw)
 }
 
-/// The run here has an outcome, and of the other there is only what the simulator said. `whose` names the plan.
+/// Reports that only one of the runs produced an outcome.
 fn of_outcome(whose: &str, there: String) -> Failure {
     let failure = not_the_same(format!("{whose}, only one run has an outcome"));
     failure.detail("here", "an outcome").detail("there", there)
 }
 
-/// Every event is the same, and a figure is not: the ledger counts what no event says.
+/// Reports identical events with different metrics, which is a bug in the ledger.
 fn of_figure(whose: &str, Unlike { name, left, right }: Unlike) -> Failure {
     let value = |value: Option<String>| value.unwrap_or_else(|| "nothing".to_owned());
     let saw = format!("{whose}: identical events, but different metrics");
@@ -238,10 +228,9 @@ fn of_figure(whose: &str, Unlike { name, left, right }: Unlike) -> Failure {
     failure.detail("figure", name).detail("here", value(left)).detail("there", value(right))
 }
 
-/// Says in a word where an event stands.
 type Place<'p> = &'p dyn Fn(&RecordedEvent) -> String;
 
-/// This event is not the same, and none before it differs.
+/// Reports the first differing event.
 fn of_event(whose: &str, Divergence { index, left, right }: &Divergence) -> Failure {
     let mut failure = not_the_same(format!("{whose}, at event {}", count(*index)));
     // To the nanosecond: less would hide where two runs part.

@@ -1,4 +1,4 @@
-//! Many seeds of one target or several: which there are, running them on all cores, and what came of them.
+//! Runs many seeds of one or more targets in parallel.
 
 pub mod check;
 pub mod executable;
@@ -23,27 +23,24 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tally::Tally;
 
-/// Runs at the same time where nobody says how many: one a core.
+/// The default number of parallel runs.
 pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }
 
 /// What is run, and how.
 pub struct Campaign {
-    /// What plans come from.
     pub targets: Vec<Target>,
     /// Injected bugs switched on.
     pub bugs: Vec<Bug>,
-    /// Threads.
     pub jobs: usize,
     /// How each plan is run.
     pub manner: Manner,
-    /// Of each target one seed in so many is run again in another process.
+    /// One seed in this many is checked for determinism.
     pub check_every: Option<u64>,
 }
 
-/// What came of one run: an outcome, and where a second run of the plan parted from it. There is none where what was asked for cannot
-/// be run, or Groundhog failed.
+/// An outcome with any determinism failure, or the reason why the plan could not run.
 pub type Ended = Result<(Outcome, Option<Failure>), Box<Failure>>;
 
 /// Why a run was cut short that was told to stop: the monitor knows it.
@@ -82,9 +79,8 @@ fn claim_portable_check() -> bool {
 }
 
 impl Campaign {
-    /// Makes these runs, each a seed and a target, and says whether any of it was cut short: a limit that is hit once all runs are
-    /// done cuts nothing. `progress` is told after each run. The tally is behind a lock so that the monitor can print what was
-    /// done when it has to end the process.
+    /// Runs each pair of seed and target index, calling `progress` after each. Returns whether any run was skipped or
+    /// stopped. The tally is shared so that the monitor can report it before a forced exit.
     pub fn run(
         &self,
         runs: impl Iterator<Item = (u64, usize)> + Send,
@@ -98,7 +94,7 @@ impl Campaign {
             cut_short.fetch_or(is_stopped, Ordering::Relaxed);
             is_stopped
         };
-        // Gives nothing where there was no time for a run, or not for all of it: that says nothing of the seed.
+        // Returns `None` if the time limit prevented a complete run.
         let run_seed = |worker, seed: u64, target: usize| {
             if is_stopped() {
                 return None;
@@ -135,7 +131,7 @@ impl Campaign {
         cut_short.into_inner()
     }
 
-    /// Of a thousand seeds, how many each target takes. Who asks for one target asks for all of it.
+    /// Each target's seeds per thousand. A single target runs every seed.
     pub fn shares(&self) -> Vec<u64> {
         let is_alone = self.targets.len() == 1;
         let share = |target: &Target| if is_alone { 1_000 } else { target.seeds_per_thousand() };
@@ -151,18 +147,18 @@ impl Campaign {
             }
             error => failed(Exit::Incomplete, "groundhog itself", error.to_string()),
         })?;
-        // Not the same seeds for all: a night begins with one seed of each.
+        // Offset by the target, because all targets of a nightly run start with the same seed.
         let number = plan.seed.wrapping_add(target as u64);
         let is_checked =
             claim_portable_check() || self.check_every.is_some_and(|every| number.is_multiple_of(every));
-        // Whoever interrupts a run, the clock on the wall decides when, and not the plan alone.
+        // A run that was stopped in real time is not repeatable.
         let is_repeatable = matches!(outcome.cut, None | Some(Cut::Polls { .. } | Cut::Livelock { .. }));
         if !is_checked || !is_repeatable {
             return Ok((outcome, None));
         }
         match check::again(plan, &outcome, &self.manner) {
             Ok(difference) => Ok((outcome, difference)),
-            // Whoever ends the command may have ended the other process too.
+            // The interrupt may have killed the child too.
             Err(_) if self.manner.stop.load(Ordering::Relaxed) => Ok((outcome, None)),
             Err(error) => Err(failed(Exit::Incomplete, "groundhog itself", format!("--check: {error}"))),
         }

@@ -1,7 +1,5 @@
-//! Watches work from outside: whoever asks it to end, real time of each run, and memory. Work that does not stop itself is
-//! ended with the process, after whatever is known has been printed.
-//!
-//! Promise: however the work hangs, the command ends, once, with what is known on the screen.
+//! Watches for signals and enforces time and memory limits. If work ignores a stop request, the monitor prints the
+//! partial results and exits the process.
 
 use super::signals;
 use crate::support::durations::time;
@@ -19,24 +17,24 @@ use std::time::{Duration, Instant};
 /// How often somebody looks.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// How long runs have to stop themselves once they are told to.
+/// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// The default of `--max-memory`.
 const DEFAULT_MEMORY_MIB: u64 = 4_096;
 
-/// Says what is known, and how the command ends that could not wait.
+/// Reports partial results before a forced exit, and returns the exit status.
 pub type GiveUp<'a> = &'a (dyn Fn() -> Exit + Sync);
 
-/// Does `work` and looks on. `tells` is asked until it says that it told the work to stop; from then on that has `grace` left,
-/// or until somebody asks a second time for an end.
+/// Runs `work` while polling `tells`, which returns true once it has requested a stop. After `grace` or a second
+/// interrupt, calls `give_up` and exits.
 pub fn watched<T>(
     grace: Duration,
     tells: impl Fn() -> bool + Sync,
     give_up: GiveUp<'_>,
     work: impl FnOnce() -> T,
 ) -> T {
-    /// Of several that look on, one inside the other, one has the last word.
+    /// Ensures that only one of several nested watchers reports.
     static LAST_WORD: Mutex<()> = Mutex::new(());
     std::thread::scope(|scope| {
         let (working, is_over) = mpsc::channel();
@@ -46,7 +44,7 @@ pub fn watched<T>(
                 std::process::exit(give_up().code().into());
             }
         });
-        // Gone with the work, also when that panics: a scope waits for all of its threads.
+        // Dropping this ends the watcher, even if `work` panics.
         let _working: mpsc::Sender<()> = working;
         work()
     })
@@ -78,7 +76,6 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// None at all.
     pub const NONE: Self = Self { run_time: Duration::MAX, memory_bytes: u64::MAX };
 
     /// If memory use cannot be measured, rejects a limit that the user chose, and warns that the default limit is off.
@@ -101,27 +98,15 @@ pub enum Reason {
     /// Ctrl-C, or another of the signals in [`super::signals`].
     Interrupted,
     /// A run takes longer than its limit.
-    RunTime {
-        /// Of which target.
-        target: usize,
-        /// Of which seed.
-        seed: u64,
-        /// The limit.
-        limit: Duration,
-    },
+    RunTime { target: usize, seed: u64, limit: Duration },
     /// The process holds more memory than its limit.
-    Memory {
-        /// What it holds.
-        bytes: u64,
-        /// The limit.
-        limit_bytes: u64,
-    },
+    Memory { bytes: u64, limit_bytes: u64 },
     /// A run was told to stop, and does not.
     Stuck,
 }
 
 impl Reason {
-    /// What was hit, and what was seen, after so much was done. `scenario` names a target.
+    /// The name and description of the failure. `done` describes the progress, and `scenario` names a target.
     pub fn words<'s>(&self, done: &str, scenario: impl Fn(usize) -> &'s str) -> (&'static str, String) {
         match self {
             Self::Interrupted => ("interrupted", format!("after {done}")),
@@ -149,7 +134,7 @@ pub struct Monitor {
 }
 
 impl Monitor {
-    /// One whom nobody can ask to end.
+    /// Creates a monitor without installing signal handlers.
     pub fn new(limits: Limits) -> Self {
         Self { limits, stop: Arc::default(), runs: Mutex::default(), reason: Mutex::default() }
     }
@@ -183,13 +168,12 @@ impl Monitor {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Does `work` and looks meanwhile.
+    /// Runs `work` under the limits.
     pub fn during<T>(&self, give_up: GiveUp<'_>, work: impl FnOnce() -> T) -> T {
         watched(GRACE, || self.tells(), give_up, work)
     }
 
-    /// Does `work`, and sets `stop` when its time is over or everything is told to stop. What does not stop even then is given up by
-    /// whoever looks on in [`Self::during`].
+    /// Runs `work` and sets `stop` at `end` or on a global stop. An enclosing [`Self::during`] handles hangs.
     pub fn until<T>(
         &self,
         end: Instant,

@@ -1,15 +1,11 @@
-//! Jobs on all cores, results in order. The one place of the command that starts worker threads.
-//!
-//! Promise: what reaches the sink, and in which order, does not depend on how many workers there are; what is held back
-//! to keep that order is bounded.
+//! A thread pool that delivers results in job order, with a bounded reorder buffer.
 
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Condvar, Mutex, PoisonError};
 
-/// How many jobs a worker may have done beyond the oldest one that is not done: as long as one run of a scenario of
-/// days takes, others do some hundred runs of scenarios of seconds.
+/// Buffered results per worker. One long scenario can take as long as hundreds of short ones.
 const AHEAD: usize = 256;
 
 struct Queue<I, J, T, S> {

@@ -1,8 +1,7 @@
-//! Which runs a series has: seed by seed over all targets, each of which takes its share of the seeds.
+//! Assigns seeds to targets according to their shares.
 //!
-//! Promise: whether a target takes a seed follows from the seed alone, so that one series and two that follow each other have
-//! the same runs; a target that is alone takes every seed. No target is left out: one whose share has none of the seeds takes the
-//! first, and so does, where only the time counts, one whose share does not have that.
+//! The assignment depends only on the seed, so a series can be split. A target that would get no seed also runs the
+//! first one, as does every target in a time-limited series.
 
 /// Seeds of which shares are stated.
 const WHOLE: u128 = 1_000;
@@ -10,9 +9,8 @@ const WHOLE: u128 = 1_000;
 /// Which seeds are run.
 #[derive(Clone, Copy, Debug)]
 pub struct Seeds {
-    /// The first.
     pub first: u64,
-    /// How many; without end where only the time counts.
+    /// The number of seeds, or `None` if only time limits them.
     pub count: Option<u64>,
 }
 
@@ -41,7 +39,7 @@ pub fn takers(shares: &[u64], seed: u64) -> Vec<(u64, usize)> {
     (0..shares.len()).filter(takes).map(|target| (seed, target)).collect()
 }
 
-/// How many of so many seeds a share takes: the last of each part, so that a short series has none of a small share.
+/// How many of `count` seeds a share selects. It selects the last seed of each interval.
 fn taken(share: u64, first: u64, count: u64) -> u64 {
     let below = |seed: u128| seed / WHOLE * u128::from(share) + seed % WHOLE * u128::from(share) / WHOLE;
     let first = u128::from(first);

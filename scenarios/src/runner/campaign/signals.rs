@@ -1,8 +1,4 @@
-//! Signals that ask the command to end: Ctrl-C, the SIGTERM of a timeout or of a machine that goes down, and the SIGHUP of
-//! a terminal that is gone.
-//!
-//! Promise: each of them is counted from the moment at which [`listen`] returns, so that the command says what it found and
-//! how to go on, whoever ends it.
+//! Counts SIGINT, SIGTERM and SIGHUP, so that an interrupted command can still report its results.
 
 use futures_util::future::select_all;
 use std::io;
@@ -16,7 +12,7 @@ const ONE_REQUEST: Duration = Duration::from_millis(200);
 
 static REQUESTS: AtomicU8 = AtomicU8::new(0);
 
-/// How often somebody asked for an end: the first time stops the work in good order, the second ends the command.
+/// The number of stop requests. The first stops work gracefully, and the second forces an exit.
 pub fn requests() -> u8 {
     REQUESTS.load(Ordering::Relaxed)
 }
@@ -54,8 +50,7 @@ fn is_another(last: Option<Instant>, now: Instant) -> bool {
     last.is_none_or(|last| now.saturating_duration_since(last) > ONE_REQUEST)
 }
 
-/// Whether the loss of its terminal ends this process, from what the system says of it. Under `nohup` it does not, and who
-/// listens would undo that; `None` if the status does not list ignored signals.
+/// Whether SIGHUP is not ignored, according to `/proc/self/status`. Installing a handler under `nohup` would defeat it.
 fn hears_hang_up(status: &str) -> Option<bool> {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());

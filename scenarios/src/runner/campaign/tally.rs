@@ -1,6 +1,4 @@
-//! What came of all runs so far.
-//!
-//! Promise: it does not grow with the number of seeds, and depends on the seeds alone, not on when they were done.
+//! Accumulates the results of a campaign in bounded memory.
 
 use super::Ended;
 use groundhog_reports::{Failure, Totals};
@@ -10,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 
-/// What came of one target's runs.
+/// The results of one target.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct Lane {
@@ -21,18 +19,16 @@ pub struct Lane {
     /// Seeds that were in progress when the campaign stopped. Later seeds may have finished before them.
     #[serde(default)]
     postponed: BTreeSet<u64>,
-    /// Of what was done elsewhere nobody has them in order.
+    /// Not saved: merged shards cannot restore the seed order.
     #[serde(skip)]
     fingerprints: Sha256,
-    /// The first run that another run of the same plan parted from, and where.
+    /// The first seed that failed the determinism check.
     pub differs: Option<(u64, Failure)>,
     /// The first run without an outcome.
     pub failed: Option<(u64, Failure)>,
 }
 
-/// What came of all of them.
 pub struct Tally {
-    /// Target by target.
     pub lanes: Vec<Lane>,
     /// The run itself, where only one was asked for.
     pub only: Option<(Plan, Outcome)>,
@@ -42,7 +38,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// Nothing yet, of scenarios with these names. With `keep_only` the one run is kept whole.
+    /// Creates an empty tally. `keep_only` retains the plan and outcome of a single run.
     pub fn new<'n>(scenarios: impl Iterator<Item = &'n str>, keep_only: bool) -> Self {
         let lane = |scenario| Lane {
             totals: Totals::new(scenario),
@@ -82,7 +78,7 @@ impl Tally {
         self.lanes.iter().map(|lane| lane.totals.seeds).sum()
     }
 
-    /// Runs that failed; what was only cut short is none of them.
+    /// The number of failed runs, excluding those that were only stopped.
     pub fn failed(&self) -> u64 {
         let of = |lane: &Lane| {
             let broken: u64 = lane.totals.causes.values().map(|cause| cause.seeds).sum();

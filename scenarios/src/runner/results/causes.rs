@@ -1,4 +1,4 @@
-//! One cause, one story: runs in which the same invariant broke first are told together (design section 6).
+//! Groups failing runs by their first violated invariant, so that each cause is reported once.
 
 use crate::runner::campaign::tally::Lane;
 use groundhog_reports::timeline::Until;
@@ -11,13 +11,11 @@ use std::collections::BTreeMap;
 pub struct Cause {
     /// The invariant that broke first in each of them.
     pub first: &'static str,
-    /// The worst that broke in them: what is told, and what a small case is cut down for.
+    /// The most severe invariant violated in these runs, which is reported and shrunk for.
     pub invariant: &'static str,
-    /// Where it broke: which target, which seed.
+    /// The target and seed of the reported violation.
     pub target: usize,
-    /// See `target`.
     pub seed: u64,
-    /// How it broke there.
     pub violation: Violation,
     /// How many runs there are.
     pub seeds: u64,
@@ -26,7 +24,7 @@ pub struct Cause {
 }
 
 impl Cause {
-    /// What it is known by once it is cut down: another run of the same cause may show something worse.
+    /// The key of the minimal case. It changes if a later run has a more severe violation.
     pub const fn key(&self) -> (&'static str, &'static str) {
         (self.first, self.invariant)
     }
@@ -37,8 +35,7 @@ impl Cause {
     }
 }
 
-/// The causes of everything that broke, the worst last. `shows` is the invariant that a plan is known to show: where it broke,
-/// it is what is told.
+/// All causes, most severe last. The invariant `shows` takes priority over all others.
 pub fn of(lanes: &[Lane], shows: Option<&str>) -> Vec<Cause> {
     let rank = |id: &str| {
         (Some(id) != shows, protection::invariants().iter().position(|invariant| invariant.id == id))

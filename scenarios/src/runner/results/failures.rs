@@ -1,4 +1,4 @@
-//! What of many runs kept a command from passing, in the words of the block.
+//! Converts violations, stopped runs and missed coverage to failures.
 
 use crate::runner::campaign::tally::Lane;
 use crate::runner::corpus::folder_here;
@@ -11,7 +11,7 @@ use groundhog_sim::outcome::{Cut, LastPoll, Violation};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
-/// What an invariant saw, where and when, each said once.
+/// The violation's message, with its node and time unless it already mentions them.
 pub fn saw(violation: &Violation) -> String {
     let saw = &violation.saw;
     let node =
@@ -79,30 +79,26 @@ pub fn uncovered(scenario: &ScenarioFacts, whole: &str) -> Vec<Failure> {
     scenario.missed().iter().map(failure).collect()
 }
 
-/// What became of a failing run.
+/// The result of shrinking a failing run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub enum Smallest {
-    /// It was cut down.
     Case {
-        /// To what, in words.
         words: String,
-        /// How the invariant breaks in it.
         violation: Violation,
         /// Its file; none where it could not be written, which `words` then say.
         path: Option<PathBuf>,
-        /// What happens in it.
         #[serde(skip)]
         story: Option<Story>,
     },
-    /// It did not give the same run again.
+    /// The plan is not deterministic.
     Flaky(Failure),
-    /// It was not cut down.
+    /// The reason why the plan was not shrunk.
     No(String),
 }
 
 impl Smallest {
-    /// What came of cutting a plan down, written into `folder`.
+    /// Writes a shrunk plan to `folder`.
     pub fn of(shrunk: Result<Small, ShrinkError>, folder: &Path) -> Self {
         match shrunk {
             Ok(small) if small.shrunk.from == small.shrunk.to && !small.shrunk.one_minimal => {
@@ -123,7 +119,7 @@ impl Smallest {
         }
     }
 
-    /// The failure that it is the smallest case of, told by it. What `is_new` may go to the corpus.
+    /// Adds the minimal case to `failure`. If it `is_new`, suggests adding it to the corpus.
     pub fn told(&self, failure: Failure, is_new: bool) -> Failure {
         match self {
             Self::Case { words, violation, path, story } => {

@@ -1,4 +1,4 @@
-//! The history of nights: a file that each night adds a line to, and the page that is made of it.
+//! Appends a nightly run to the history and writes the trend report.
 
 use super::history_file::{Entry, HistoryWriter};
 use super::{Results, State, Told};
@@ -80,7 +80,7 @@ impl Results<'_> {
         };
         drop(more);
         let mut night = night.of(scenarios, failures, exit(failures));
-        // What a drill found is nobody's mistake, and has a name of its own.
+        // Keep failures from injected bugs separate from real ones.
         for bug in self.bugs {
             night.failures.iter_mut().for_each(|seen| seen.what += &format!(" with {}", bug.id()));
         }

@@ -1,7 +1,7 @@
-//! What came of a command that runs many plans: told on the terminal, to machines, and in files.
+//! Collects the results of a command and writes them to the terminal and to files.
 //!
-//! Promise: all of them say the verdict of the exit code. What is found is on the disk when it is found: a command that is killed
-//! leaves its failures, the smallest cases so far, and a summary that says INCOMPLETE.
+//! Every output agrees with the exit code. Findings are written as they occur, so a killed command leaves its failures
+//! and an INCOMPLETE summary.
 
 pub mod causes;
 pub mod failures;
@@ -49,14 +49,14 @@ use std::sync::atomic::Ordering;
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-/// Failing seeds that have a page of their own, and causes that are cut down where no time is set for that, at most.
+/// The maximum number of per-seed reports, and of shrunk causes if there is no deadline.
 const MOST_PAGES: usize = 20;
 const MOST_CUT_DOWN: usize = 5;
 
 /// How often a summary is written anew while only the number of failing seeds grows.
 const WRITE_EVERY: Duration = Duration::from_secs(5);
 
-/// How much of a night is lost, at most, that is killed.
+/// The checkpoint interval of a nightly run.
 const SAVE_EVERY: Duration = Duration::from_secs(10);
 
 /// Options for the printed summary.
@@ -79,9 +79,8 @@ pub struct Shown {
 /// Gives the command that runs one seed of one target again.
 type Repeat<'a> = &'a (dyn Fn(usize, u64) -> String + Sync);
 
-/// Everything that is known, while it grows.
+/// The results of a command in progress.
 pub struct Results<'a> {
-    /// What plans come from.
     pub targets: &'a [Target],
     /// Injected bugs that are on.
     pub bugs: &'a [Bug],
@@ -91,25 +90,21 @@ pub struct Results<'a> {
     pub repeat: Repeat<'a>,
     /// The folder that was asked for.
     pub out: Option<RunFolder>,
-    /// Whether the one run that was asked for stands in that folder itself, and not below it.
+    /// Whether the command has a single run, which is written directly to the output folder.
     pub is_one: bool,
-    /// What is printed.
     pub shown: Shown,
     /// Which shards of which night these are, where they are any.
     pub share: Option<Share>,
     /// The file that a night is added to when it is over.
     pub history: Option<HistoryTarget>,
-    /// When it began.
     pub began: Instant,
-    /// What came of the seeds.
     pub tally: Mutex<Tally>,
-    /// What came of the rest.
     pub more: Mutex<More>,
-    /// Held while files are written. Holds whether those that stand there are the last.
+    /// Serialises writes. True once the final report has been written.
     pub writing: Mutex<bool>,
 }
 
-/// What came of the parts beside the seeds, and of what failed.
+/// Results other than the seed tally.
 #[derive(Default)]
 pub struct More {
     parts: Vec<Part>,
@@ -119,21 +114,20 @@ pub struct More {
     random: RandomTally,
     /// After how many seeds each injected bug was detected.
     detected_after: BTreeMap<String, u64>,
-    /// How long all runs took, once they are done: cutting down what failed is no part of it.
+    /// The duration of all runs, excluding shrinking.
     ran: Option<Duration>,
-    /// How long they had taken when the night was killed that goes on here.
+    /// The time spent before this run was resumed.
     ran_before: Duration,
     /// Folders that were taken for failing seeds.
     taken: BTreeMap<PathBuf, RunFolder>,
-    /// What its page tells of the one run that was asked for.
     only: Option<Retold>,
     pages: BTreeMap<(usize, u64), PathBuf>,
-    /// Causes and failing seeds at the last time that something was written, and when that was.
+    /// The numbers of causes and failed seeds at the last write, and its time.
     written: (usize, u64, Option<Instant>),
     unwritten: Unwritten,
 }
 
-/// What is told of a run event by event.
+/// The trace and diagram of a run.
 #[derive(Default)]
 struct Retold {
     /// For a trace viewer; none of a run with too many events.
@@ -142,19 +136,16 @@ struct Retold {
     story: Option<Story>,
 }
 
-/// Why a summary is not the last word.
 #[derive(Clone, Copy)]
 enum State<'r> {
-    /// Runs go on.
     Running,
     /// Everything was stopped for this reason.
     Stopped(&'r Reason),
-    /// All runs are done.
     Done,
 }
 
 impl More {
-    /// Equal ones are one; in an order that does not depend on who found them.
+    /// Sorts and deduplicates, so that the order does not depend on sharding.
     fn add_failures(&mut self, failures: Vec<Failure>) {
         self.failures.extend(failures);
         self.failures.sort_by(|one, other| (&one.what, &one.saw).cmp(&(&other.what, &other.saw)));
@@ -167,7 +158,6 @@ impl More {
 }
 
 impl<'a> Results<'a> {
-    /// Nothing yet, of a command that writes and prints as little as it can; the one run of a command that makes only one `is_one`.
     pub fn new(targets: &'a [Target], bugs: &'a [Bug], repeat: Repeat<'a>, is_one: bool) -> Self {
         let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario), is_one));
         let (whole, began, shown) = (this_call(), Instant::now(), Shown::default());
@@ -176,7 +166,6 @@ impl<'a> Results<'a> {
         Self { targets, bugs, whole, repeat, out, is_one, shown, share, history, began, tally, more, writing }
     }
 
-    /// What came of the seeds so far.
     pub fn tally(&self) -> MutexGuard<'_, Tally> {
         self.tally.lock().expect("the tally's holders do not panic")
     }
@@ -200,12 +189,12 @@ impl<'a> Results<'a> {
         self.targets[cause.target].plan(cause.seed, self.bugs)
     }
 
-    /// Whether what fails is written: not of a small case that is only run again.
+    /// Whether to write failures. Rerunning a minimal case writes nothing by default.
     fn writes(&self) -> bool {
         self.out.is_some() || self.shows().is_none()
     }
 
-    /// Where the files of one run belong, taken for it.
+    /// Locks and returns the folder of one run.
     fn folder(&self, plan: &Plan) -> Result<PathBuf> {
         let below = match &self.out {
             Some(folder) if self.is_one => return Ok(folder.path().to_owned()),
@@ -241,15 +230,13 @@ impl<'a> Results<'a> {
         self.more().detected_after.insert(bug.to_owned(), seeds);
     }
 
-    /// The regression cases are over.
     pub fn add_corpus(&self, account: Account) {
         let why = if signals::is_interrupted() { "interrupted before" } else { "time ran out before" };
         let left = (account.left > 0).then(|| corpus::left(account.left, why));
         self.add_part(account.part(), account.failures.into_iter().chain(left).collect());
     }
 
-    /// Writes what is new since the last time: the plans of new causes, and where a folder was asked for a summary that says
-    /// INCOMPLETE. What cannot be written now is told when it cannot be written at the end.
+    /// Writes the plans of new causes and an interim summary. Write errors are left for the final write to report.
     pub fn write_so_far(&self) {
         if !self.writes() {
             return;
@@ -284,7 +271,7 @@ impl<'a> Results<'a> {
         more.ran.unwrap_or_else(|| more.ran_before + self.began.elapsed())
     }
 
-    /// Cuts down the run of each cause that is new, and writes it at once. `end` is when there is no more time for it.
+    /// Shrinks and saves one run of each new cause, until `end`.
     pub fn cut_down(&self, end: Option<Instant>, budget: &Budget, give_up: GiveUp<'_>) {
         // The worst first: there may be no time for all.
         for cause in self.causes().iter().rev() {
@@ -316,7 +303,7 @@ impl<'a> Results<'a> {
     fn write(&self, state: State<'_>) -> Result<Option<PathBuf>> {
         let Some(folder) = &self.out else { return Ok(None) };
         let is_running = matches!(state, State::Running);
-        // The monitor gives up while workers write, and has the last word.
+        // A worker must not overwrite the final report of a forced exit.
         let mut is_last = self.writing.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         if is_running && *is_last {
             return Ok(None);
@@ -331,7 +318,7 @@ impl<'a> Results<'a> {
         Ok(Some(path))
     }
 
-    /// Writes and prints everything, and why it was stopped, if it was; gives how the command ends.
+    /// Writes and prints the final results.
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
         let mut unwritten = std::mem::take(&mut self.more().unwritten);
@@ -370,7 +357,7 @@ impl<'a> Results<'a> {
             let scenarios = self.targets.iter().filter_map(Target::drawn);
             let about = scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
             text::out(&terminal_about(&report, Look { width, colour, verbose: self.shown.verbose }, &about));
-            // How far a night gets is a matter of time.
+            // A nightly run has no stable fingerprint, because its seeds depend on timing.
             if only.is_none() && self.share.is_none() {
                 text::out(&self.fingerprints());
             }
@@ -403,8 +390,7 @@ impl<'a> Results<'a> {
         self.finish(Some(&monitor.reason().unwrap_or(Reason::Stuck)))
     }
 
-    /// Writes the report of the first failing seed of each cause, into its folder. Its run is made again, as is the one that was asked for:
-    /// it is the same, and told this time.
+    /// Reruns the first failing seed of each cause with tracing, and writes its report.
     pub fn write_failing(&self, manner: &Manner, monitor: &Monitor) {
         let only = self.tally().only.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = only {
@@ -436,7 +422,7 @@ impl<'a> Results<'a> {
     /// Writes the report of one run.
     fn page(&self, run: Run<'_>, target: usize, mut failures: Vec<Failure>, told: Retold) -> Result<()> {
         let (plan, outcome) = run;
-        // What was not cut down is told as it ran.
+        // Without a minimal case, show the original run.
         if let Some(failure) = failures.iter_mut().find(|failure| failure.exit == Exit::Broken) {
             failure.story = failure.story.take().or(told.story);
         }
@@ -469,7 +455,7 @@ impl<'a> Results<'a> {
     }
 }
 
-/// Runs a plan and tells it: every event for the trace, and where an invariant was broken the way to `until`.
+/// Reruns a plan to record its trace and, if it fails, its diagram.
 fn retold(plan: &Plan, manner: &Manner, until: Until) -> Result<(Outcome, Retold), RunError> {
     let both = (Trace::default(), timeline::diagram(plan, until, BTreeSet::new()));
     let (outcome, (trace, columns)) = gather(plan, manner, both, |(trace, columns), line| {

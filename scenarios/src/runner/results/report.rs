@@ -1,6 +1,4 @@
-//! What a report tells of runs, as things stand: each scenario, each other part, and everything that kept them from passing.
-//!
-//! Promise: whoever reads the terminal, the page or the summary reads the same.
+//! Builds the one `Report` from which all outputs are rendered.
 
 use super::causes::Cause;
 use super::failures::{self, Smallest};
@@ -12,14 +10,14 @@ use crate::runner::night::Shard;
 use crate::support::names;
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit};
 
-/// From so many seeds on an unreached coverage point is a finding and not chance.
+/// With fewer seeds, a missed coverage target may be chance.
 const SEEDS_FOR_COVERAGE: u64 = 200;
 
 /// Scenarios, what was checked beside them, and what kept it all from passing.
 pub(super) type Told = (Vec<ScenarioFacts>, Vec<Part>, Vec<Failure>);
 
 impl Results<'_> {
-    /// What is told of the seeds of each scenario. Shares of coverage points are stated for scenarios as they stand.
+    /// The results of each scenario. Coverage targets apply only to unmodified scenarios.
     fn scenarios(&self, state: State<'_>) -> Vec<ScenarioFacts> {
         let scenario = |(place, lane): (usize, &Lane)| {
             let target = &self.targets[place];
@@ -89,7 +87,7 @@ impl Results<'_> {
             let saw = format!("time ran out before any seed of {}; increase --for", without.join(", "));
             failures.push(Failure::new(Exit::Incomplete, "seeds", saw).repeat(&self.whole));
         }
-        // Last of those that are equally bad: it is why there are others.
+        // Print this last, because it explains the other incomplete results.
         if let State::Stopped(reason) = state {
             failures.push(self.stopped(reason, &tally));
         }
@@ -114,7 +112,6 @@ impl Results<'_> {
         Failure::new(Exit::Incomplete, what, saw).repeat(repeat)
     }
 
-    /// What a report of all runs tells, as things stand.
     pub(super) fn told(&self, state: State<'_>) -> Told {
         let scenarios = self.scenarios(state);
         let failures = self.failures(&scenarios, state);

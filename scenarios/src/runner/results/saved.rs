@@ -1,6 +1,4 @@
-//! What a night, or a shard of it, found: as a file from which `groundhog merge` makes the results of the whole night.
-//!
-//! Promise: everything that a report tells follows from what is saved, so that several shards and one whole night are told alike.
+//! Saves the state of a nightly run or shard, with everything needed to resume or merge it.
 
 use super::failures::Smallest;
 use super::run_identity::{SAME_RUN_WINDOW, Share};
@@ -23,14 +21,12 @@ use std::time::Duration;
 /// The file, beside the summary of a night.
 pub const FILE: &str = "night.msgpack";
 
-/// The smallest cases, by what a cause is known by, each with the target and the seed that it was cut down from.
+/// Minimal cases by cause, each with its original target and seed.
 pub type SmallestCases = BTreeMap<(&'static str, &'static str), (usize, u64, Smallest)>;
 
-/// What is in the file.
 #[derive(Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct Saved {
-    /// What it is about.
     pub share: Share,
     /// Real time that all runs took.
     ran: Duration,
@@ -38,7 +34,7 @@ pub struct Saved {
     parts: Vec<Part>,
     /// What kept the parts from passing, and why it was stopped.
     failures: Vec<Failure>,
-    /// Whether that is the last word: not of one that was killed.
+    /// False if the run was killed or interrupted.
     is_over: bool,
     smallest: SmallestCases,
     detected_after: BTreeMap<String, u64>,
@@ -65,7 +61,7 @@ impl Saved {
     pub fn read(folder: &Path) -> Result<Self> {
         let path = folder.join(FILE);
         let bytes = std::fs::read(&path).map_err(unusable(&path))?;
-        // Names of what is counted are as long there as the command itself.
+        // Metric names are `&'static str` that borrow from the buffer.
         rmp_serde::from_slice(bytes.leak()).map_err(|error| {
             let what = "the file is damaged or was written by an incompatible version of groundhog";
             format!("{}: {error}; {what}", path.display()).into()
@@ -101,8 +97,7 @@ impl Results<'_> {
         Ok(())
     }
 
-    /// Goes on where an earlier process was killed in `folder`, whose files it left there. Unless its parts all passed they are done
-    /// again: there may have been too little time.
+    /// Resumes from `folder`. Unless all phases passed, they are repeated, since time may have run out.
     pub fn resume(&self, mut saved: Saved, folder: &Path) {
         if saved.parts.iter().any(|part| part.passed < part.of || part.verdict != Exit::Passed) {
             saved.parts.clear();
@@ -137,7 +132,7 @@ impl Results<'_> {
             self.add_unfinished(saved.share.shards.iter().copied(), saved.share.of, "was killed");
         }
         for (key, (target, seed, smallest)) in saved.smallest {
-            // Of several it is the one that a whole night would have cut down.
+            // Keep the case that an unsharded run would have shrunk.
             let known = self.more().smallest.get(&key).map(|(target, seed, _)| (*target, *seed));
             if known.is_none_or(|known| (target, seed) < known) {
                 let plan = self.targets[target].plan(seed, self.bugs);
@@ -162,7 +157,7 @@ impl Results<'_> {
         self.more().add_failures(shards.map(failure).collect());
     }
 
-    /// The same smallest case with its files in the folder of these results, and with its story.
+    /// Copies a minimal case to this output folder and rebuilds its diagram.
     fn brought(&self, smallest: Smallest, plan: &Plan, invariant: &str, from: &Path) -> Smallest {
         let Smallest::Case { words, violation, path: Some(path), .. } = smallest else { return smallest };
         let bring = || -> Result<(PathBuf, Option<Story>)> {
@@ -174,7 +169,7 @@ impl Results<'_> {
                 files.push((name.display().to_string(), read_text(&file).map_err(unusable(&file))?));
             }
             let small = Plan::from_json(&files[0].1)?;
-            // Only now: what lies there is moved when the folder is taken.
+            // Read the files first: locking the folder archives its contents.
             let path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
             Ok((path, timeline::story(&small, Until::Invariant(invariant.to_owned()), TEXT_COLUMNS).ok()))
         };

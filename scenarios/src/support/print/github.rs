@@ -1,7 +1,4 @@
-//! What GitHub Actions shows of a command's own accord, where it is who runs it: annotations, which are lines of the output, and the
-//! summary of a step.
-//!
-//! Its documentation, "Workflow commands for GitHub Actions", says how both are written.
+//! Annotations and step summaries for GitHub Actions.
 
 use super::escape::escape;
 use super::text;
@@ -23,7 +20,7 @@ pub fn tell(report: &Report<'_>) {
     }
 }
 
-/// GitHub shows so many annotations of a step.
+/// GitHub's limit on annotations per step.
 const MOST: usize = 10;
 
 /// A line for each failure, the worst first.

@@ -1,4 +1,4 @@
-//! What a person sees, apart from what is decided.
+//! Output to terminals and CI logs.
 
 pub mod escape;
 pub mod github;

@@ -1,4 +1,4 @@
-//! How far long work is: a bar on a terminal, and where there is none, as in the log of a night, a line a minute.
+//! Shows a progress bar on a terminal, or else logs one line per minute.
 
 use groundhog_reports::{count, duration};
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 /// Between two lines.
 const EVERY: Duration = Duration::from_secs(60);
 
-/// Things of one kind that are done one after the other.
 pub struct Progress {
     bar: ProgressBar,
     what: &'static str,
@@ -19,7 +18,6 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Nothing is done yet, of so many as are known to come.
     pub fn new(length: Option<u64>, what: &'static str) -> Self {
         let bar = length.map_or_else(ProgressBar::no_length, ProgressBar::new);
         let (line, of) = if length.is_some() { ("{wide_bar} ", "/{len}") } else { ("", "") };
@@ -30,7 +28,7 @@ impl Progress {
         Self { bar, what, began, said: Mutex::new(began) }
     }
 
-    /// One run that tells how far it is in simulated time, of so much.
+    /// Shows the simulated time of a single run.
     pub fn of_run(reached_us: Arc<AtomicU64>, end_us: u64) -> Self {
         let ns = |us: u64| duration(us.saturating_mul(1_000));
         let reached = move |_: &ProgressState, text: &mut dyn std::fmt::Write| {
@@ -44,13 +42,12 @@ impl Progress {
         progress
     }
 
-    /// One more is done. `failed` is asked now and then for how many of all failed.
+    /// Advances by one. `failed` returns the number of failures for the log line.
     pub fn step(&self, failed: impl FnOnce() -> u64) {
         self.bar.inc(1);
         if self.bar.is_hidden() && self.is_time() {
             let line =
                 line(self.began.elapsed(), self.bar.position(), self.bar.length(), self.what, failed());
-            // Who reads no progress needs none.
             let _ = writeln!(std::io::stderr(), "{line}");
         }
     }
@@ -64,7 +61,6 @@ impl Progress {
         is_time
     }
 
-    /// So many are done, and what there is to say of them.
     pub fn at(&self, done: u64, message: &str) {
         self.bar.set_position(done);
         self.bar.set_message(message.to_owned());

@@ -1,4 +1,4 @@
-//! Text to a terminal: its width, whether it has colours, and what becomes of an output that is gone.
+//! Writes to standard output and standard error, and detects width and colour support.
 
 pub use groundhog_reports::{first_of, wrapped};
 
@@ -29,8 +29,7 @@ pub fn colour() -> bool {
 /// Whether the output could not be written.
 static LOST: AtomicBool = AtomicBool::new(false);
 
-/// Writes to the output. Whoever no longer reads it has seen enough; an output that cannot be written otherwise, such as a
-/// full disk, is told once on the standard error, and [`ending`] gives it its exit code.
+/// Writes to standard output. A closed pipe is ignored. Other errors are reported once and affect [`ending`].
 pub fn out(text: &str) {
     // Asking for the colour setting costs a system call, and most text has no escape sequence.
     let text = escape(text, text.contains('\x1b') && colour());
@@ -70,7 +69,7 @@ pub fn is_lost() -> bool {
     LOST.load(Ordering::Relaxed)
 }
 
-/// How the command ends: an output that was lost is no success, and hides no verdict.
+/// Makes the result at least incomplete if standard output failed.
 pub fn ending(exit: Exit) -> Exit {
     if is_lost() { exit.max(Exit::Incomplete) } else { exit }
 }

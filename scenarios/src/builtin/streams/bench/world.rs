@@ -1,6 +1,4 @@
-//! `groundhog bench world`: how fast the simulated world is on one core of this machine.
-//!
-//! Promise: every figure is of runs that dispatched all that they were to and broke no invariant, and stands beside its goal.
+//! `groundhog bench world`: measures the simulator's speed on one core. Every run must pass and deliver all messages.
 
 use super::per_second;
 use crate::runner::exit::{answered, at_once, print_failures};
@@ -17,8 +15,7 @@ use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 use std::time::Duration;
 
-/// What is to be reached on one core of an ordinary machine (design, How fast), by nodes: messages a second through the
-/// network alone, and times as fast as real time with one small message a node each 10 ms.
+/// Goals by node count: messages per second, and speed relative to real time with one message per node every 10 ms.
 const MESSAGES_PER_SECOND: [(u16, u64); 3] = [(10, 2_500_000), (100, 2_200_000), (1_000, 1_800_000)];
 const TIMES_REAL: [(u16, u64); 3] = [(10, 2_500), (100, 220), (1_000, 18)];
 
@@ -53,7 +50,6 @@ pub struct Arguments {
     json: bool,
 }
 
-/// One figure beside its goal.
 #[derive(Serialize)]
 struct Figure {
     what: &'static str,
@@ -62,7 +58,6 @@ struct Figure {
     goal: u64,
 }
 
-/// Measures.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { repeat, messages, json } = arguments;
     let repeat = format!("bench world --repeat {repeat} --messages {messages}");
@@ -96,7 +91,7 @@ impl Arguments {
         }
         for (nodes, goal) in TIMES_REAL {
             let (sent, time) = self.network_alone(nodes, SPARSE_EVERY_US)?;
-            // What the messages cover: the run's idle end would only flatter it.
+            // Exclude the idle end of the run, which would inflate the ratio.
             let simulated_s = sent / u64::from(nodes) * SPARSE_EVERY_US / 1_000_000;
             let what = "simulated over real time";
             figures.push(Figure { what, nodes, reached: per_second(simulated_s, time), goal });
@@ -127,7 +122,7 @@ impl Arguments {
     }
 }
 
-/// Runs a plan, alone in this process. Gives how long the run had a core; that of one that went wrong says nothing.
+/// Returns a passing run and its CPU time. Nothing else may run in this process.
 pub(super) fn timed(plan: &Plan, run: Run) -> Result<(Outcome, Duration), Box<Failure>> {
     let processor_time = || {
         let time = clock_gettime(ClockId::ProcessCPUTime);

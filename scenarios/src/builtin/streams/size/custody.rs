@@ -1,8 +1,7 @@
-//! `groundhog size custody`: how much lost mail relay custody holds before deliveries stall, and how long a stall lasts.
+//! `groundhog size custody`: measures when relay custody stalls, and for how long, with production limits.
 //!
-//! Promise: the seed's limits, each load in a run of its own, days of simulated time with every invariant on. So much mail is
-//! admitted, taken by nobody, and lost at every carrier; then a mail comes each day. The formula is reckoned from the plan's
-//! limits and shares no code with the engine's.
+//! Mail is admitted, never taken, and lost by every carrier. One new message then arrives each day. The formula shares
+//! no code with the engine.
 
 use super::ramp::{Output, trouble};
 use crate::support::Result;
@@ -69,7 +68,6 @@ struct Point {
     trouble: Option<Failure>,
 }
 
-/// Runs the ramp.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let (output, seed) = (&arguments.output, arguments.output.seed);
     let run = |lifetime, lost| Ok(Point::run(seed, lost, lifetime * 1_000)?);
@@ -109,8 +107,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     output.hand_over(&sizing, &note, &json, troubles)
 }
 
-/// The most deliveries in custody, and how long after the first lost mail was signed nothing new is admitted: 64 deliveries fit,
-/// and once they are in custody, the first to be spent is the first to leave.
+/// Predicts the peak custody use and the end of the stall, which is when the oldest entry is spent.
 fn formula(lost: u32, lifetime_ms: u64, tolerance_ms: u64) -> (u64, Option<u64>) {
     let (lost, most) = (u64::from(lost), CUSTODY_MAX_ENTRIES as u64);
     let stalls_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 2 * tolerance_ms;

@@ -1,6 +1,5 @@
-//! `groundhog size slot-floor`: what a flooder with so many slots takes, and what that leaves to everybody else.
-//!
-//! Promise: the seed's limits, unless others are asked for; one node is flooded as `origin-flood` floods it, without faults.
+//! `groundhog size slot-floor`: floods one node, without faults, and counts the streams of the flooder and of honest
+//! peers.
 
 use super::ramp::{Output, trouble};
 use crate::support::{Result, target};
@@ -64,7 +63,6 @@ struct Point {
 const HEAD: [&str; 7] =
     ["slots", "rotations", "taken", "formula", "peak held", "refused below", "above floor"];
 
-/// Runs the ramp.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let seeds = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
     let (floor, pool) = (arguments.floor.unwrap_or(seeds.floor), arguments.pool.unwrap_or(seeds.pool));

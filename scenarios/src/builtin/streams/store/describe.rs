@@ -1,4 +1,4 @@
-//! A record in words, and as data.
+//! Describes a store record as text or JSON.
 
 use crate::support::print::text::{width, wrapped};
 use groundhog_engine::streams::inspect::Inspected;
@@ -60,7 +60,7 @@ fn instant(at: WallMs) -> String {
     stamp.map_or_else(|| format!("at {} ms", at.0), |stamp| stamp.strftime("%F %T UTC").to_string())
 }
 
-/// What clearing the record costs (seed 000, Clearing one stream).
+/// The consequences of clearing a record.
 pub fn cost(of: Option<Table>) -> &'static str {
     match of {
         Some(Table::Receiver) => {

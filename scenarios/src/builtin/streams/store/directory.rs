@@ -1,4 +1,4 @@
-//! A store's directory on this machine, and why nothing can be done with it.
+//! Accesses a store's directory and explains errors.
 
 use crate::support::Result;
 use groundhog_engine::host::Host;
@@ -18,7 +18,7 @@ const STORE: &str = "transaction-replay";
 /// Whoever opens a store leaves this in it.
 const LOCK: &str = ".lock";
 
-/// What lies in a directory, as far as it can be listed: what cannot be is told by the look that follows.
+/// The sorted file names. Listing errors are reported by the inspection that follows.
 fn names(path: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     let mut names: Vec<_> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();

@@ -1,6 +1,5 @@
-//! `groundhog store`: look into a store's directory, ask what an open would say, clear one stream.
-//!
-//! Promise: looking changes nothing; only `clear` does, with `--yes`, and never while a node holds the directory.
+//! `groundhog store`: inspects a store or clears one stream. Only `clear --yes` writes, and never while a node holds
+//! the lock.
 
 mod describe;
 mod directory;
@@ -53,7 +52,6 @@ pub fn main(action: &What) -> Result<Exit> {
     }
 }
 
-/// Lists the records.
 fn list(look: &Look) -> Result<Exit> {
     let inspection = directory::inspected(&look.directory)?;
     if look.json {
@@ -64,7 +62,6 @@ fn list(look: &Look) -> Result<Exit> {
     Ok(Exit::Passed)
 }
 
-/// Says what an open would say.
 fn check(look: &Look) -> Result<Exit> {
     let (inspection, foreign) = (directory::inspected(&look.directory)?, directory::foreign(&look.directory));
     let (records, temporaries) = (&inspection.records, inspection.temporaries);

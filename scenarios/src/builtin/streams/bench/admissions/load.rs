@@ -1,7 +1,4 @@
-//! So many admissions in flight for so long, and what the directory alone can do.
-//!
-//! Promise: timed is the engine's admission alone, from the call to the release of its verdict. Each of those in flight
-//! starts its next one when its last was released, so nothing waits outside the engine.
+//! Measures admissions under a closed-loop load, and the raw rate of durable writes for comparison.
 
 use super::Arguments;
 use super::closed_loop::{ClosedLoop, Timings};
@@ -37,7 +34,6 @@ pub const STREAMS_MAX: u32 = {
 /// Bytes of a record that the directory takes without the engine; about what a stream with one message needs.
 const RAW_BYTES: usize = 417;
 
-/// What the columns mean.
 const TIMED: &str = "Latency is from the call until the verdict is durable and returned. per batch: records per \
          batch. raw/s: serial durable writes without the engine (write, fsync, rename, fsync the \
          directory). x raw: admitted/s divided by raw/s. -: fewer than ten samples are above this \
@@ -56,7 +52,6 @@ fn count_batch(event: CommitEvent<'_>) {
     }
 }
 
-/// A row of the table.
 struct Row {
     in_flight: u32,
     timings: Timings,
@@ -100,7 +95,6 @@ impl Row {
     }
 }
 
-/// Measures, and prints it.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.in_flight.len() as u64), "rows");
     let (prepared, mut rows) = (Arc::new(prepared(arguments.streams, wall_now())), Vec::new());

@@ -1,7 +1,4 @@
-//! `groundhog bench admissions`: the engine that a node runs, on this machine's real disk.
-//!
-//! Promise: every time it gives is this machine's real time, says what it covers, and stands beside what the directory
-//! itself can do, measured in the same run.
+//! `groundhog bench admissions`: runs the production engine on this machine's disk, in real time.
 
 mod closed_loop;
 pub mod kill;
@@ -87,7 +84,6 @@ fn time(text: &str) -> Result<Duration, String> {
     allowed.contains(&time).then_some(time).ok_or_else(|| "expected from 0.01 to 600 seconds".to_owned())
 }
 
-/// Runs it.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let directory = scratch_directory::fresh(arguments.dir.as_deref())?;
     let monitor = Monitor::listen(Limits::NONE)?;
@@ -105,7 +101,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         // Ctrl-C at a terminal ends every process of the bench.
         Err(_) if monitor.is_stopped() => Vec::new(),
         Err(error) => match error.downcast_ref::<AdmitError>() {
-            // What the disk refuses is this machine's; any other refusal of an honest transaction is the engine's.
+            // A disk error is an environment problem. Any other refusal is an engine bug.
             None | Some(AdmitError::Refused(_)) => return Err(error),
             Some(refusal) => {
                 vec![Failure::new(
@@ -116,7 +112,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             }
         },
     };
-    // A directory in which something went wrong that nobody asked for is left for whoever looks into it.
+    // Keep the directory of an unexpected failure for inspection.
     let see =
         (!failures.is_empty() && arguments.bug.is_empty()).then(|| directory.path().display().to_string());
     match see {

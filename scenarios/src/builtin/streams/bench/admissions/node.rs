@@ -1,7 +1,4 @@
-//! A node on this machine's disk, and transactions for it.
-//!
-//! Promise: what it admits went through the engine's own verification. Signatures are a keyed hash, for making and checking
-//! them is no part of an admission.
+//! The benchmark's node and transactions. Signatures use a keyed hash, because their cost is not part of an admission.
 
 use crate::support::Result;
 use groundhog_engine::bugs::Bugs;
@@ -24,10 +21,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 
-/// The overlay of the bench.
 const NETWORK: NetworkId = NetworkId(1);
 
-/// See the module.
 const CRYPTO: Crypto = Crypto::KeyedHash;
 
 /// Data of a transaction, in bytes; its first byte is its kind.
@@ -68,18 +63,14 @@ pub fn signed(origin: &Signer, (class, sequence): (Class, Sequence), id: u128, n
     Payload::sign(transaction.expect("a plain message within its limits"), &PEER, NETWORK, CRYPTO)
 }
 
-/// Verifies what came.
 pub fn verified(payload: Payload, bugs: Bugs, now: WallMs) -> Result<Verified, VerifyError> {
     Verifier::new(NETWORK, CRYPTO, bugs).verify(payload, now)
 }
 
-/// The node.
 pub struct Node {
-    /// Its store.
     pub streams: Streams,
-    /// Its machine.
     pub host: Host,
-    /// A connection in each slot: what is admitted comes by one after the other, for none may bring so many streams.
+    /// One connection per slot, used in turn because each slot limits its number of streams.
     connections: Vec<SlotLease>,
     next: AtomicUsize,
 }

@@ -1,6 +1,4 @@
-//! What was seen from outside, over all lives of the worker, held against what must hold.
-//!
-//! Promise: it judges by signed transactions and by what was acted on, never by what the engine says about itself.
+//! Checks invariants across all incarnations of the worker, using only the transactions it signed and dispatched.
 
 use groundhog_engine::streams::SEQUENCE_LEASE;
 use groundhog_reports::{Exit, Failure};
@@ -23,11 +21,8 @@ pub enum Line {
     Durable,
     /// A transaction is signed and leaves the sender. Its reservation was released before.
     Exposed {
-        /// Its digest.
         digest: Digest,
-        /// Its stream.
         stream: String,
-        /// Its place there.
         sequence: u64,
         /// As its peer hands it over.
         payload: Vec<u8>,
@@ -48,10 +43,9 @@ pub struct Seen {
     admitted_in: Option<u32>,
 }
 
-/// The judge.
 #[derive(Debug, Default)]
 pub struct Judge {
-    /// The life that is on, from 1.
+    /// The current incarnation, from 1.
     pub life: u32,
     /// Whether a batch is being written.
     pub is_writing: bool,
@@ -67,7 +61,7 @@ pub struct Judge {
     pub most_skipped: u64,
     places: BTreeMap<Digest, usize>,
     sequences: BTreeMap<(String, u64), Digest>,
-    /// Of each stream the lowest sequence that was not exposed yet, and the life in which the last one was.
+    /// Each stream's next sequence number, and the incarnation that last used the stream.
     streams: BTreeMap<String, (u64, u32)>,
     /// What was seen first of each broken invariant, and how often.
     broken: BTreeMap<&'static str, (String, u64)>,
@@ -121,7 +115,7 @@ impl Judge {
         }
     }
 
-    /// Holds the sequences that a stream skipped against the lives that ended since it was last used.
+    /// Checks that a stream skips at most one lease per kill.
     fn skipped(&mut self, stream: String, sequence: u64) {
         // Before a stream's first sequence, each life that ended may have reserved and exposed nothing.
         let (next, life) = self.streams.get(&stream).copied().unwrap_or((0, 1));

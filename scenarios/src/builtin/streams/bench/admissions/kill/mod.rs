@@ -1,7 +1,6 @@
-//! `groundhog bench admissions --kill`: the process ends with SIGKILL again and again, over one store on a real disk.
+//! `groundhog bench admissions --kill`: repeatedly kills and restarts a worker on one real store.
 //!
-//! Promise: what is judged was seen from outside: transactions that left the process, and those that were acted on. Every line
-//! that a worker wrote whole before its death is read, and the next worker starts once it is dead.
+//! The parent reads every complete line of a worker, and waits for it to exit before starting the next.
 
 mod checker;
 pub mod worker;
@@ -27,8 +26,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// A worker is killed so many lines after its start at most, and so many milliseconds after the last of them. One in so many is
-/// killed before its first line, while it opens its store.
+/// A worker is killed after up to `LINES_MAX` lines plus `LATER_MAX_MS`. One in `AT_ITS_START` is killed while opening
+/// its store.
 const LINES_MAX: u64 = 400;
 const LATER_MAX_MS: u64 = 50;
 const AT_ITS_START: u64 = 5;
@@ -39,14 +38,11 @@ const AGAIN: usize = 200;
 /// New transactions of each stream in the last life, which is not killed.
 const NEW_AT_THE_END: u64 = 4;
 
-/// SIGKILL, as a process's end tells it.
 const SIGKILL: i32 = 9;
 
-/// What this does not show.
 const SHOWS_NOT: &str = "power loss: SIGKILL leaves the page cache intact, so a missing fsync goes undetected. \
          `groundhog run crash-mid-batch` simulates power loss";
 
-/// Kills, and prints what was seen; gives what must not have happened.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.rounds.into()), "kills");
     let (draws, mut judge, mut in_a_batch) = (Draws::new(arguments.seed), Judge::default(), Vec::new());
@@ -86,8 +82,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     Ok(judge.failures())
 }
 
-/// One life over the store that the lives before left: it is handed transactions again, and killed once so many lines were read,
-/// and so long after.
+/// Runs one incarnation. `kill` is a number of lines to read and a further delay.
 fn live(judge: &mut Judge, base: &Path, bugs: &[Bug], kill: Option<(u64, Duration)>) -> Result<()> {
     judge.born();
     let all = judge.seen.len();
@@ -95,7 +90,7 @@ fn live(judge: &mut Judge, base: &Path, bugs: &[Bug], kill: Option<(u64, Duratio
     let mut command = Command::new(crate::runner::campaign::executable::path()?);
     command.args(["bench-worker", "--life", &judge.life.to_string(), "--new", &new.to_string(), "--dir"]);
     command.arg(base).args(bugs.iter().flat_map(|bug| ["--bug", bug.id()]));
-    // A signal to the group ends whoever asks in good order, and the worker by its closed output.
+    // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
     let mut worker = command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut input = BufWriter::new(worker.stdin.take().expect("its input is piped"));
     for seen in &judge.seen[all - again..] {
@@ -109,7 +104,7 @@ fn live(judge: &mut Judge, base: &Path, bugs: &[Bug], kill: Option<(u64, Duratio
             std::thread::sleep(later);
             worker.kill()?;
         }
-        // What a line tells that the kill cut short has not happened.
+        // The worker never acted on a truncated line.
         let line = lines.next().transpose()?.and_then(|line| serde_json::from_str::<Line>(&line).ok());
         let Some(line) = line else { break };
         judge.line(line);

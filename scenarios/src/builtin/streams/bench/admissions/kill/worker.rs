@@ -1,8 +1,5 @@
-//! The process that is killed: a sender and a receiver over one store, which tells its parent what it is about to do
-//! before it does it.
-//!
-//! Promise: what leaves the process, or is acted on in it, was written to its parent first, and only once the engine had
-//! released it.
+//! The process that is killed: a sender and a receiver on one store. It reports each action to its parent before
+//! performing it.
 
 use super::checker::{Digest, Line};
 use crate::builtin::streams::bench::admissions::node::{NODE, Node, signed, signer, verified};
@@ -37,7 +34,7 @@ pub struct Arguments {
     bug: Vec<Bug>,
 }
 
-/// Writes a line. A parent that is gone needs nothing more, and nothing may be done that it was not told.
+/// Writes a line, or exits if the parent is gone: no action may go unreported.
 fn tell(line: &Line) {
     let text = serde_json::to_string(line).expect("it has a form in JSON") + "\n";
     let mut output = std::io::stdout().lock();
