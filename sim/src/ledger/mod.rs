@@ -5,6 +5,7 @@
 
 pub mod actor;
 pub mod compare;
+pub(crate) mod deliveries;
 pub mod event;
 pub mod fingerprint;
 pub mod loss;
@@ -13,6 +14,7 @@ pub mod names;
 pub mod observer;
 pub(crate) mod selection;
 pub mod spans;
+pub(crate) mod totals;
 pub(crate) mod view;
 
 #[doc(hidden)]

@@ -16,6 +16,7 @@ pub struct FaultSpans {
 
 impl FaultSpans {
     /// Reads one event of a run of `plan`.
+    #[inline]
     pub fn event(&mut self, at: SimTime, event: &Event<'_>, plan: &Plan) {
         match *event {
             Event::FaultBegan { fault } => self.began(at, fault, plan),

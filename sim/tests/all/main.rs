@@ -14,6 +14,7 @@ mod link_faults;
 mod mail;
 mod own_protection;
 mod processor_faults;
+mod protections;
 mod quiesce;
 mod quota;
 mod recovery;

@@ -1,7 +1,4 @@
-//! Everything that is read from the events of streams: invariants, coverage points, figures.
-//!
-//! Promise: each monitor reads every event of the kinds that it names once, in order. What an act of the plan licenses is a
-//! tolerated deviation and no violation; more of one than the plan allows breaks the invariant after all.
+//! Runs the monitors of streams as checkers, and keeps the model that they share up to date.
 
 use super::coverage;
 use super::invariants::at_most_once::AtMostOnce;
@@ -20,16 +17,18 @@ use super::invariants::verdict::Verdict;
 use super::metrics::{self, Collector};
 use super::model::Known;
 use super::model::deliveries::Ending;
-use crate::cases::{self, CaseCounts};
-use crate::invariants::{About, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT, exceeded_guarantee};
+use crate::cases::{CHECKED, CaseCounts};
+use crate::invariants::checker::{Checker, CheckerCounts, Checkers};
+use crate::invariants::{About, InvariantSelection};
 use crate::ledger;
 use crate::ledger::event::Event as Recorded;
-use crate::ledger::mask::KIND_NUMBERS;
+use crate::ledger::mask::EventMask;
+use crate::ledger::totals::CRASHES;
 use crate::outcome::{Outcome, Violation};
 use std::sync::Arc;
 
-/// Invariants of the window on the disk. They are not shown what a connection's window in memory judges, which is never
-/// written and ends with the connection: that is the business of `streams/link-local`.
+/// The invariants of durable windows. They skip messages decided by a connection's in-memory window, which
+/// `streams/link-local` checks.
 const OF_DURABLE_WINDOWS: &[&str] = &[
     AtMostOnce::ID,
     OldOrNew::ID,
@@ -42,101 +41,117 @@ const OF_DURABLE_WINDOWS: &[&str] = &[
     RefusalEnds::ID,
 ];
 
-struct Member {
-    /// The invariant that it checks; empty for coverage points and figures.
-    invariant: &'static str,
+/// Adapts a [`Monitor`] to [`Checker`].
+struct MonitorChecker {
     monitor: Box<dyn Monitor>,
-    is_of_durable_windows: bool,
-    /// How often it was broken.
-    broken: usize,
-    cases: CaseCounts,
-    /// Tolerated deviations that it met.
-    deviations: BTreeMap<&'static str, u64>,
+    reads: EventMask,
+    skips_link_local: bool,
+    found: Found,
 }
 
-/// See the module.
+impl MonitorChecker {
+    fn new(plan: &Plan, invariant: &'static str, mut monitor: Box<dyn Monitor>) -> Self {
+        let delegates =
+            plan.config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
+        let skips_link_local =
+            OF_DURABLE_WINDOWS.contains(&invariant) || delegates && invariant == OriginRate::ID;
+        let reads = if monitor.begin(plan) { monitor.reads() } else { EventMask::NONE };
+        Self { monitor, reads, skips_link_local, found: Found::new(invariant) }
+    }
+
+    /// Reports the pending violations. One that the plan licenses becomes a tolerated deviation instead.
+    #[cold]
+    fn report(
+        &mut self,
+        event: Option<&Event<'_>>,
+        now: &Now<'_>,
+        licences: &Licences,
+        violations: &mut Vec<Violation>,
+    ) {
+        for violation in std::mem::take(&mut self.found.pending) {
+            match licences.deviation_of(&violation, event, now) {
+                Some(deviation) => self.found.tolerated(deviation),
+                None => violations.push(violation),
+            }
+        }
+    }
+}
+
+impl Checker for MonitorChecker {
+    type Event<'a> = Event<'a>;
+    type Context<'a> = (Now<'a>, &'a Licences);
+
+    #[inline]
+    fn kind(event: &Event<'_>) -> u8 {
+        event.number()
+    }
+
+    fn reads(&self) -> EventMask {
+        self.reads
+    }
+
+    #[inline]
+    fn check(
+        &mut self,
+        event: &Event<'_>,
+        (now, licences): &Self::Context<'_>,
+        violations: &mut Vec<Violation>,
+    ) {
+        if self.skips_link_local && now.link.is_some() {
+            return;
+        }
+        self.found.at = now.at;
+        self.monitor.event(event, now, &mut self.found);
+        if !self.found.pending.is_empty() {
+            self.report(Some(event), now, licences, violations);
+        }
+    }
+
+    fn check_end(&mut self, (now, licences): &Self::Context<'_>, violations: &mut Vec<Violation>) {
+        self.found.at = now.at;
+        self.monitor.end(now, &mut self.found);
+        self.report(None, now, licences, violations);
+    }
+
+    fn counts(&mut self, (now, _): &Self::Context<'_>) -> CheckerCounts {
+        let Found { invariant, cases, .. } = self.found;
+        // Built-in invariants all count their cases, so a count of zero is meaningful for them.
+        let is_built_in = INVARIANTS.iter().any(|entry| entry.about.id == invariant);
+        CheckerCounts {
+            invariant,
+            deviations: self.found.deviations.clone(),
+            coverage: self.found.coverage().collect(),
+            cases: (is_built_in || cases != CaseCounts::default()).then_some(cases),
+            figures: self.monitor.figures(now),
+        }
+    }
+}
+
+/// Receives the events of a streams run from the ledger, and produces its outcome.
 pub struct Book {
     known: Known,
     collector: Collector,
     licences: Licences,
-    members: Vec<Member>,
-    /// For each kind's number, the places in `members` of those that read it.
-    readers: [Vec<u16>; KIND_NUMBERS],
-    found: Found,
+    checkers: Checkers<MonitorChecker>,
 }
 
 impl Book {
-    /// For one run, with those of `invariants` that are selected.
-    ///
-    /// # Panics
-    /// When there are more than `u16::MAX` invariants.
+    /// Prepares the selected `invariants`, the metrics and the coverage points for one run.
     pub fn new(
         plan: &Arc<Plan>,
         names: &Names,
         invariants: Vec<(About, Box<dyn Monitor>)>,
         selection: &InvariantSelection,
     ) -> Self {
-        let delegates =
-            plan.config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
-        let member = |invariant, monitor| Member {
-            invariant,
-            monitor,
-            is_of_durable_windows: OF_DURABLE_WINDOWS.contains(&invariant)
-                || delegates && invariant == OriginRate::ID,
-            broken: 0,
-            cases: CaseCounts::default(),
-            deviations: BTreeMap::new(),
-        };
         let invariants = invariants.into_iter().filter(|(about, _)| selection.takes(about.id, about.kind));
-        let invariants = invariants.map(|(about, monitor)| member(about.id, monitor));
-        let others = metrics::monitors().into_iter().chain(coverage::monitors());
-        let mut members: Vec<_> = invariants.chain(others.map(|monitor| member("", monitor))).collect();
-        let mut readers = [const { Vec::new() }; KIND_NUMBERS];
-        for (place, member) in members.iter_mut().enumerate() {
-            if !member.monitor.begin(plan) {
-                continue;
-            }
-            let place = u16::try_from(place).expect("a handful of monitors");
-            let reads = member.monitor.reads();
-            let readers = (0..).zip(&mut readers).filter(|(number, _)| reads.holds(*number));
-            readers.for_each(|(_, readers)| readers.push(place));
-        }
+        let invariants = invariants.map(|(about, monitor)| MonitorChecker::new(plan, about.id, monitor));
+        let counters = metrics::monitors().into_iter().chain(coverage::monitors());
+        let counters = counters.map(|monitor| MonitorChecker::new(plan, "", monitor));
         Self {
             known: Known::new(Arc::clone(plan), names.clone()),
             collector: Collector::default(),
             licences: Licences::of(plan),
-            members,
-            readers,
-            found: Found::NOTHING,
-        }
-    }
-}
-
-/// Built-in invariants all count their cases, so a count of zero is meaningful for them.
-fn is_built_in(invariant: &str) -> bool {
-    INVARIANTS.iter().any(|entry| entry.about.id == invariant)
-}
-
-impl Member {
-    /// What it found is a violation, unless something licenses it.
-    fn settle(
-        &mut self,
-        found: &mut Found,
-        (event, licences, now): (Option<&Event<'_>>, &Licences, &Now<'_>),
-        broken: &mut Vec<Violation>,
-    ) {
-        for (node, saw) in found.broken.drain(..) {
-            let violation = Violation { invariant: self.invariant, at: now.at, node, saw };
-            match licences.deviation_of(&violation, event, now) {
-                Some(deviation) => found.tolerated.push(deviation),
-                None => {
-                    self.broken += 1;
-                    broken.push(violation);
-                }
-            }
-        }
-        for deviation in found.tolerated.drain(..) {
-            *self.deviations.entry(deviation).or_default() += 1;
+            checkers: Checkers::new(invariants.chain(counters)),
         }
     }
 }
@@ -149,59 +164,23 @@ impl ledger::Monitor for Book {
     #[inline]
     fn event(&mut self, at: SimTime, event: &Recorded<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
         let event = &Event::of(event);
-        let Self { known, collector, licences, members, readers, found } = self;
-        known.before(at, event);
-        let now = &Now { at, view, known };
-        collector.event(event, now);
-        licences.event(event, now);
-        for &place in &readers[usize::from(event.number())] {
-            let member = &mut members[usize::from(place)];
-            if member.broken >= MOST_VIOLATIONS_PER_INVARIANT
-                || now.link.is_some() && member.is_of_durable_windows
-            {
-                continue;
-            }
-            found.cases = member.cases;
-            member.monitor.event(event, now, found);
-            member.cases = found.cases;
-            if !found.broken.is_empty() || !found.tolerated.is_empty() {
-                member.settle(found, (Some(event), licences, now), broken);
-            }
-        }
-        known.after(event);
+        self.known.before(at, event);
+        let now = Now { at, view, known: &self.known };
+        self.collector.event(event, &now);
+        self.licences.event(event, &now);
+        self.checkers.event(event, &(now, &self.licences), broken);
+        self.known.after(event);
     }
 
     fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome {
-        let Self { known, collector, licences, members, found, .. } = self;
-        let now = &Now { at, view, known };
-        let mut outcome = collector.finish(now);
-        let mut figures = crate::figures::ByName::default();
-        let mut counts = Vec::new();
-        for member in members {
-            if whole {
-                found.cases = member.cases;
-                member.monitor.end(now, found);
-                member.cases = found.cases;
-                member.settle(found, (None, licences, now), broken);
-            }
-            for (deviation, count) in &member.deviations {
-                let ceiling = now.plan.deviations.get(*deviation);
-                if let Some(ceiling) = ceiling.filter(|ceiling| whole && count > *ceiling) {
-                    let known = &now.plan.protection.vocabulary().deviations;
-                    let saw = exceeded_guarantee(known, deviation, *count, *ceiling);
-                    broken.push(Violation { invariant: member.invariant, at, node: None, saw });
-                }
-                *outcome.deviations.entry(deviation).or_default() += count;
-            }
-            figures.extend(member.monitor.figures(now));
-            let is_counted = member.cases != CaseCounts::default() || is_built_in(member.invariant);
-            if is_counted {
-                counts.push((member.invariant, member.cases));
-            }
+        let now = Now { at, view, known: &self.known };
+        let mut outcome = self.collector.finish(&now);
+        self.checkers.finish(&now.plan, &(now, &self.licences), whole, broken, &mut outcome);
+        // Reports show metrics in order, and the crashes belong after those of the monitors.
+        if let [Some(crashes), Some(cases)] = [CRASHES, CHECKED].map(|id| outcome.figures.get_index_of(id)) {
+            outcome.figures.move_index(crashes, cases - 1);
         }
-        figures.extend(outcome.figures);
-        figures.extend(cases::figures(&counts));
-        Outcome { coverage: found.coverage().collect(), figures, ..outcome }
+        outcome
     }
 }
 

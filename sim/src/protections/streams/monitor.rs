@@ -10,8 +10,10 @@ use crate::cases::CaseCounts;
 use crate::figures::Figure;
 use crate::invariants::View;
 use crate::ledger::mask::EventMask;
+use crate::outcome::Violation;
 use crate::protections::streams::Plan;
 use crate::units::{NodeId, SimTime};
+use std::collections::BTreeMap;
 use std::ops::Deref;
 
 /// See the module.
@@ -60,22 +62,29 @@ impl Deref for Now<'_> {
     }
 }
 
-/// What monitors find.
+/// Collects the findings of one monitor.
 pub struct Found {
-    pub(super) broken: Vec<(Option<NodeId>, String)>,
-    pub(super) tolerated: Vec<&'static str>,
-    /// The cases of the monitor that is being called.
+    /// Empty if the monitor checks no invariant.
+    pub(super) invariant: &'static str,
+    pub(super) at: SimTime,
+    /// Violations from the current event, which the plan may yet license.
+    pub(super) pending: Vec<Violation>,
+    pub(super) deviations: BTreeMap<&'static str, u64>,
     pub(super) cases: CaseCounts,
     reached: [u64; COVERAGE_POINTS.len()],
 }
 
 impl Found {
-    pub(super) const NOTHING: Self = Self {
-        broken: Vec::new(),
-        tolerated: Vec::new(),
-        cases: CaseCounts::new(0, 0),
-        reached: [0; COVERAGE_POINTS.len()],
-    };
+    pub(super) fn new(invariant: &'static str) -> Self {
+        Self {
+            invariant,
+            at: SimTime(0),
+            pending: Vec::new(),
+            deviations: BTreeMap::new(),
+            cases: CaseCounts::default(),
+            reached: [0; COVERAGE_POINTS.len()],
+        }
+    }
 
     /// Counts a case that the invariant judged, whatever the result.
     pub fn checked(&mut self) {
@@ -94,12 +103,14 @@ impl Found {
 
     /// The invariant is broken, at one node or at none in particular: what was seen, in one line; nothing where that is none.
     pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: impl Into<Option<String>>) {
-        self.broken.extend(saw.into().map(|saw| (node.into(), saw)));
+        if let Some(saw) = saw.into() {
+            self.pending.push(Violation { invariant: self.invariant, at: self.at, node: node.into(), saw });
+        }
     }
 
     /// The invariant would be broken, but for this tolerated deviation.
     pub fn tolerated(&mut self, deviation: &'static str) {
-        self.tolerated.push(deviation);
+        *self.deviations.entry(deviation).or_default() += 1;
     }
 
     /// A coverage point is reached.

@@ -14,7 +14,7 @@ mod usage;
 
 use super::invariants::prelude::*;
 use crate::figures::{ByName, Figure, LimitUse, Shape};
-use crate::ledger::spans::FaultSpans;
+use crate::ledger::totals::RunTotals;
 use crate::outcome::Outcome;
 use lanes::Lanes;
 use std::mem::take;
@@ -36,48 +36,25 @@ pub(super) fn monitors() -> Vec<Box<dyn Monitor>> {
     ]
 }
 
-/// What every run has.
+/// Feeds streams events to the totals that every outcome has.
 #[derive(Default)]
-pub struct Collector {
-    spans: FaultSpans,
-    intended: u64,
-    arrived: u64,
-    deaths: BTreeMap<&'static str, u64>,
-}
+pub struct Collector(RunTotals);
 
 impl Collector {
     /// Reads one event.
     #[inline]
     pub fn event(&mut self, event: &Event<'_>, now: &Now<'_>) {
         match event {
-            Event::World(World::Intended { .. }) => self.intended += 1,
-            Event::Seen(Seen::Answered { .. } | Seen::Mail { .. }) => self.arrived += 1,
-            Event::World(World::Died { death, .. }) => *self.deaths.entry(death.id()).or_default() += 1,
-            Event::World(
-                event @ (World::Booted { .. }
-                | World::Quiesced
-                | World::FaultBegan { .. }
-                | World::FaultEnded { .. }),
-            ) => self.spans.event(now.at, event, &now.plan),
+            Event::Seen(Seen::Answered { .. } | Seen::Mail { .. }) => self.0.arrived += 1,
+            Event::World(event) => self.0.event(now.at, event, &now.plan),
             _ => {}
         }
     }
 
-    /// What was counted, without what monitors found.
+    /// The outcome, without the results of the monitors.
     pub fn finish(&mut self, now: &Now<'_>) -> Outcome {
-        let (dispatched, losses) = now.fates.tally();
-        let deaths = Figure::new("Deaths", "lives", Shape::Counts(take(&mut self.deaths)));
-        Outcome {
-            covered: now.at,
-            fault_spans: self.spans.finish(now.at),
-            intended: self.intended,
-            dispatched,
-            losses,
-            arrived: self.arrived,
-            slice_ns: slice_ns(&now.plan),
-            figures: [("deaths", deaths)].into_iter().collect(),
-            ..Outcome::default()
-        }
+        let endings = now.fates.endings().map(|(_, ending)| ending);
+        Outcome { slice_ns: slice_ns(&now.plan), ..self.0.finish(now.at, endings) }
     }
 }
 

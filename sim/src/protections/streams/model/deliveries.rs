@@ -1,17 +1,14 @@
-//! What became of each message of the workload: dispatched, or lost by exactly one cause, or neither.
+//! Follows each message through senders, relays and carriers, for the common delivery accounting.
 //!
-//! Promise: each message is counted once, from observed events alone. It counts as dispatched when any copy was.
-//! Otherwise, of the causes that its copies met, the one that explains the others counts, by [`LossCause::strength`]. A message
-//! that met no cause, but that stood in the hands of a life that ended, was lost to that crash. What is left is
-//! unexplained, and breaks conservation.
+//! No event reports the messages that a crashed node held, so this module tracks who holds each one. It reads only events
+//! that the world observed.
 
+pub use crate::ledger::deliveries::{Ending, STILL_HELD};
+
+use crate::ledger::deliveries::{PerMessage, tally};
 use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::invariants::prelude::*;
-use crate::units::ActionId;
 use groundhog_engine::streams::window::Digest;
-
-/// How messages are counted beside the lost ones that a carrier still keeps.
-pub const STILL_HELD: &str = "still-held";
 
 /// Where the copy that came furthest is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,32 +36,17 @@ struct Fate {
     completed_by_replay: bool,
     /// Whether one of its own chunks completed it.
     reassembled: bool,
-    cause: Option<LossCause>,
+    /// The dispatches and losses that events have reported.
+    reported: Ending,
     /// Who holds it, at stages `Sender` and `Receiver`; who dispatched it first, at `Dispatched`.
     holder: NodeId,
     life: Life,
 }
 
-/// What became of a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
-    /// Never intended: its time did not come, or its action was not carried out.
-    NotIntended,
-    /// Dispatched at least once.
-    Dispatched,
-    /// Not dispatched, and a carrier keeps it.
-    Held,
-    /// Lost, by this cause.
-    Lost(LossCause),
-    /// Neither: conservation is broken.
-    Unexplained,
-}
-
 /// The fates of all messages of one plan.
 #[derive(Clone, Debug)]
 pub struct Fates {
-    /// Those of each burst's messages, in its order.
-    fates: IndexMap<ActionId, Vec<Fate>, FxBuildHasher>,
+    fates: PerMessage<Fate>,
     /// The life that each node is in; `None` while it is down.
     lives: PerNode<Option<Life>>,
     /// The message of each transaction, if the plan has chunks.
@@ -74,12 +56,16 @@ pub struct Fates {
 impl Fates {
     /// For the messages of `plan`'s bursts.
     pub fn new(plan: &Plan) -> Self {
-        let fates = plan.actions.iter().filter_map(|action| match &action.act {
-            Act::Send(burst) => Some((action.id, vec![Fate::default(); burst.count as usize])),
-            _ => None,
-        });
+        let mut fates = PerMessage::default();
+        for action in &plan.actions {
+            if let Act::Send(burst) = &action.act
+                && let Some(last) = burst.count.checked_sub(1)
+            {
+                fates.entry(MessageId { action: action.id, ordinal: last });
+            }
+        }
         Self {
-            fates: fates.collect(),
+            fates,
             lives: PerNode::default(),
             by_digest: plan.config.links.chunks.map(|_| BTreeMap::new()),
         }
@@ -94,11 +80,7 @@ impl Fates {
             Event::World(World::Died { node, .. }) => *self.lives.at(node) = None,
             Event::World(World::Intended { message, node, .. }) => {
                 // A closed loop sends more messages than its action's `count`.
-                if let Some(fates) = self.fates.get_mut(&message.action)
-                    && fates.len() <= message.ordinal as usize
-                {
-                    fates.resize(message.ordinal as usize + 1, Fate::default());
-                }
+                self.fates.entry(message);
                 self.moved(Some(message), Stage::Sender, node, self.life(node));
             }
             Event::Seen(Seen::ReserveAnswered { message, node, life, .. })
@@ -142,7 +124,8 @@ impl Fates {
             }
             Event::Seen(Seen::Mail { message, step, .. }) => self.mail(message, step),
             Event::Seen(Seen::Dispatched { message, node, life, .. }) => {
-                return self.moved(message, Stage::Dispatched, node, Some(life));
+                self.moved(message, Stage::Dispatched, node, Some(life));
+                return self.fate(message).is_some_and(|fate| fate.reported.dispatch());
             }
             _ => {}
         }
@@ -168,7 +151,7 @@ impl Fates {
 
     /// The node and life that first dispatched the message, if any did.
     pub fn dispatched_by(&self, message: MessageId) -> Option<(NodeId, Life)> {
-        let fate = self.known(message)?;
+        let fate = self.fates.get(message)?;
         (fate.stage == Stage::Dispatched).then_some((fate.holder, fate.life))
     }
 
@@ -180,68 +163,49 @@ impl Fates {
 
     /// What became of one message if the run ended now.
     pub fn ending(&self, message: MessageId) -> Ending {
-        self.known(message).map_or(Ending::NotIntended, |fate| self.ending_of(fate))
+        self.fates.get(message).map_or(Ending::NotIntended, |fate| self.ending_of(fate))
     }
 
     /// Every message with its ending if the run ended now, in the order of the plan.
     pub fn endings(&self) -> impl Iterator<Item = (MessageId, Ending)> + '_ {
-        self.fates.iter().flat_map(move |(&action, fates)| {
-            (0..).zip(fates).map(move |(ordinal, fate)| (MessageId { action, ordinal }, self.ending_of(fate)))
-        })
+        self.fates.iter().map(|(message, fate)| (message, self.ending_of(fate)))
     }
 
     /// How many messages were dispatched, and how many lost by each cause; those without one under `unexplained`.
     pub fn tally(&self) -> (u64, BTreeMap<&'static str, u64>) {
-        let mut dispatched = 0;
-        let mut losses = BTreeMap::new();
-        for (_, ending) in self.endings() {
-            match ending {
-                Ending::NotIntended => {}
-                Ending::Dispatched => dispatched += 1,
-                Ending::Held => *losses.entry(STILL_HELD).or_default() += 1,
-                Ending::Lost(cause) => *losses.entry(cause.id()).or_default() += 1,
-                Ending::Unexplained => *losses.entry("unexplained").or_default() += 1,
-            }
-        }
-        (dispatched, losses)
+        tally(self.endings().map(|(_, ending)| ending))
     }
 
     fn ending_of(&self, fate: &Fate) -> Ending {
-        let in_hands_of_dead = || fate.held && self.life(fate.holder) != Some(fate.life);
-        let crash = match fate.stage {
+        let holder_crashed = || fate.held && self.life(fate.holder) != Some(fate.life);
+        let mut ending = match fate.stage {
             Stage::Unknown => return Ending::NotIntended,
             Stage::Dispatched => return Ending::Dispatched,
             _ if fate.stored => return Ending::Held,
-            Stage::Sender if in_hands_of_dead() => Some(LossCause::SENDER_CRASH),
-            Stage::Receiver if in_hands_of_dead() => Some(LossCause::RECEIVER_CRASH),
-            Stage::Sender | Stage::Receiver | Stage::Network => None,
+            Stage::Sender if holder_crashed() => Ending::Lost(LossCause::SENDER_CRASH),
+            Stage::Receiver if holder_crashed() => Ending::Lost(LossCause::RECEIVER_CRASH),
+            Stage::Sender | Stage::Receiver | Stage::Network => Ending::Unexplained,
         };
-        let strongest = [fate.cause, crash].into_iter().flatten().max_by_key(|cause| cause.strength());
-        match strongest {
-            Some(cause) => Ending::Lost(cause),
-            None if fate.completed_by_replay => Ending::Dispatched,
-            None => Ending::Unexplained,
+        if let Ending::Lost(cause) = fate.reported {
+            ending.lose(cause);
         }
-    }
-
-    #[inline]
-    fn known(&self, message: MessageId) -> Option<&Fate> {
-        self.fates.get(&message.action)?.get(message.ordinal as usize)
+        if ending == Ending::Unexplained && fate.completed_by_replay { Ending::Dispatched } else { ending }
     }
 
     #[inline]
     fn fate(&mut self, message: Option<MessageId>) -> Option<&mut Fate> {
-        let message = message?;
-        self.fates.get_mut(&message.action)?.get_mut(message.ordinal as usize)
+        self.fates.get_mut(message?)
     }
 
-    /// A copy was seen at a stage. Returns whether that is news: where another copy has passed it already nothing changes.
+    /// Records that a copy reached a stage, unless another copy is already further along.
     #[inline]
-    fn moved(&mut self, message: Option<MessageId>, stage: Stage, node: NodeId, life: Option<Life>) -> bool {
-        let is_news = |fate: &&mut Fate| fate.stage <= stage && fate.stage != Stage::Dispatched;
-        let Some(fate) = self.fate(message).filter(is_news) else { return false };
-        *fate = Fate { stage, held: true, holder: node, life: life.unwrap_or_default(), ..*fate };
-        true
+    fn moved(&mut self, message: Option<MessageId>, stage: Stage, node: NodeId, life: Option<Life>) {
+        if let Some(fate) = self.fate(message)
+            && fate.stage <= stage
+            && fate.stage != Stage::Dispatched
+        {
+            *fate = Fate { stage, held: true, holder: node, life: life.unwrap_or_default(), ..*fate };
+        }
     }
 
     /// If an attacker's copy of a chunk completes the message first, the original is rejected as a replay by reassembly.
@@ -283,10 +247,8 @@ impl Fates {
     }
 
     fn lost(&mut self, message: Option<MessageId>, cause: LossCause) {
-        if let Some(fate) = self.fate(message)
-            && fate.cause.is_none_or(|known| known.strength() < cause.strength())
-        {
-            fate.cause = Some(cause);
+        if let Some(fate) = self.fate(message) {
+            fate.reported.lose(cause);
         }
     }
 }

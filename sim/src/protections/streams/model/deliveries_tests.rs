@@ -5,7 +5,7 @@ use crate::plan::Death;
 use crate::protections::streams::event::Seen;
 use crate::protections::streams::event::transaction::Passage;
 use crate::protections::streams::samples::{RECORD, STREAM, TRANSACTION, message, plan, read};
-use crate::units::FrameNumber;
+use crate::units::{ActionId, FrameNumber};
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::WallMs;
 

@@ -4,8 +4,13 @@
 //! Promise: outcome invariants read observed events and the disk only, so that an engine that misreports is still detected;
 //! mechanism invariants may read what an engine reports.
 
+pub(crate) mod checker;
+mod universal;
+
 pub use crate::ledger::selection::{InvariantKind, InvariantSelection};
 pub use crate::ledger::view::{RecordImage, StoreUse, View};
+pub(crate) use universal::PerBoot;
+pub use universal::{NoPanic, NoThread};
 
 use crate::cases::CaseCounts;
 use crate::figures::Figure;
@@ -39,17 +44,6 @@ pub struct Deviation {
     pub means: &'static str,
     /// The invariants that it deviates from.
     pub invariants: &'static [&'static str],
-}
-
-/// Describes a tolerated deviation that occurred more often than the plan allows, and names the key that allows it.
-pub(crate) fn exceeded_guarantee(known: &[Deviation], id: &str, count: u64, ceiling: u64) -> String {
-    let times = crate::words::counted(count, "time");
-    let meaning = known.iter().find(|deviation| deviation.id == id);
-    let meaning = meaning.map_or_else(String::new, |deviation| format!(" {}", deviation.means));
-    format!(
-        "the run exceeds what the protection guarantees: {id} occurred {times}; the plan allows at most {ceiling}.{meaning} \
-         To accept this, raise deviations.{id}"
-    )
 }
 
 /// A place or a state that a run over many seeds must reach.
@@ -86,81 +80,5 @@ pub trait Invariant: Send {
     /// What it counted, in the order in which it is shown.
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         Vec::new()
-    }
-}
-
-/// Adds case counts to an invariant that watches whole incarnations: each boot is one case.
-#[derive(Default)]
-pub(crate) struct PerBoot<I> {
-    invariant: I,
-    boots: u64,
-}
-
-impl<I: Invariant> Invariant for PerBoot<I> {
-    fn about(&self) -> &'static About {
-        self.invariant.about()
-    }
-
-    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
-        self.boots += u64::from(matches!(event, Event::Booted { .. }));
-        self.invariant.event(at, event, view, broken);
-    }
-
-    fn cases(&self) -> Option<CaseCounts> {
-        Some(CaseCounts::new(self.boots, 0))
-    }
-}
-
-/// Whatever comes from outside, an engine answers with a typed error and not with a panic.
-#[derive(Default)]
-pub struct NoPanic;
-
-impl NoPanic {
-    /// What a list says of it.
-    pub const ABOUT: About = About {
-        id: "engine/no-panic",
-        kind: InvariantKind::Outcome,
-        states: "No task of a node panics: the engine returns errors instead.",
-    };
-}
-
-impl Invariant for NoPanic {
-    fn about(&self) -> &'static About {
-        &Self::ABOUT
-    }
-
-    fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, broken: &mut Vec<Violation>) {
-        if let Event::Panicked { node, life, message } = event {
-            let saw = format!("a task of {node} panicked in incarnation {}: {message}", life.0);
-            broken.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
-        }
-    }
-}
-
-/// An engine starts no thread of the operating system; its tasks are all that runs.
-#[derive(Default)]
-pub struct NoThread;
-
-impl NoThread {
-    /// What a list says of it.
-    pub const ABOUT: About = About {
-        id: "engine/no-thread",
-        kind: InvariantKind::Outcome,
-        states: "No task of a node starts an operating-system thread, because a run with threads cannot be repeated from its \
-                 seed.",
-    };
-}
-
-impl Invariant for NoThread {
-    fn about(&self) -> &'static About {
-        &Self::ABOUT
-    }
-
-    fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, broken: &mut Vec<Violation>) {
-        if let Event::ThreadStarted { node, life, task } = event {
-            let saw =
-                format!("an operating-system thread was started by task `{task}`, in incarnation {}", life.0);
-            broken.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
-        }
     }
 }

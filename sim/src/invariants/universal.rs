@@ -1,0 +1,83 @@
+//! The invariants that apply to every protection.
+
+use super::{About, Invariant, InvariantKind, View};
+use crate::cases::CaseCounts;
+use crate::ledger::event::Event;
+use crate::outcome::Violation;
+use crate::units::SimTime;
+
+/// Adds case counts to an invariant that watches whole incarnations: each boot is one case.
+#[derive(Default)]
+pub(crate) struct PerBoot<I> {
+    invariant: I,
+    boots: u64,
+}
+
+impl<I: Invariant> Invariant for PerBoot<I> {
+    fn about(&self) -> &'static About {
+        self.invariant.about()
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
+        self.boots += u64::from(matches!(event, Event::Booted { .. }));
+        self.invariant.event(at, event, view, broken);
+    }
+
+    fn cases(&self) -> Option<CaseCounts> {
+        Some(CaseCounts::new(self.boots, 0))
+    }
+}
+
+/// Whatever comes from outside, an engine answers with a typed error and not with a panic.
+#[derive(Default)]
+pub struct NoPanic;
+
+impl NoPanic {
+    /// What a list says of it.
+    pub const ABOUT: About = About {
+        id: "engine/no-panic",
+        kind: InvariantKind::Outcome,
+        states: "No task of a node panics: the engine returns errors instead.",
+    };
+}
+
+impl Invariant for NoPanic {
+    fn about(&self) -> &'static About {
+        &Self::ABOUT
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, broken: &mut Vec<Violation>) {
+        if let Event::Panicked { node, life, message } = event {
+            let saw = format!("a task of {node} panicked in incarnation {}: {message}", life.0);
+            broken.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
+        }
+    }
+}
+
+/// An engine starts no thread of the operating system; its tasks are all that runs.
+#[derive(Default)]
+pub struct NoThread;
+
+impl NoThread {
+    /// What a list says of it.
+    pub const ABOUT: About = About {
+        id: "engine/no-thread",
+        kind: InvariantKind::Outcome,
+        states: "No task of a node starts an operating-system thread, because a run with threads cannot be repeated from its \
+                 seed.",
+    };
+}
+
+impl Invariant for NoThread {
+    fn about(&self) -> &'static About {
+        &Self::ABOUT
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, broken: &mut Vec<Violation>) {
+        if let Event::ThreadStarted { node, life, task } = event {
+            let saw =
+                format!("an operating-system thread was started by task `{task}`, in incarnation {}", life.0);
+            broken.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
+        }
+    }
+}
