@@ -1,14 +1,10 @@
-//! Injected bugs: known-bad behaviours, each one line at the seam that it changes, each off unless asked for.
+//! Injected bugs, which are used to show that the invariants detect real mistakes.
 //!
-//! Promise: without the feature `bugs`, [`Bugs`] has size zero and every question about it is answered `false` at
-//! compile time, so a real node cannot be made to misbehave.
-//!
-//! Each protection lists its own bugs beside the code that they change; [`crate::store::bugs`] lists those that protections
-//! with a store share.
+//! Without the `bugs` feature, [`Bugs`] has size zero and every bug is disabled at compile time.
 
 use std::ops::Range;
 
-/// One behaviour that was once real, or is one slip away.
+/// A mistake that can be enabled in a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bug {
     bit: u8,
@@ -20,13 +16,13 @@ pub struct Bug {
 }
 
 impl Bug {
-    /// The id in words, as the command line and plans spell it.
+    /// Its id on the command line and in plans.
     pub const fn id(self) -> &'static str {
         self.id
     }
 
-    /// The injected bugs of a protection from outside, each by its id and what a node with it does, in one sentence. Make one
-    /// list of them: those of two lists may be the same to [`Bugs`].
+    /// Declares a third-party protection's bugs as `[id, summary]` pairs. Use a single list per protection,
+    /// because [`Bugs`] cannot distinguish bugs of different lists.
     pub const fn list<const N: usize>(texts: [[&'static str; 2]; N]) -> [Self; N] {
         let mut bugs = [Self { bit: 0, id: "", entry: "", summary: "" }; N];
         let mut place = 0;
@@ -60,6 +56,7 @@ macro_rules! list {
         #[repr(u8)]
         enum Place { $($name,)* }
 
+        #[doc(hidden)]
         #[expect(non_upper_case_globals, reason = "they are matched on like the variants of an enum")]
         impl $crate::bugs::Bug {
             $(#[doc = $summary]
@@ -81,13 +78,13 @@ pub struct Bugs {
 }
 
 impl Bugs {
-    /// No injected bug: the engine as a real node runs it.
+    /// The empty set, for production.
     pub const NONE: Bugs = Bugs {
         #[cfg(feature = "bugs")]
         bits: 0,
     };
 
-    /// Whether this engine misbehaves in the way of `bug`.
+    /// Whether `bug` is enabled.
     #[inline]
     pub const fn has(self, bug: Bug) -> bool {
         #[cfg(feature = "bugs")]

@@ -1,9 +1,53 @@
-//! What a node runs: replay protections that know a [`host::Host`] and never the simulator.
+//! Four replay protections that run unchanged in production and in Groundhog's simulator.
 //!
-//! Promise: nothing in this crate reads real time, draws randomness, starts a thread or iterates a randomly ordered
-//! map, except the native host, which is the real machine. The same inputs through the same host give the same outputs.
+//! | Module | Mechanism | Survives a restart |
+//! |---|---|---|
+//! | [`streams`] | A sliding window of digests per stream | Yes |
+//! | [`guard`] | Timestamps and a high-water mark per peer | Yes |
+//! | [`registry`] | A set of unexpired message ids | No |
+//! | [`receipts`] | Acknowledgements and a table of recent attempts | No |
+//!
+//! Each reaches clocks, tasks and the disk only through a [`host::Host`], and is otherwise deterministic.
+//!
+//! # Example
+//!
+//! A guard on real files refuses a replay after a restart. A complete streams node is in `examples/tcp_node`.
+//!
+//! ```
+//! use groundhog_engine::guard::{Guard, GuardConfig, Message, Refusal};
+//! use groundhog_engine::host::disk::DiskPath;
+//! use groundhog_engine::host::native::NativeMachine;
+//! use groundhog_engine::identity::{Did, NetworkId};
+//! use groundhog_engine::units::Sequence;
+//!
+//! let directory = tempfile::tempdir()?;
+//!
+//! // Starts a node, receives one authenticated message and shuts down.
+//! let boot_and_receive = |sequence| {
+//!     tokio::runtime::Runtime::new().unwrap().block_on(async {
+//!         let host = NativeMachine::new(directory.path()).unwrap().host();
+//!         let config = GuardConfig::new(NetworkId(1), Did([1; 20]));
+//!         let guard = Guard::open(&host, DiskPath::new("store"), config).await.unwrap();
+//!         let message = Message { from: Did([2; 20]), sequence, stamped: host.wall_now(), shown: None };
+//!         guard.judge(message).await.map_err(|refused| refused.reason)
+//!     })
+//! };
+//!
+//! assert!(boot_and_receive(Sequence(7)).is_ok());
+//! assert!(matches!(boot_and_receive(Sequence(7)), Err(Refusal::Seen(_))));
+//! assert!(boot_and_receive(Sequence(8)).is_ok());
+//! # Ok::<(), std::io::Error>(())
+//! ```
+//!
+//! These pages are the supported API. Lower layers, such as the record store and the wire formats, are public for the
+//! simulator and for earlier releases, and are documented in the source.
+//!
+//! # Features
+//!
+//! `bugs` compiles in the injected [`bugs`], and `signature-memo` speeds up simulations. Leave both off in production.
 
 pub mod bugs;
+#[doc(hidden)]
 pub mod commit;
 mod compat;
 pub mod guard;
@@ -12,7 +56,9 @@ pub mod identity;
 mod named;
 pub mod receipts;
 pub mod registry;
+#[doc(hidden)]
 pub mod reserve;
+#[doc(hidden)]
 pub mod store;
 pub mod streams;
 pub mod units;

@@ -18,7 +18,7 @@ macro_rules! named {
         }
 
         impl $enum {
-            /// The name, as it stands in plans, in reports and in whatever else the enum says.
+            /// The variant's name in plans and reports.
             pub const fn id(&self) -> &'static str {
                 match self {
                     $( $(Self::$variant { .. } => $name,)? $(Self::$variant(inner) => $its(inner),)? )*

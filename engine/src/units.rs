@@ -1,4 +1,4 @@
-//! Units as types, so that a sequence, an instant and a size cannot stand in for each other.
+//! Newtypes for clock readings and sequence numbers.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -9,7 +9,7 @@ pub(crate) fn count(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
-/// Milliseconds since the Unix epoch, as one node's wall clock believes them. May be wrong, may step.
+/// A node's wall clock, in milliseconds since the Unix epoch. It may be wrong or jump.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct WallMs(pub u64);
@@ -46,7 +46,7 @@ impl MonotonicNs {
     }
 }
 
-/// A transaction's place in its stream.
+/// A sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Sequence(pub u64);

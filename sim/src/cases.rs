@@ -34,6 +34,7 @@ impl CaseCounts {
 }
 
 /// The two metrics for an outcome, from counts by invariant id. Leave out invariants that do not count their cases.
+#[doc(hidden)]
 pub fn figures(counts: &[(&'static str, CaseCounts)]) -> [(&'static str, Figure); 2] {
     let figure = |title, number: fn(&CaseCounts) -> u64| {
         let counts = counts.iter().map(|(invariant, counts)| (*invariant, number(counts)));

@@ -1,9 +1,4 @@
-//! What was counted in a run, in forms that describe themselves: whoever shows a figure need not know what it means. Whoever
-//! counts it says what it is called and what its numbers count, once. And an outcome as names and values, to compare it with
-//! another of the same plan.
-//!
-//! Promise: every figure of an outcome is among its values, so that two outcomes with equal fingerprints and equal values are
-//! equal. Figures are counted from events: where those are equal and a figure is not, the ledger has a defect.
+//! Self-describing metrics, which reports can combine and render without knowing what they measure.
 
 use crate::latency::Latency;
 use crate::units::SimTime;
@@ -13,17 +8,17 @@ use serde::{Deserialize, Deserializer, Serialize};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-/// Something by its name, in the order in which it is shown.
+/// A map from names to values, in display order.
 pub type ByName<T> = IndexMap<&'static str, T, FxBuildHasher>;
 
-/// Something that was counted. Its name for machines, such as `verdicts`, is what it stands under in an outcome.
+/// A metric. An outcome stores it under an id such as `verdicts`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Figure {
-    /// Its name for people.
+    /// The heading in reports.
     pub title: &'static str,
     /// What its numbers count, such as `streams`.
     pub unit: &'static str,
-    /// What one must know to read it; may be empty.
+    /// An explanation shown with the metric. May be empty.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub note: &'static str,
     /// The numbers.
@@ -31,45 +26,45 @@ pub struct Figure {
     pub shape: Shape,
 }
 
-/// The forms that a figure may have.
+/// The data of a metric.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", bound(deserialize = "'de: 'static"))]
 pub enum Shape {
-    /// How often each of several things happened.
+    /// Counts by name.
     Counts(BTreeMap<&'static str, u64>),
-    /// How many there were of each size.
+    /// Counts by size.
     Sizes(BTreeMap<u32, u64>),
-    /// How long each of several kinds of message took.
+    /// Latency histograms by kind of message.
     Latency(ByName<Latency>),
     /// How much of a limit was in use.
     Limit {
-        /// The most of the whole run.
+        /// The peak over the whole run.
         #[serde(flatten)]
         used: LimitUse,
-        /// The most in each slice of simulated time; may be empty.
+        /// The peak in each time bucket. May be empty.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         over_time: Vec<u64>,
     },
-    /// How often each of several things happened in each slice of simulated time.
+    /// Named time series of counts.
     Rates(ByName<Vec<u64>>),
-    /// The longest that each of several things took in each slice of simulated time, in nanoseconds; 0 where there was none.
+    /// Named time series of maximum durations in nanoseconds. An empty bucket holds 0.
     Longest(ByName<Vec<u64>>),
-    /// When something lasted, in order of its begin.
+    /// Intervals, in order of their start.
     Spans(Vec<Span>),
-    /// Several numbers about things that are told apart by one, which the figure's unit names.
+    /// A table with integer row keys. The metric's unit names the key.
     Table {
-        /// What stands in each cell of a row.
+        /// The column headings.
         #[serde(deserialize_with = "kept")]
         columns: &'static [&'static str],
-        /// The rows by what tells them apart.
+        /// The rows by key.
         rows: BTreeMap<u64, Vec<Cell>>,
     },
 }
 
-/// A limit, and the most that was used of it.
+/// A limit and its peak use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitUse {
-    /// The most that was used.
+    /// The peak use.
     pub most: u64,
     /// The limit.
     pub limit: u64,
@@ -78,57 +73,57 @@ pub struct LimitUse {
 /// A span of simulated time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
-    /// What lasted, and where.
+    /// A description of the interval.
     pub label: String,
-    /// Begin.
+    /// The start.
     #[serde(rename = "from_ns")]
     pub from: SimTime,
-    /// End.
+    /// The end.
     #[serde(rename = "until_ns")]
     pub until: SimTime,
 }
 
-/// One number of a table, which says how it adds up.
+/// A table cell. The variant determines how cells from several runs are combined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Cell {
-    /// How many: a sum.
+    /// Counts are added.
     Count(u64),
-    /// The nearest that anything came to its limit.
+    /// The use closest to its limit is kept.
     Limit(LimitUse),
-    /// The longest simulated time.
+    /// The longest duration is kept.
     Longest {
         /// In nanoseconds.
         ns: u64,
     },
 }
 
-/// Names that are read back stay for as long as the command, as those do that are written in it.
+/// Leaks deserialized column names, because a table holds them as `'static`.
 fn kept<'de: 'static, D: Deserializer<'de>>(deserializer: D) -> Result<&'static [&'static str], D::Error> {
     Vec::deserialize(deserializer).map(|names| &*names.leak())
 }
 
 impl Figure {
-    /// One that needs no note.
+    /// Creates a metric without a note.
     pub const fn new(title: &'static str, unit: &'static str, shape: Shape) -> Self {
         Self { title, unit, note: "", shape }
     }
 }
 
 impl Span {
-    /// How long it was.
+    /// The duration in nanoseconds.
     pub const fn length_ns(&self) -> u64 {
         self.until.0.saturating_sub(self.from.0)
     }
 }
 
 impl LimitUse {
-    /// So much is in use now.
+    /// Raises the peak to at least `used`.
     pub fn rise(&mut self, used: u64) {
         self.most = self.most.max(used);
     }
 
-    /// Which of two came nearer to its own limit: that one is the greater.
+    /// Compares the fractions of their limits that the two have used.
     pub fn nearness(&self, other: &Self) -> Ordering {
         let scaled = |one: &Self, other: &Self| u128::from(one.most) * u128::from(other.limit.max(1));
         scaled(self, other).cmp(&scaled(other, self))
@@ -136,23 +131,25 @@ impl LimitUse {
 }
 
 /// A value that two outcomes do not share.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unlike {
-    /// What it is.
+    /// The value's name.
     pub name: String,
-    /// What it is in the first; `None` where the first has none.
+    /// Its value in the first outcome, if present.
     pub left: Option<String>,
-    /// What it is in the second.
+    /// Its value in the second outcome, if present.
     pub right: Option<String>,
 }
 
 /// The first value that differs.
+#[doc(hidden)]
 pub fn first_unlike(left: &BTreeMap<String, String>, right: &BTreeMap<String, String>) -> Option<Unlike> {
     let name = left.keys().chain(right.keys()).find(|name| left.get(*name) != right.get(*name))?;
     Some(Unlike { name: name.clone(), left: left.get(name).cloned(), right: right.get(name).cloned() })
 }
 
-/// A row more. One that is known already adds up, cell by cell.
+/// Inserts a row, or combines it cell by cell with the row that has the same key.
 pub fn add_row(rows: &mut BTreeMap<u64, Vec<Cell>>, key: u64, row: Vec<Cell>) {
     match rows.get_mut(&key) {
         Some(known) => known.iter_mut().zip(row).for_each(|(cell, more)| cell.add(more)),

@@ -1,6 +1,4 @@
-//! What a run gives: verdict, figures, and where to look. Everything a report or a person needs, as data. It knows no protection.
-//!
-//! Promise: every figure in it was counted from the ledger's events. Simulated figures are exact.
+//! The result of a run: violations, message counts and metrics.
 
 use crate::figures::{ByName, Figure, Shape};
 use crate::units::{FaultId, Life, NodeId, SimTime};
@@ -8,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// One invariant broken once.
+/// One violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// The invariant's id, such as `streams/at-most-once`.
@@ -16,35 +14,35 @@ pub struct Violation {
     /// True simulated time.
     #[serde(rename = "at_ns")]
     pub at: SimTime,
-    /// Where, when it happened at one node.
+    /// The node involved, if there is a single one.
     pub node: Option<NodeId>,
-    /// What the invariant saw, in one line.
+    /// A one-line description.
     pub saw: String,
 }
 
 /// Why a run ended before its plan did.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cut {
-    /// More polls of tasks than the whole run may use.
+    /// The run used up its budget of task polls.
     Polls {
         /// The budget.
         limit: u64,
         /// The poll at which it was used up.
         last: Option<LastPoll>,
     },
-    /// More polls of tasks at one instant than any plan needs: they wake each other, or themselves, and time stands still.
+    /// Tasks kept waking each other without simulated time advancing.
     Livelock {
         /// The limit.
         limit: u64,
         /// The poll at which it was reached.
         last: Option<LastPoll>,
     },
-    /// More memory than the limit.
+    /// The run exceeded its memory limit.
     Memory {
         /// The limit.
         limit_bytes: u64,
     },
-    /// More real time than the watchdog allows, at a point where the run could still stop itself.
+    /// The run exceeded its limit on real time.
     Watchdog {
         /// The limit.
         limit_ms: u64,
@@ -58,54 +56,54 @@ pub enum Cut {
 pub struct LastPoll {
     /// The node.
     pub node: NodeId,
-    /// Its life.
+    /// The node's incarnation.
     pub life: Life,
-    /// Which of its tasks, in words.
+    /// The task's name.
     pub task: String,
 }
 
-/// A span of simulated time in which a fault was on, for shading.
+/// The interval in which a fault was active.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct FaultSpan {
-    /// Which fault of the plan.
+    /// The fault's id in the plan.
     pub fault: FaultId,
     /// Its kind, such as `power-failure`.
     pub kind: &'static str,
-    /// Its kind and subject in words, such as `power failure, node 3`.
+    /// A label such as `power failure, node 3`.
     pub label: String,
-    /// Begin.
+    /// The start.
     pub from: SimTime,
-    /// End; equal to `from` for one that lasts no time.
+    /// The end. Equal to `from` for an instantaneous fault.
     pub until: SimTime,
 }
 
-/// One run's outcome. Its fields have their names for people: see [`Outcome::values`].
+/// The result of one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Outcome {
     /// SHA-256 over all events.
     #[serde(skip)]
     pub fingerprint: [u8; 32],
-    /// A digest for every 1,024 events, to find where two runs part.
+    /// A digest after every 1,024 events, used to find where two runs diverge.
     #[serde(skip)]
     pub checkpoints: Vec<[u8; 8]>,
-    /// Events in the ledger.
+    /// The number of events.
     pub events: u64,
     /// Simulated time covered.
     #[serde(rename = "simulated time")]
     pub covered: SimTime,
-    /// Invariants broken, in order of time.
+    /// The violations, in order of time.
     #[serde(rename = "violation")]
     pub violations: Vec<Violation>,
-    /// Tolerated deviations met: id -> how often.
+    /// Counts of tolerated deviations, by id.
     #[serde(rename = "deviation")]
     pub deviations: BTreeMap<&'static str, u64>,
-    /// Coverage points reached: id -> how often.
+    /// Counts of coverage points, by id.
     #[serde(rename = "point")]
     pub coverage: BTreeMap<&'static str, u64>,
-    /// Faults that took effect, in order of their begin.
+    /// The faults that took effect, in order of their start.
     #[serde(rename = "fault")]
     pub fault_spans: Vec<FaultSpan>,
-    /// Messages intended.
+    /// Messages that the workload offered.
     #[serde(rename = "messages intended")]
     pub intended: u64,
     /// Messages dispatched at least once.
@@ -114,13 +112,13 @@ pub struct Outcome {
     /// Messages lost, by cause.
     #[serde(rename = "lost by")]
     pub losses: BTreeMap<&'static str, u64>,
-    /// How often something arrived that the replay protection was asked about, or that was held for a node that was away. Without
-    /// any a run says nothing of the protection.
+    /// Arrivals that the protection decided on or held for an absent node. If zero, the run did not test the
+    /// protection.
     pub arrived: u64,
-    /// Length of a slice of simulated time, for figures over time.
+    /// The width of one bucket in time series.
     #[serde(rename = "length of a slice")]
     pub slice_ns: u64,
-    /// What else was counted: of the world, and of the protection.
+    /// All other metrics, by id.
     #[serde(rename = "figure")]
     pub figures: ByName<Figure>,
     /// Why the run ended early, if it did.
@@ -129,17 +127,17 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Whether every invariant held and the run was whole.
+    /// Whether the run completed without a violation.
     pub fn held(&self) -> bool {
         self.violations.is_empty() && self.cut.is_none()
     }
 
-    /// What a figure says under a name, over the whole run: a count, the sum of a line or of a column. 0 where it has none.
+    /// The count, series total or column total called `name` in a metric. Returns 0 if there is none.
     pub fn counted(&self, figure: &str, name: &str) -> u64 {
         self.counted_in(figure, None, name)
     }
 
-    /// The same of one row of a table, by what tells the rows apart.
+    /// Like [`counted`](Self::counted), optionally restricted to one row of a table.
     pub fn counted_in(&self, figure: &str, row: Option<u64>, name: &str) -> u64 {
         match self.figures.get(figure).map(|figure| &figure.shape) {
             Some(Shape::Counts(counts)) => counts.get(name).copied().unwrap_or(0),
@@ -153,10 +151,7 @@ impl Outcome {
         }
     }
 
-    /// Every value by its name, but the fingerprint and its checkpoints, which are digests of the events.
-    ///
-    /// # Panics
-    /// Never: all of an outcome has a form in JSON.
+    /// Flattens the outcome into named values, for comparing runs. Omits the fingerprint and checkpoints.
     pub fn values(&self) -> BTreeMap<String, String> {
         let mut values = BTreeMap::new();
         flatten(String::new(), serde_json::to_value(self).expect("it has a form in JSON"), &mut values);

@@ -1,4 +1,7 @@
-//! What a replay protection is to the world, to plans, scenarios, shrinking and swarm: all that they know of one.
+//! The interface between the simulator and a replay protection.
+//!
+//! [`protected`](crate::program::protected) turns a [`Program`](crate::program::Program) into a [`Protected`]
+//! handle. The lower-level `Protection` trait behind the handle is documented in this module's source.
 
 #[doc(hidden)]
 pub use crate::compat::modules::protection::*;
@@ -21,27 +24,29 @@ use std::any::Any;
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// What a protection brings to one run.
+/// A protection's state and event readers for one run.
+#[doc(hidden)]
 pub struct Setup {
-    /// What the world keeps for it outside nodes, for [`World::kept`].
+    /// State that outlives node crashes. [`World::kept`] returns it.
     pub kept: Box<dyn Any + Send>,
-    /// Where its store lies on each node's disk, below [`DATA_DIRECTORY`](crate::world::DATA_DIRECTORY).
+    /// The store's directory on each node's disk, below [`DATA_DIRECTORY`](crate::world::DATA_DIRECTORY).
     pub store_root: DiskPath,
-    /// The kinds of events by which a life gives something out that binds its node from then on.
+    /// The kinds of events that expose a result, which the node must still honour after a crash.
     pub gives_out: EventMask,
-    /// Who reads its events.
+    /// The consumers of the run's events.
     pub readers: Readers,
 }
 
-/// A replay protection, as a value: its words, how its plans are drawn and checked, and what its nodes do.
+/// Generates and validates a protection's plans, runs its nodes, and receives the world's callbacks.
+#[doc(hidden)]
 pub trait Protection: Send + Sync + 'static {
-    /// The word for it, in plans and scenarios.
+    /// The protection's name in plans and scenarios.
     fn id(&self) -> &str;
 
-    /// What the world may know of its words.
+    /// Its scenario keys, plan fields, invariants and bugs.
     fn vocabulary(&self) -> &Vocabulary;
 
-    /// What one seed makes of a scenario before anything is drawn.
+    /// Adapts a scenario for one seed, before the plan is generated.
     fn scenario(&self, scenario: &Scenario, _seed: u64) -> Scenario {
         scenario.clone()
     }
@@ -51,43 +56,43 @@ pub trait Protection: Send + Sync + 'static {
         "the protection replaces this setting for some seeds"
     }
 
-    /// Draws a plan: its limits, what is done, its own faults, and in the place that suits it the world's links and faults.
+    /// Generates the configuration, actions and protection-specific faults of a plan. An implementation also
+    /// calls `draw_links` and `draw_faults`, at the point that suits it.
     fn draw(&self, draft: &mut Draft) {
         draft.draw_links();
         draft.draw_faults();
     }
 
-    /// When the nodes of a plan are at rest at the latest, in microseconds, however slow its machines are.
+    /// An upper bound on the time at which the nodes finish their work, in microseconds.
     fn at_rest_us(&self, plan: &Plan) -> u64 {
         plan.end_us
     }
 
-    /// Checks what a plan says in the protection's words. What is the world's holds already.
+    /// Validates the protection-specific parts of a plan. The other parts are already validated.
     ///
     /// # Errors
-    /// [`PlanError`] at the first thing that is wrong.
+    /// The first problem found.
     fn check(&self, plan: &Plan) -> Result<(), PlanError>;
 
-    /// What a node does by an action, as in `node 0 joins the ring`.
+    /// Describes an action, such as `node 0 joins the ring`.
     fn told(&self, node: NodeId, act: &Entry) -> String {
         format!("{node}: {act:?}")
     }
 
-    /// One of its own faults, in words.
+    /// Describes a protection-specific fault.
     fn told_fault(&self, _plan: &Plan, _fault: &Fault, own: &Entry) -> Told {
         Told::lasting("fault", NodeId(own.number("node") as u16), format!("{own:?}"))
     }
 
-    /// What the link between two nodes is like that a plan does not list and that is made when it is needed; `None` where
-    /// there is no such link.
+    /// The link to create on demand between two nodes that the plan does not link, if there is one.
     fn link(&self, _plan: &Plan, _one: NodeId, _other: NodeId) -> Option<LinkPlan> {
         None
     }
 
-    /// What a run of `plan` begins with, which checks these invariants.
+    /// Prepares a run of `plan` that checks the selected invariants.
     ///
     /// # Errors
-    /// [`PlanError`] where the plan says something that cannot be.
+    /// If the plan is invalid.
     fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError>;
 
     /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
@@ -100,18 +105,18 @@ pub trait Protection: Send + Sync + 'static {
         None
     }
 
-    /// One life of one node, from boot to death. It says when the node is ready.
+    /// Runs one incarnation of a node, from boot to crash. It must report when the node is ready.
     fn live(&self, node: Node) -> BoxFuture<'static, ()>;
 
-    /// When the action at this place of the plan is due for the first time, in microseconds.
+    /// When the action at this index of the plan is first due, in microseconds.
     fn first_due_us(&self, world: &World, index: u32) -> u64 {
         world.plan.actions[index as usize].at_us
     }
 
-    /// The action at this place of the plan is due, for the `ordinal`-th time.
+    /// Performs repetition `ordinal` of the action at this index of the plan.
     fn act(&self, world: &mut World, index: u32, ordinal: u32);
 
-    /// Something is due that the protection scheduled, with [`World::due_at`], under this number.
+    /// Called when a timer set with [`World::due_at`] fires.
     fn due(&self, _world: &mut World, _number: u32) {}
 
     /// Whether a node that is down may boot now.
@@ -119,86 +124,90 @@ pub trait Protection: Send + Sync + 'static {
         true
     }
 
-    /// A node is ready, and connected to whom it is linked.
+    /// Called when a node is ready and its links are connected.
     fn ready(&self, _world: &mut World, _node: NodeId) {}
 
-    /// A life of a node has ended, and its connections with it.
+    /// Called after a node has crashed and lost its connections.
     fn died(&self, _world: &mut World, _node: NodeId) {}
 
-    /// A node has a connection from now on. Its other end is told as well.
+    /// Called for each end of a new connection.
     fn connected(&self, _world: &mut World, _node: NodeId, _connection: Connection) {}
 
-    /// A node notices that a connection of its has closed: at once where it closed it, or else when the other end's word
-    /// reaches it, or after that was silent for too long.
+    /// Called when a node notices a closed connection: at once if it closed the connection itself, otherwise
+    /// when the peer's notification arrives or a timeout expires.
     fn closed(&self, _world: &mut World, _node: NodeId, _connection: Connection) {}
 
-    /// A node has closed a connection while both ends live, and so many frames of its own and of the other end were lost with
-    /// it. Each end learns of it by itself, unless the protection has both see it here.
+    /// Called when a node closes a connection to a running peer. `under_way` counts the lost frames of the
+    /// node and of the peer. By default the peer notices later.
     fn disconnected(&self, world: &mut World, node: NodeId, connection: Connection, _under_way: [u32; 2]) {
         self.closed(world, node, connection);
         world.other_end_notices(node, connection);
     }
 
-    /// A node has died, and this connection with it, as it saw it. The same holds of its peer.
+    /// Called for each connection of a crashed `node`. By default the peer notices later.
     fn peer_died(&self, world: &mut World, node: NodeId, connection: Connection) {
         world.other_end_notices(node, connection);
     }
 
-    /// The transport of a frame's receiver has it. Who has nothing to do before the receiver hands it on does that.
+    /// Called when a frame reaches the receiver's transport. By default it is delivered immediately.
     fn arrives(&self, world: &mut World, frame: Frame, duplicate: bool) {
         world.hand_on(frame, duplicate);
     }
 
-    /// A frame's receiver has it.
+    /// Delivers a frame to its receiver.
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool);
 
-    /// A frame was lost on its way. Its sender's transport gives it up at this time.
+    /// Called when a frame is lost in flight. The sender's transport abandons it at `given_up_at`.
     fn lost(&self, _world: &mut World, _sent: &Outgoing, _given_up_at: SimTime) {}
 
-    /// Which nodes can reach each other has changed.
+    /// Called when the set of nodes that can reach each other changes.
     fn reachability_changed(&self, _world: &mut World) {}
 
-    /// A fault that only the protection knows begins, and is told; whether the world is to end it.
+    /// Starts a protection-specific fault and records its start. Returns whether the world should end it.
     fn begin_fault(&self, _world: &mut World, _index: usize) -> bool {
         true
     }
 
-    /// A fault that only the protection knows ends.
+    /// Ends a protection-specific fault.
     fn end_fault(&self, _world: &mut World, _index: usize) {}
 
-    /// The run is over: what is still to be told.
+    /// Called at the end of the run, to record final events.
     fn over(&self, _world: &mut World) {}
 }
 
-/// The outcome invariant that an injected bug breaks, and the mechanism invariant where there is one.
+/// The outcome invariant that an injected bug violates, and the mechanism invariant if there is one.
+#[doc(hidden)]
 pub type Detectors = (&'static str, Option<&'static str>);
 
-/// What the world knows of a protection's words, so that it can make plans of them smaller. By convention `do` says what an
-/// action does, `count` how often, and `every_us` how long it is from one time to the next; fields that end with `_us` are
-/// microseconds. `clock_tolerance_ms` of the limits says how far clocks may differ. Any of these fields may be missing.
+/// Describes a protection to scenario readers, the shrinker and reports.
+///
+/// These optional fields have fixed meanings. In an action, `do` is its kind, `count` its repetitions and
+/// `every_us` their interval. Any field ending in `_us` holds microseconds. In the configuration,
+/// `clock_tolerance_ms` is the maximum clock skew.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Vocabulary {
-    /// The sections of a scenario, the world's among them.
+    /// All scenario sections, including the common ones.
     pub sections: Vec<Section>,
     /// Fields that name nodes.
     pub nodes: &'static [&'static str],
-    /// Fields that name instants of a run; all other times are spans.
+    /// Fields that hold instants. All other times are durations.
     pub instants: &'static [&'static str],
-    /// What numbers are where nothing is special about them, unless that is 0.
+    /// The value that the shrinker aims at for each field, if it is not 0.
     pub usual: &'static [(&'static str, u64)],
-    /// The limits where nothing is special about them.
+    /// The default configuration.
     pub config: Entry,
-    /// Fields of `config` that are no limits, of which less would be simpler: a smaller plan has them as they are, or as usual.
+    /// Fields of `config` that the shrinker may reset to their defaults but must not reduce.
     pub settings: Vec<&'static str>,
     /// The bugs that can be injected into its engine.
     pub bugs: Vec<Bug>,
-    /// What detects each of them.
+    /// Returns the invariants that detect a bug.
     pub detected_by: Option<fn(Bug) -> Detectors>,
-    /// Its invariants, the worst to break first.
+    /// Its invariants, most severe first.
     pub invariants: Vec<About>,
-    /// What these tolerate.
+    /// The deviations that its invariants tolerate.
     pub deviations: Vec<Deviation>,
-    /// What many seeds must reach.
+    /// Its coverage points.
     pub coverage: Vec<Point>,
 }
 
@@ -232,10 +241,10 @@ impl Vocabulary {
         self.bugs.contains(&bug).then(|| detected_by(bug))
     }
 
-    /// The injected bugs of these ids.
+    /// Converts bug ids to a set.
     ///
     /// # Errors
-    /// Says which id none has.
+    /// A message naming the first unknown id.
     pub fn bugs(&self, ids: &[String]) -> Result<Bugs, String> {
         ids.iter().try_fold(Bugs::NONE, |bugs, id| {
             self.bug(id).map(|bug| bugs.with(bug)).ok_or_else(|| format!("no injected bug is called {id:?}"))
@@ -243,8 +252,7 @@ impl Vocabulary {
     }
 }
 
-/// The protection that the nodes of a plan run. As text it is its id. It lives as long as the process, so that the world may
-/// ask it at every event.
+/// A copyable handle to a protection. It is compared and serialized by id, and the protection is never freed.
 #[derive(Clone, Copy)]
 pub struct Protected(&'static dyn Protection);
 

@@ -1,7 +1,7 @@
-//! One run: a plan in, an outcome out.
+//! Runs a plan and returns its outcome.
 //!
-//! Promise: each run has a plain thread of its own, which no other run's state reaches; whatever happens in it, the caller
-//! gets an outcome or a typed error.
+//! Each run has its own thread, so runs can execute in parallel. Panics are caught and returned as a
+//! violation or an error.
 
 #[cfg(feature = "streams")]
 #[doc(hidden)]
@@ -13,6 +13,7 @@ use crate::plan::{Plan, PlanError};
 use crate::world::World;
 pub use crate::world::options::{POLL_BUDGET, RunOptions};
 use crate::world::panics::{THREAD_NAME, caught, keep_panics_of_runs};
+#[doc(hidden)]
 pub use crate::world::plants::Plant;
 use crate::world::plants::Planted;
 use crate::world::probe::{Probe, Probed};
@@ -22,10 +23,10 @@ use std::sync::Arc;
 /// Why a plan could not be run to an outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RunError {
-    /// The plan cannot be: a link, a node or an injected bug of it does not exist.
+    /// The plan is invalid.
     #[error("the plan cannot be run: {0}")]
     Plan(#[from] PlanError),
-    /// The operating system gave no thread.
+    /// The run's thread could not be started.
     #[error("no thread could be started for the run: {0}")]
     Thread(String),
     /// The simulator itself failed: a defect of Groundhog, never of the engine.
@@ -33,13 +34,14 @@ pub enum RunError {
     Simulator(String),
 }
 
-/// What came of a run, and what was seen beside it.
+/// An outcome and the observations of a probe.
+#[doc(hidden)]
 pub type Ran = Result<(Outcome, Probed), RunError>;
 
-/// Runs a plan.
+/// Runs a plan to its end.
 ///
 /// # Errors
-/// [`RunError`]. A broken invariant is no error: it is in the outcome.
+/// See [`RunError`]. A violated invariant is not an error; it is reported in the outcome.
 pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
     run_with(plan, options, None, Logs::Ignored).map(|(outcome, _)| outcome)
 }
@@ -58,10 +60,11 @@ enum Logs {
     Captured,
 }
 
-/// Runs a plan and looks at what `probe` asks for. The run is the same as without it.
+/// Like [`run`], and also collects the crash points that `probe` selects. The outcome is the same.
 ///
 /// # Errors
-/// [`RunError`].
+/// See [`RunError`].
+#[doc(hidden)]
 pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> Ran {
     run_with(plan, options, Some(probe), Logs::Ignored)
 }

@@ -1,4 +1,4 @@
-//! The world's own units: simulated time, nodes, lives, messages, frames.
+//! Simulated time, and the ids of nodes, incarnations, messages and frames.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -9,7 +9,7 @@ use std::fmt;
 pub struct SimTime(pub u64);
 
 impl SimTime {
-    /// From whole microseconds, as plans write time.
+    /// Converts from microseconds, the unit used in plans.
     pub const fn from_us(us: u64) -> Self {
         Self(us.saturating_mul(1_000))
     }
@@ -32,7 +32,7 @@ impl fmt::Display for SimTime {
     }
 }
 
-/// A simulated node, by its place in the plan.
+/// A node's index in the plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NodeId(pub u16);
@@ -50,7 +50,7 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// One life of a node, from boot to death; the first is 0.
+/// The number of an incarnation of a node, which lasts from boot to crash. The first is 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Life(pub u32);
@@ -65,13 +65,13 @@ pub struct ActionId(pub u32);
 #[serde(transparent)]
 pub struct FaultId(pub u32);
 
-/// One message of the workload: the action that sends it and its place in that action's burst. Cutting another action
-/// or a later message leaves it as it is.
+/// Identifies a message of the workload. It stays the same if the shrinker removes other actions or later
+/// messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId {
     /// The action that sends it.
     pub action: ActionId,
-    /// Its place in the burst, from 0.
+    /// Its index in the action's burst.
     pub ordinal: u32,
 }
 
@@ -81,19 +81,21 @@ impl fmt::Display for MessageId {
     }
 }
 
-/// One frame on one link, numbered by the run in the order of sending. Names a frame in events only; plans never do.
+/// Identifies a frame in events. Frames are numbered in the order of sending.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FrameNumber(pub u64);
 
-/// A lane of a connection: which of a protection's kinds of traffic a frame is. What each is called the protection says.
+/// The traffic class of a frame. Each protection names its own lanes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lane(pub u8);
 
-/// The copy of a message that an adversary recorded and sends again, or made up.
+/// The copy number of a message that an attacker replayed or forged.
 pub const REPLAYED: u32 = u32::MAX;
 
 /// True wall time when a run begins: 2026-01-01 00:00:00 UTC, in milliseconds since the Unix epoch.
+#[doc(hidden)]
 pub const EPOCH_MS: u64 = 1_767_225_600_000;
 
-/// The most that an oscillator is wrong, all causes together, in parts per million.
+/// The maximum total error of an oscillator, in parts per million.
+#[doc(hidden)]
 pub const MAX_DRIFT_PPM: i64 = 500_000;

@@ -29,17 +29,17 @@ use std::sync::{Arc, Mutex};
 /// How a node's guard is set up.
 #[derive(Clone, Copy, Debug)]
 pub struct GuardConfig {
-    /// The overlay.
+    /// The network.
     pub network_id: NetworkId,
-    /// This node's account: nobody else sends in its name.
+    /// This node's account. Messages that claim to come from it are refused.
     pub account: Did,
     /// How envelopes are signed.
     pub crypto: Crypto,
-    /// How long messages may be under way, and how long and how many peers are remembered.
+    /// Limits on message age, peer age and the number of peers.
     pub limits: Limits,
-    /// By which rules numbers are stored: [`SEMANTICS`], but for a node of another release.
+    /// The version of the record semantics. Keep the default, except to simulate another release.
     pub semantics: u32,
-    /// The known-bad behaviours asked for.
+    /// The enabled injected bugs.
     pub bugs: Bugs,
 }
 
@@ -57,17 +57,18 @@ impl GuardConfig {
     }
 }
 
-/// An authenticated connection, as it is now.
+/// The current state of an authenticated connection.
 #[derive(Clone, Copy, Debug)]
 pub struct Connection {
-    /// Who is at its other end.
+    /// The peer's identity.
     pub peer: Did,
-    /// What that peer shows of its counter; `None` where peers are not asked. A network asks only while its nodes move from
-    /// counters in memory to durable ones: each peer waits for ten minutes when it first shows a durable one.
+    /// The kind of counter that the peer declares, or `None` if peers are not asked. This is only for
+    /// migrating from volatile to durable counters: a peer waits ten minutes when it first declares a durable
+    /// one.
     pub shown: Option<Shown>,
 }
 
-/// What is judged of a message whose signature is its sender's.
+/// The header of a message whose signature has been verified.
 #[derive(Clone, Copy, Debug)]
 pub struct Message {
     /// The sender.
@@ -76,11 +77,11 @@ pub struct Message {
     pub sequence: Sequence,
     /// When it was signed, by the sender's clock.
     pub stamped: WallMs,
-    /// What the connection to the sender shows of the sender's counter; `None` where peers are not asked.
+    /// See [`Connection::shown`].
     pub shown: Option<Shown>,
 }
 
-/// Sequences `first..=last`, which nobody else gets.
+/// The sequence numbers `first..=last`, reserved for the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Issued {
     /// The first.
@@ -89,7 +90,7 @@ pub struct Issued {
     pub last: Sequence,
 }
 
-/// The guard of one node. Cheap to clone; the store is given up with the last clone.
+/// The guard of one node. Clones share it, and dropping the last one closes the store.
 #[derive(Clone, Debug)]
 pub struct Guard {
     host: Host,
@@ -104,11 +105,11 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Opens the store in `root` and restores every peer's floor from one scan. A peer whose record cannot be believed waits, and
-    /// the others do not.
+    /// Opens the store in `root` and restores every peer's high-water mark. A damaged record quarantines only
+    /// its peer.
     ///
     /// # Errors
-    /// [`OpenError`]; another open begins again.
+    /// See [`OpenError`]. The call can be retried.
     pub async fn open(host: &Host, root: DiskPath, config: GuardConfig) -> Result<Self, OpenError> {
         let (bugs, mut limits) = (config.bugs, config.limits);
         if bugs.has(Bug::OneSidedHorizon) {
@@ -151,11 +152,11 @@ impl Guard {
         Self { lease_length, ..self }
     }
 
-    /// Receives an envelope: its signature is checked, then its age, and only then its sender's window is asked.
-    /// Cancelling the call loses the message, which may still be recorded as accepted.
+    /// Checks an envelope's signature, age and sequence number, in that order, and returns once acceptance is
+    /// durable. If cancelled, the message may still be recorded as accepted.
     ///
     /// # Errors
-    /// [`Refused`]; the message must not be acted on.
+    /// If the message must not be acted on.
     pub async fn receive(&self, envelope: &Envelope, over: Connection) -> Result<Place, Refused> {
         let Envelope { sequence, stamped, .. } = *envelope;
         if self.is_own(&over.peer) {
@@ -173,10 +174,10 @@ impl Guard {
         self.judge_filed(message, storage_key).await
     }
 
-    /// Judges a message whose signature was checked already.
+    /// Like [`receive`](Self::receive), for a message whose signature is already verified.
     ///
     /// # Errors
-    /// [`Refused`]; the message must not be acted on.
+    /// If the message must not be acted on.
     pub async fn judge(&self, message: Message) -> Result<Place, Refused> {
         self.judge_filed(message, peer_key(&message.from)).await
     }
@@ -216,17 +217,17 @@ impl Guard {
         Ok(Issued { first: Sequence(reserved.first), last: Sequence(reserved.last) })
     }
 
-    /// Forgets silent peers now. This also happens once a minute when a message arrives.
+    /// Removes inactive peers. Arriving messages also trigger this once a minute.
     ///
     /// # Errors
-    /// [`CommitError`]; nobody is forgotten then.
+    /// If the removal cannot be stored. No peer is removed then.
     pub async fn clean_up(&self) -> Result<(), CommitError> {
         let now = self.host.monotonic_now();
         let ticket = self.commit.transact(|peers, staging| peers.forget_silent(now, staging));
         ticket.map_err(|_| CommitError::Unscheduled)?.await
     }
 
-    /// What a peer's conduct means for its connections.
+    /// How to treat a peer's connections, given its recorded violations.
     pub fn standing(&self, peer: &Did) -> Standing {
         locked(&self.conduct).standing(peer, self.host.monotonic_now())
     }

@@ -1,7 +1,5 @@
-//! What a node signs and sends.
-//!
-//! Promise: whoever changes the sequence, the time or the content breaks the signature. The text of the sender's DID is not
-//! signed: a copy may spell it otherwise, and is still a copy.
+//! Signed messages. The signature does not cover the spelling of the sender's DID, so copies may differ in
+//! it.
 
 use crate::host::Work;
 use crate::identity::signing::{Crypto, KeyPair, PublicKey, Purpose, Signature, Statement, sha256};
@@ -9,10 +7,10 @@ use crate::identity::{Did, NetworkId};
 use crate::units::{Sequence, WallMs, count};
 use bytes::Bytes;
 
-/// A signed message on its way.
+/// A signed message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
-    /// The sender's DID, as it is spelled here.
+    /// The sender's DID as text.
     pub from: Box<str>,
     /// The sender's public key.
     pub key: PublicKey,
@@ -20,11 +18,11 @@ pub struct Envelope {
     pub sequence: Sequence,
     /// When it was signed, by the sender's clock.
     pub stamped: WallMs,
-    /// What the payload is, as the network numbers it.
+    /// The application's payload type.
     pub kind: u8,
-    /// What is sent.
+    /// The payload.
     pub payload: Bytes,
-    /// The sender's signature over all but its name.
+    /// The sender's signature.
     pub signature: Signature,
 }
 
@@ -55,16 +53,16 @@ impl Envelope {
         Statement::new(Purpose::Envelope, network_id, &content, [self.sequence.0, self.stamped.0])
     }
 
-    /// What checking it costs.
+    /// The processor work of verifying it.
     pub fn verifying_work(&self) -> Work {
         Work { verifications: 1, hashed_bytes: count(self.payload.len()), ..Work::default() }
     }
 
-    /// Checks the signature; gives the sender. What was wrapped inside another envelope is checked by this alone: the outer one's
-    /// sequence counts for both.
+    /// Verifies the signature and returns the sender. A nested envelope needs only this check, because the
+    /// outer sequence number covers it.
     ///
     /// # Errors
-    /// [`InvalidSignature`].
+    /// If the signature is not the named sender's.
     pub fn verify(&self, network_id: NetworkId, crypto: Crypto) -> Result<Did, InvalidSignature> {
         let is_signed = || self.key.verifies(crypto, &self.statement(network_id), &self.signature);
         Did::parse(&self.from).filter(|did| *did == self.key.did() && is_signed()).ok_or(InvalidSignature)

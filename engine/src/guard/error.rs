@@ -17,13 +17,13 @@ use crate::units::Sequence;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("message {sequence} of {peer} is refused: {reason}")]
 pub struct Refused {
-    /// Its sender; the neighbour that handed it over, where it shows no sender.
+    /// The sender, or the connected peer if the sender is not authenticated.
     pub peer: Did,
     /// Its sequence.
     pub sequence: Sequence,
-    /// Why.
+    /// The reason.
     pub reason: Refusal,
-    /// What this says of that peer; `None` where it says nothing.
+    /// The misconduct that this proves, if any.
     pub violation: Option<Violation>,
 }
 
@@ -32,39 +32,39 @@ crate::named! {
     #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum Refusal {
-        /// It is this node's own, or came from it: an echo says nothing of anybody.
+        /// It is an echo of this node's own message.
         #[error("the message was sent by this node")]
         Own = "own",
-        /// See [`InvalidSignature`].
+        /// Its signature is invalid.
         #[error(transparent)]
         InvalidSignature(#[from] InvalidSignature) = "invalid-signature",
-        /// See [`NotFresh`].
+        /// Its timestamp is too old or too far ahead.
         #[error(transparent)]
         NotFresh(#[from] NotFresh) => NotFresh::id,
-        /// See [`Seen`].
+        /// The sender's window rejects its sequence number.
         #[error(transparent)]
         Seen(#[from] Seen) => Seen::id,
-        /// What was accepted from the sender is not known any more: it waits until nothing of that can be fresh.
+        /// The sender's history was lost. It is refused until all previously accepted messages are stale.
         #[error("the sender is quarantined for another {left_ms} ms, until its earlier messages are stale")]
         Quarantined { left_ms: u64 } = "quarantined",
-        /// The sender's record was written by a later release, or by nobody that this one knows. It is left as it is.
+        /// The sender's record has an unknown version. The record is left unchanged.
         #[error("the sender's record was written by another release: run that release, or clear the record")]
         Unsupported = "unsupported",
-        /// The sender's sequences are out of a durable counter, and its connection does not show one.
+        /// The sender has used a durable counter, but its connection does not declare one.
         #[error("the sender is known to have a durable counter, but its connection does not advertise one")]
         Unproven = "unproven",
-        /// The sender is new, and no more are remembered.
+        /// The sender is new and the peer table is full.
         #[error("the sender is new, and the limit of {peers} peers is reached")]
         Full { peers: usize } = "full",
-        /// That it was accepted cannot be made durable: this node's own fault.
+        /// This node could not store the acceptance.
         #[error("the acceptance could not be made durable: {0}")]
         NotDurable(#[from] CommitError) = "not-durable",
     }
 }
 
 impl Refusal {
-    /// What it says of the peer. Only a signature speaks against anybody: a clock, a disk and a
-    /// record are this node's own, and neither filter nor floor can tell a copy from a first arrival.
+    /// The misconduct that this refusal proves. Only an invalid signature counts, because other refusals can
+    /// have local causes.
     pub const fn violation(&self, bugs: Bugs) -> Option<Violation> {
         match self {
             Refusal::InvalidSignature(_) => Some(Violation::InvalidSignature),
@@ -83,7 +83,8 @@ crate::named! {
     #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum IssueError {
-        /// The record of this node's own sequences is damaged, missing, or another release's: any of them may have been used.
+        /// This node's sequence record is damaged, missing or of another version, so no number is known to be
+        /// unused.
         #[error(
             "this node's sequence record is unreadable, so any sequence may have been used: restore the \
              record, or give the node a new key"
@@ -101,13 +102,13 @@ crate::named! {
 /// Why a guard does not open. Nothing is accepted until an open succeeds.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// See [`PeerAgeTooShort`].
+    /// The maximum peer age is too short for the other limits.
     #[error(transparent)]
     Limits(#[from] PeerAgeTooShort),
     /// The store does not open.
     #[error(transparent)]
     Store(#[from] store::OpenError),
-    /// The machine is going down.
+    /// The machine is shutting down.
     #[error(transparent)]
     Unscheduled(#[from] Unscheduled),
 }

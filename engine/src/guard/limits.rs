@@ -1,7 +1,4 @@
-//! How long a message may be under way, and how long and how many peers are remembered.
-//!
-//! Promise: the three times are independent of each other. Their one relation, without which messages of a forgotten peer could be
-//! accepted again, is checked before a guard opens.
+//! Limits on message age and on remembered peers.
 
 use crate::units::WallMs;
 use serde::{Deserialize, Serialize};
@@ -14,9 +11,9 @@ pub struct Limits {
     pub max_age_ms: u64,
     /// How far ahead of this node's clock a message's time may be.
     pub max_skew_ms: u64,
-    /// A peer of whom nothing was accepted for so long is forgotten.
+    /// A peer is forgotten after this long without an accepted message.
     pub max_peer_age_ms: u64,
-    /// How many peers are remembered. A new one is refused then; none is forgotten for it. One that sends much takes 36 KiB.
+    /// The maximum number of peers. Further peers are refused. A busy peer uses 36 KiB.
     pub max_peers: usize,
 }
 
@@ -27,26 +24,24 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Five minutes both ways, and an hour.
+    /// The defaults: five minutes of age and of skew, and one hour of peer age.
     pub const USUAL: Self =
         Self { max_age_ms: 300_000, max_skew_ms: 300_000, max_peer_age_ms: 3_600_000, max_peers: 4_096 };
 
-    /// For how long a message that was accepted may still be fresh. It may have come `max_skew_ms` ahead of its time, and is then
-    /// fresh until it is `max_age_ms` old: one of both alone is not enough.
+    /// How long an accepted message can stay fresh: `max_skew_ms + max_age_ms`.
     pub const fn horizon_ms(&self) -> u64 {
         self.max_skew_ms.saturating_add(self.max_age_ms)
     }
 
-    /// How long one has to wait until nothing that was accepted is fresh. At the horizon itself the latest message is as old as it
-    /// may be, and still fresh.
+    /// The time after which no accepted message is fresh, which is just past the horizon.
     pub const fn wait_ms(&self) -> u64 {
         self.horizon_ms().saturating_add(1)
     }
 
-    /// Checks that a peer outlives whatever was accepted from it.
+    /// Checks that a peer is remembered for as long as its messages can be fresh.
     ///
     /// # Errors
-    /// [`PeerAgeTooShort`].
+    /// If `max_peer_age_ms` does not exceed the horizon.
     pub const fn check(&self) -> Result<(), PeerAgeTooShort> {
         let (max_peer_age_ms, horizon_ms) = (self.max_peer_age_ms, self.horizon_ms());
         if max_peer_age_ms > horizon_ms {
@@ -56,10 +51,10 @@ impl Limits {
         }
     }
 
-    /// Whether a message of this time is fresh at `now`.
+    /// Checks that a timestamp is fresh at `now`.
     ///
     /// # Errors
-    /// [`NotFresh`], with how far it is out.
+    /// If it is too old or too far ahead.
     pub const fn freshness(&self, stamped: WallMs, now: WallMs) -> Result<(), NotFresh> {
         let (age_ms, ahead_ms) = (now.0.saturating_sub(stamped.0), stamped.0.saturating_sub(now.0));
         if age_ms > self.max_age_ms {

@@ -1,23 +1,31 @@
-//! The guard: after a restart a peer's floor is the highest sequence that was accepted from it, exactly. See `docs/guard.md`.
+//! Per-peer sequence numbers with a durable high-water mark. See `docs/guard.md`.
 //!
-//! A node numbers what it signs, for all its peers together, and remembers for each peer the highest number that it accepted.
-//! That number is durable before the message is acted on, and so is the end of the block that own numbers are taken from. So a
-//! crash forgets nothing that was accepted, and refuses nothing that is new.
+//! A node numbers its messages from one counter, reserved in durable blocks. It stores the highest number
+//! accepted from each peer before the message is acted on. After a restart it refuses numbers up to that
+//! mark.
 
+#[doc(hidden)]
 pub mod bugs;
+#[doc(hidden)]
 pub mod conduct;
 mod engine;
 pub mod envelope;
 mod error;
+#[doc(hidden)]
 pub mod events;
 pub mod limits;
 mod peer;
 mod peers;
+#[doc(hidden)]
 pub mod recent;
+#[doc(hidden)]
 pub mod record;
+#[doc(hidden)]
 pub mod regime;
+#[doc(hidden)]
 pub mod window;
 
 pub use engine::{Connection, Guard, GuardConfig, Issued, Message};
 pub use error::{IssueError, OpenError, Refusal, Refused};
+#[doc(hidden)]
 pub use peers::{CLEANUP_MS, SEQUENCE_LEASE};

@@ -1,7 +1,4 @@
-//! The disk as an engine sees it: requests, answers, errors.
-//!
-//! Promise: an operation is named by what POSIX would call it, and by nothing else, so that the real and the simulated
-//! disk answer the same requests.
+//! Paths, handles and errors for the disk operations of [`Host`](super::Host).
 
 pub use super::file::{FileRequest, OpenOptions};
 
@@ -20,10 +17,10 @@ impl DiskPath {
         Self(Arc::from(""))
     }
 
-    /// A path from its text.
+    /// Parses a trusted path.
     ///
     /// # Panics
-    /// When a name in it is empty, `.` or `..`: paths come from code, never from outside.
+    /// If a component is empty, `.` or `..`.
     pub fn new(text: &str) -> Self {
         assert!(
             text.is_empty() || text.split('/').all(|name| !matches!(name, "" | "." | "..")),
@@ -32,7 +29,7 @@ impl DiskPath {
         Self(Arc::from(text))
     }
 
-    /// This path and one name below it.
+    /// Appends one component.
     pub fn join(&self, name: &str) -> Self {
         assert!(
             !name.is_empty() && !name.contains('/') && !matches!(name, "." | ".."),
@@ -52,7 +49,7 @@ impl DiskPath {
         text
     }
 
-    /// The directory that holds this name; `None` for the root.
+    /// The parent directory, or `None` for the root.
     pub fn parent(&self) -> Option<Self> {
         if self.0.is_empty() {
             return None;
@@ -60,7 +57,7 @@ impl DiskPath {
         Some(self.0.rfind('/').map_or_else(Self::root, |at| Self(Arc::from(&self.0[..at]))))
     }
 
-    /// The last name; empty for the root.
+    /// The last component. Empty for the root.
     pub fn name(&self) -> &str {
         self.0.rfind('/').map_or(&*self.0, |at| &self.0[at + 1..])
     }
@@ -89,11 +86,11 @@ impl fmt::Display for DiskPath {
     }
 }
 
-/// An open file of one life of one node.
+/// An open file. It is valid until it is closed or the node restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileHandle(pub u64);
 
-/// What a name stands for.
+/// The type of a directory entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryKind {
     /// A regular file.
@@ -109,14 +106,15 @@ pub enum EntryKind {
 pub struct DirectoryEntry {
     /// The name, without its directory.
     pub name: String,
-    /// What it stands for.
+    /// Its type.
     pub kind: EntryKind,
-    /// Length in bytes of a regular file; `None` where its metadata cannot be read, or for another kind.
+    /// The length in bytes, if it is a regular file with readable metadata.
     pub length: Option<u64>,
 }
 
 crate::named! {
     /// One disk operation. Its name is a verb.
+    #[doc(hidden)]
     #[derive(Clone, Debug)]
     #[expect(missing_docs, reason = "each is documented at the method of `Host` that issues it")]
     pub enum DiskRequest {
@@ -157,6 +155,7 @@ impl DiskRequest {
 }
 
 /// What a successful operation gives.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskAnswer {
     /// Nothing but success.
@@ -192,7 +191,7 @@ pub enum DiskErrorKind {
     /// Not allowed.
     #[error("permission denied")]
     PermissionDenied,
-    /// A directory stands where a file was expected, or the other way round, or it is not empty.
+    /// A directory was found instead of a file or vice versa, or a directory is not empty.
     #[error("wrong file type, or the directory is not empty")]
     WrongKind,
     /// Another process holds the directory.
@@ -203,7 +202,7 @@ pub enum DiskErrorKind {
     BadHandle,
 }
 
-/// A failed disk operation: which, where, why.
+/// A failed disk operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot {operation} {path}: {kind}")]
 pub struct DiskError {
@@ -211,7 +210,7 @@ pub struct DiskError {
     pub kind: DiskErrorKind,
     /// The operation as a verb: `create`, `write`, `flush`, ...
     pub operation: &'static str,
-    /// What it was done to; for an operation on a handle, the path it was opened under.
+    /// The path operated on. For a handle, this is the path with which it was opened.
     pub path: DiskPath,
 }
 

@@ -1,12 +1,14 @@
-//! The machine that an engine stands on: clocks, sleep, spawn, disk, processor time, observation.
+//! An engine's access to clocks, tasks and the disk.
 //!
-//! Promise: everything an engine learns from outside, and everything it does to the outside, passes through a
-//! [`Host`]. Engines draw no randomness: ids and keys are arguments.
+//! The same [`Host`] calls work on a real machine and in the simulator. There is no source of randomness:
+//! callers supply ids and keys.
 
 pub mod disk;
 mod file;
+#[doc(hidden)]
 pub mod memory;
 pub mod native;
+#[doc(hidden)]
 pub mod observe;
 #[cfg(test)]
 pub(crate) mod test_machine;
@@ -21,12 +23,12 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The machine is going down: nothing was started.
+/// The operation was not started because the machine is shutting down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the machine is going down: nothing was started")]
 pub struct Unscheduled;
 
-/// Processor work that a simulated node pays for in time and a real machine has already paid for.
+/// Processor work for which a simulated node is charged time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Work {
     /// Signatures made.
@@ -39,23 +41,20 @@ pub struct Work {
     pub coded_bytes: u32,
 }
 
-/// What a machine does for its engines. Implemented by the real machine and by the simulated one.
-///
-/// A disk operation begins at the first poll of its future and then happens whether or not the future is dropped; only
-/// the death of the life ends it.
+/// The operations behind a [`Host`], which dereferences to this trait.
 pub trait Machine: Send + Sync + 'static {
-    /// The wall clock: what this node believes. May be wrong, may step.
+    /// Reads the wall clock, which may be wrong or jump.
     fn wall_now(&self) -> WallMs;
     /// Time since this boot, by the node's own oscillator.
     fn monotonic_now(&self) -> MonotonicNs;
     /// Completes once `duration` of this node's monotonic time has passed.
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()>;
-    /// Runs `task` detached from the caller.
+    /// See [`Host::spawn`].
     ///
     /// # Errors
-    /// [`Unscheduled`] when the machine is going down; the task is then dropped unpolled.
+    /// [`Unscheduled`] if the machine is shutting down.
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled>;
-    /// One disk operation.
+    /// Performs a raw disk request. Prefer the typed methods of [`Host`].
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>>;
     /// Performs an operation that updates or reads part of a file. The default implementation refuses every request.
     fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
@@ -65,19 +64,21 @@ pub trait Machine: Send + Sync + 'static {
             path: request.path(|_| None),
         })))
     }
-    /// Lets go of a handle. Has no durable effect and cannot fail.
+    /// Closes a handle without flushing it.
     fn close(&self, file: FileHandle);
     /// Spends processor time; free on a real machine.
     fn charge(&self, _: Work) -> BoxFuture<'static, ()> {
         Box::pin(std::future::ready(()))
     }
-    /// Tells an onlooker what happened, where there is one. Write-only: nothing comes back.
+    /// Reports a store or commit event to an observer. The default ignores it.
     fn observe(&self, _: CommitEvent<'_>) {}
-    /// The same for what is a protection's own.
+    /// Reports a protection-specific event to an observer. The default ignores it.
     fn report(&self, _: &dyn Reported) {}
 }
 
-/// A node's machine, as its engines hold it: concrete and cheap to clone, so that no engine type carries a parameter.
+/// A cheaply cloneable handle to a real or simulated machine.
+///
+/// A disk operation starts when its future is first polled, and completes even if the future is dropped.
 #[derive(Clone)]
 pub struct Host(Arc<dyn Machine>);
 
@@ -97,14 +98,15 @@ impl Deref for Host {
 
 impl Host {
     /// A host over one machine.
+    #[doc(hidden)]
     pub fn new(machine: Arc<dyn Machine>) -> Self {
         Self(machine)
     }
 
-    /// See [`Machine::spawn`].
+    /// Starts a detached task.
     ///
     /// # Errors
-    /// [`Unscheduled`] when the machine is going down.
+    /// [`Unscheduled`] if the machine is shutting down. The task is then dropped without being polled.
     pub fn spawn(
         &self,
         name: &'static str,
@@ -113,10 +115,10 @@ impl Host {
         self.0.spawn(name, Box::pin(task))
     }
 
-    /// Creates an empty file, or truncates the one there, and opens it for writing.
+    /// Creates or truncates a file, and opens it for writing.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation.
+    /// If the disk operation fails.
     pub async fn create(&self, path: &DiskPath) -> Result<FileHandle, DiskError> {
         self.file(DiskRequest::Create { path: path.clone() }).await
     }
@@ -124,23 +126,23 @@ impl Host {
     /// Opens an existing file for reading.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation; its kind is `NotFound` where no file has that name.
+    /// `NotFound` if there is no such file, or another disk error.
     pub async fn open(&self, path: &DiskPath) -> Result<FileHandle, DiskError> {
         self.file(DiskRequest::Open { path: path.clone() }).await
     }
 
-    /// Writes `bytes` at `offset`, all of them or an error.
+    /// Writes all of `bytes` at `offset`.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation; a prefix may have been written.
+    /// If the disk operation fails. A prefix may have been written.
     pub async fn write(&self, file: FileHandle, offset: u64, bytes: bytes::Bytes) -> Result<(), DiskError> {
         self.done(DiskRequest::Write { file, offset, bytes }).await
     }
 
-    /// Makes the file's bytes and size durable; not its name.
+    /// Makes the file's content and size durable (fsync). Its name needs [`Host::flush_directory`].
     ///
     /// # Errors
-    /// [`DiskError`] of the operation. After one, the same bytes must never be flushed again.
+    /// If the disk operation fails. Retrying does not make the same data durable; write it again.
     pub async fn flush(&self, file: FileHandle) -> Result<(), DiskError> {
         self.done(DiskRequest::Flush { file }).await
     }
@@ -148,7 +150,7 @@ impl Host {
     /// Reads the whole file.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation.
+    /// If the disk operation fails.
     pub async fn read(&self, file: FileHandle) -> Result<bytes::Bytes, DiskError> {
         match self.0.disk(DiskRequest::Read { file }).await? {
             DiskAnswer::Bytes(bytes) => Ok(bytes),
@@ -156,10 +158,10 @@ impl Host {
         }
     }
 
-    /// The file's length in bytes.
+    /// Returns the file's length in bytes.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation.
+    /// If the disk operation fails.
     pub async fn length(&self, file: FileHandle) -> Result<u64, DiskError> {
         match self.0.disk(DiskRequest::Length { file }).await? {
             DiskAnswer::Length(length) => Ok(length),
@@ -167,10 +169,10 @@ impl Host {
         }
     }
 
-    /// Renames a file, replacing one of the new name.
+    /// Renames a file, replacing any file at `to`.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation.
+    /// If the disk operation fails.
     pub async fn rename(&self, from: &DiskPath, to: &DiskPath) -> Result<(), DiskError> {
         self.done(DiskRequest::Rename { from: from.clone(), to: to.clone() }).await
     }
@@ -178,32 +180,32 @@ impl Host {
     /// Removes a file.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation.
+    /// If the disk operation fails.
     pub async fn remove(&self, path: &DiskPath) -> Result<(), DiskError> {
         self.done(DiskRequest::Remove { path: path.clone() }).await
     }
 
-    /// Creates a directory whose parent exists. One that is there already is an error of kind `AlreadyExists`.
+    /// Creates a directory whose parent exists.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation.
+    /// `AlreadyExists` if the name is taken, or another disk error.
     pub async fn create_directory(&self, path: &DiskPath) -> Result<(), DiskError> {
         self.done(DiskRequest::CreateDirectory { path: path.clone() }).await
     }
 
-    /// Removes an empty directory, whose lock ends with it. The root is never removed.
+    /// Removes an empty directory and releases its lock.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation; its kind is `WrongKind` for a directory that is not empty, for what is not a
-    /// directory, and for the root; `Locked` where another process holds it.
+    /// `WrongKind` for a non-empty directory, a file or the root, and `Locked` if another process holds the
+    /// lock.
     pub async fn remove_directory(&self, path: &DiskPath) -> Result<(), DiskError> {
         self.done(DiskRequest::RemoveDirectory { path: path.clone() }).await
     }
 
-    /// The names in a directory with their kinds and lengths, in the order of their names.
+    /// Lists a directory, sorted by name.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation; a listing that failed part way is an error, never a shorter list.
+    /// If any part of the listing fails. A partial list is never returned.
     pub async fn list(&self, path: &DiskPath) -> Result<Vec<DirectoryEntry>, DiskError> {
         match self.0.disk(DiskRequest::List { path: path.clone() }).await? {
             DiskAnswer::Entries(entries) => Ok(entries),
@@ -211,18 +213,18 @@ impl Host {
         }
     }
 
-    /// Makes the directory's name changes so far durable.
+    /// Makes the directory's name changes durable (fsync).
     ///
     /// # Errors
-    /// [`DiskError`] of the operation. After one, every touched name is unknown.
+    /// If the disk operation fails. It is then unknown which changes are durable.
     pub async fn flush_directory(&self, path: &DiskPath) -> Result<(), DiskError> {
         self.done(DiskRequest::FlushDirectory { path: path.clone() }).await
     }
 
-    /// Takes the directory for this process alone, until the handle is closed or the process ends.
+    /// Locks a directory exclusively until the handle is closed or the process exits.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation; its kind is `Locked` where another process holds it.
+    /// `Locked` if another process holds the lock, or another disk error.
     pub async fn lock_directory(&self, path: &DiskPath) -> Result<FileHandle, DiskError> {
         self.file(DiskRequest::LockDirectory { path: path.clone() }).await
     }

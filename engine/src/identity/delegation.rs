@@ -1,7 +1,4 @@
-//! Expiring delegations: an account lends its name to a key for a while.
-//!
-//! Promise: what a delegatee signs counts as its delegator's while the delegation lasts and not a moment longer, and a
-//! delegation's own signature is verified once, not for each message.
+//! Delegations, by which an account authorizes another key to sign for a limited time.
 
 use super::signing::{Crypto, KeyPair, PublicKey, Purpose, Signature, Statement};
 use super::{Did, NetworkId};
@@ -13,34 +10,35 @@ use rustc_hash::FxBuildHasher;
 pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
 
 /// How many verified delegations a node remembers; the oldest is forgotten first and costs one verification more.
+#[doc(hidden)]
 pub const VERIFIED_DELEGATIONS_MAX: usize = 1_024;
 
-/// An account's word that a key may sign for it, from one instant to another.
+/// An account's signed authorization of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Delegation {
     /// The account.
     pub delegator: PublicKey,
     /// The key that may sign for it.
     pub delegatee: PublicKey,
-    /// First instant, by the delegator's clock.
+    /// The start of its validity, by the account's clock.
     pub issued: WallMs,
-    /// Last instant.
+    /// The last instant at which it is valid.
     pub expires: WallMs,
     /// The account's signature over the other fields and the network.
     pub signature: Signature,
 }
 
-/// Why a delegation does not count `now`, by this node's clock.
+/// Why a delegation is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum DelegationError {
-    /// Its last instant is past.
+    /// It has expired.
     #[error("the delegation expired at {expires}, and it is now {now}")]
     Expired { expires: WallMs, now: WallMs },
-    /// Its first instant is further ahead than clocks may differ.
+    /// It starts further in the future than the clock tolerance allows.
     #[error("the delegation begins at {issued}, more than {CLOCK_TOLERANCE_MS} ms after {now}")]
     NotYet { issued: WallMs, now: WallMs },
-    /// Its signature is not the delegator's over it for this network.
+    /// The account's signature is invalid for this network.
     #[error("the delegation is not signed by its delegator for this network")]
     BadSignature,
 }
@@ -59,7 +57,7 @@ impl Delegation {
         Self { delegator: *account.public(), delegatee, issued, expires, signature }
     }
 
-    /// Whether `now` lies in its time, with the tolerance on its beginning only.
+    /// Checks that it is valid at `now`. The clock tolerance applies only to its start.
     ///
     /// # Errors
     /// [`DelegationError::Expired`] or [`DelegationError::NotYet`].
@@ -73,7 +71,7 @@ impl Delegation {
         }
     }
 
-    /// Whether the delegator signed it for this network. One verification.
+    /// Verifies the account's signature for this network.
     pub fn is_signed(&self, network_id: NetworkId, crypto: Crypto) -> bool {
         let statement = statement(&self.delegatee, self.issued, self.expires, network_id);
         self.delegator.verifies(crypto, &statement, &self.signature)
@@ -84,7 +82,7 @@ fn statement(delegatee: &PublicKey, issued: WallMs, expires: WallMs, network_id:
     Statement::new(Purpose::Delegation, network_id, &delegatee.0, [issued.0, expires.0])
 }
 
-/// Who signs on a node: a delegatee's key pair and the delegation that it acts under.
+/// A delegated key pair and its delegation.
 #[derive(Clone, Debug)]
 pub struct Signer {
     key: KeyPair,
@@ -93,10 +91,10 @@ pub struct Signer {
 }
 
 impl Signer {
-    /// A signer of its delegator's transactions.
+    /// Creates a signer.
     ///
     /// # Panics
-    /// When the delegation names another key: keys come from the node's own configuration.
+    /// If the delegation is for another key.
     pub fn new(key: KeyPair, delegation: Delegation) -> Self {
         assert_eq!(*key.public(), delegation.delegatee, "the delegation names another key");
         let account = delegation.delegator.did();
@@ -122,6 +120,7 @@ impl Signer {
 /// The delegations whose signature was verified, and whose DID each delegator has.
 ///
 /// Bounded by [`VERIFIED_DELEGATIONS_MAX`]; the places are reused in turn.
+#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct VerifiedDelegations {
     known: IndexMap<Delegation, Did, FxBuildHasher>,

@@ -1,10 +1,8 @@
-//! Who signs: DIDs, accounts and delegatees, delegations, signing domains, digests.
-//!
-//! Promise: every signature binds a network and a purpose, so that none counts anywhere else; keys are made from seeds
-//! that the caller brings, never drawn.
+//! Accounts, keys and delegations. The caller supplies the seed of every key.
 
 pub mod delegation;
 #[cfg(feature = "signature-memo")]
+#[doc(hidden)]
 #[doc(hidden)]
 pub mod memo;
 pub mod signing;
@@ -13,9 +11,10 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Maps a DID to the number of the node that owns it, for display.
+#[doc(hidden)]
 pub type Whose<'a> = &'a dyn Fn(&Did) -> Option<u16>;
 
-/// The overlay that a node is configured for; bound into every signature through the signing domain.
+/// Identifies a network. Every signature is bound to one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NetworkId(pub u32);
@@ -27,22 +26,23 @@ pub struct NetworkId(pub u32);
 pub struct Did(pub [u8; 20]);
 
 impl Did {
-    /// The first four bytes in hex, for messages to people.
+    /// The first four bytes in hex, for display.
     pub fn short(&self) -> String {
         self.0[..4].iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
     /// Its node's number where `whose` knows it, and its start otherwise.
+    #[doc(hidden)]
     pub fn named(&self, whose: Whose<'_>) -> String {
         whose(self).map_or_else(|| self.short(), |node| format!("n{node}"))
     }
 
-    /// Reads `0x` and 40 hex digits in any case: one DID has many spellings. `None` for anything else.
+    /// Parses `0x` followed by 40 hex digits in either case.
     pub fn parse(text: &str) -> Option<Self> {
         from_hex(text.strip_prefix("0x")?).map(Self)
     }
 
-    /// The text that stands for it everywhere: `0x` and 40 lower-case hex digits.
+    /// The canonical form: `0x` and 40 lower-case hex digits.
     pub fn to_hex(&self) -> [u8; 42] {
         let mut text = *b"0x0000000000000000000000000000000000000000";
         text[2..].copy_from_slice(&to_hex(&self.0));

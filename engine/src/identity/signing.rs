@@ -1,6 +1,4 @@
-//! Keys, signatures and signing domains.
-//!
-//! Promise: a signature made for one network or one purpose verifies for no other.
+//! Keys and signatures. A signature is valid for only one network and one purpose.
 
 use super::{Did, NetworkId};
 use ed25519_dalek::{Signer as _, SigningKey, VerifyingKey};
@@ -12,16 +10,17 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Crypto {
-    /// Ed25519, as a real node runs it.
+    /// Ed25519, for production.
     #[default]
     Ed25519,
-    /// SHA-256 over domain, public key and message stands in for the signature: nothing is secret, but whatever is not
-    /// exactly what the holder of the key signed still fails. For simulations only, since it is some hundred times faster.
+    /// A fast, insecure substitute for simulations: SHA-256 over domain, public key and message. It detects
+    /// altered data, but anyone can forge it.
     KeyedHash,
 }
 
 crate::named! {
     /// What a signature is for. Its name is the tag of the signing domain.
+    #[doc(hidden)]
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
     pub enum Purpose {
         /// An origin's signature over its transaction.
@@ -40,6 +39,7 @@ crate::named! {
 }
 
 /// Length of what is signed inside a domain: a digest or key, and two numbers.
+#[doc(hidden)]
 pub const STATEMENT_BYTES: usize = 48;
 
 /// The longest tag, with its length before it and the network after it.
@@ -49,6 +49,7 @@ const DOMAIN_MAX_BYTES: usize = 1 + 23 + 4;
 ///
 /// The tag is preceded by its length and everything after it has a fixed one, so two different statements never share
 /// their bytes.
+#[doc(hidden)]
 #[derive(Clone, Copy)]
 pub struct Statement {
     bytes: [u8; DOMAIN_MAX_BYTES + STATEMENT_BYTES],
@@ -89,6 +90,7 @@ impl PublicKey {
 
     /// Whether `signature` is this key's over `statement`. Ed25519 is checked strictly: a third party cannot turn a
     /// valid signature into another valid one.
+    #[doc(hidden)]
     pub fn verifies(&self, crypto: Crypto, statement: &Statement, signature: &Signature) -> bool {
         match crypto {
             #[cfg(feature = "signature-memo")]
@@ -139,6 +141,7 @@ impl KeyPair {
     }
 
     /// Signs `statement`. The same statement gives the same signature each time.
+    #[doc(hidden)]
     pub fn sign(&self, crypto: Crypto, statement: &Statement) -> Signature {
         match crypto {
             Crypto::Ed25519 => {
@@ -159,6 +162,7 @@ impl fmt::Debug for KeyPair {
 }
 
 /// SHA-256 of the parts, one after the other.
+#[doc(hidden)]
 pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
     let mut hash = Sha256::new();
     for part in parts {

@@ -12,28 +12,28 @@ use std::time::Duration;
 pub struct ReceiptsConfig {
     /// Attempts that the seen table remembers.
     pub seen_capacity: NonZeroUsize,
-    /// The most sends that wait for a receipt.
+    /// The maximum number of sends waiting for a receipt.
     pub waits: usize,
     /// How long the sender of an introduction waits for the receipt of one attempt.
     pub introduction_window_ms: u64,
-    /// The same for every other message.
+    /// How long the sender of an ordinary message waits for the receipt of one attempt.
     pub ordinary_window_ms: u64,
-    /// How many introductions pass a second in the long run, whoever they say they are from.
+    /// The sustained rate limit on introductions, shared by all senders.
     pub introductions_per_s: NonZeroU32,
-    /// How many pass at once after a silence.
+    /// The burst size of that limit.
     pub introduction_burst: NonZeroU32,
-    /// The most messages that wait for the introduction of their sender.
+    /// The maximum number of messages deferred until their sender is introduced.
     pub deferred_capacity: usize,
-    /// The longest time that one of them is held.
+    /// The maximum time for which a message is deferred.
     pub deferred_ceiling_ms: u64,
-    /// How long after one try of its handler the next one follows.
+    /// The interval between attempts to handle a deferred message.
     pub deferred_retry_ms: NonZeroU64,
     /// How many handlers run at once: 1 runs them one after the other, in the order in which their messages were answered.
     pub handlers: NonZeroU32,
-    /// Whether this device can read what comes back over the connection that it sent by. A mobile one cannot: its sends end
-    /// once the bytes are away, and prove nothing.
+    /// Whether this device can receive receipts. If not, a send completes once it is written, without
+    /// confirmation.
     pub reads_receipts: bool,
-    /// The known-bad behaviours asked for.
+    /// The enabled injected bugs.
     #[serde(skip)]
     pub bugs: Bugs,
 }

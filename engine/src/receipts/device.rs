@@ -6,16 +6,16 @@ use crate::identity::Did;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
-/// Why a device could not do what was asked of it.
+/// An error from a [`Device`].
 pub type Cause = Box<dyn std::error::Error + Send + Sync>;
 
 crate::named! {
-    /// What came of one run of a handler.
+    /// The result of a handler.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Handled {
         /// The work is done.
         Done = "done",
-        /// It failed, or the message was not to be believed. Its sender is not told; a panic of the handler counts as this.
+        /// The handler failed, panicked or rejected the message. The sender is not notified.
         Failed = "failed",
         /// The introduction of the message's sender is in flight: try again later.
         NotYet = "not-yet",
@@ -24,22 +24,21 @@ crate::named! {
     }
 }
 
-/// The connections and the application of one device. What fails is the device's own to log; the engine counts it.
+/// The transport and application of a device. The engine counts their failures but does not log them.
 pub trait Device: Send + Sync + 'static {
-    /// Sends a frame over the connection with `to`. Completes once its bytes are away. Is dropped where nobody waits for the
-    /// frame any more.
+    /// Sends a frame to `to`, and completes once it is written. The future is dropped if the frame is no
+    /// longer needed.
     fn send(&self, to: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>>;
 
-    /// Does what a message asks for, however long that takes. That an ordinary message is from `from` is proven; whether it
-    /// may ask for this is checked here. Of an introduction nothing is proven, and all of it is checked here. A message is
-    /// handled once for each attempt that arrives, so this may run while an earlier attempt is being handled.
+    /// Handles a message. An ordinary message is authenticated but not authorized; an introduction is
+    /// neither. This is called once per attempt, possibly while an earlier attempt is still being handled.
     fn handle(&self, from: Did, message: Message) -> BoxFuture<'static, Handled>;
 
-    /// The signal of the message that opens an introduction: it arrived at `at`, or so whoever calls itself that says.
-    /// Comes again for each copy that arrived.
+    /// Called when `at` claims to have received the opening of an introduction. The claim is unauthenticated
+    /// and may repeat.
     fn opening_arrived(&self, at: Did, message: MessageId);
 
-    /// Writes an audit record of a message that was given up after its receipt was sent. Nothing waits for it, and it is not
-    /// tried again.
+    /// Writes an audit record for a message abandoned after its receipt was sent. It is neither awaited nor
+    /// retried.
     fn audit(&self, given_up: Attempt, why: GaveUp) -> BoxFuture<'static, Result<(), Cause>>;
 }

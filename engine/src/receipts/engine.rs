@@ -21,12 +21,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
 
-/// Whom a frame is from.
+/// The sender of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sender {
-    /// This identity: the frame is cryptographically bound to it.
+    /// The frame is cryptographically bound to this identity.
     Bound(Did),
-    /// This identity, or so the frame claims.
+    /// The frame claims this identity without proof.
     Claimed(Did),
 }
 
@@ -39,7 +39,7 @@ impl Sender {
     }
 }
 
-/// What a frame was that was not dropped.
+/// The classification of an accepted frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Received {
     /// A message that is new: it is answered, then handled.
@@ -48,25 +48,25 @@ pub enum Received {
     Duplicate,
     /// The receipt that a send was waiting for.
     Acknowledged,
-    /// The signal of a message that opened an introduction.
+    /// A notice that the opening of an introduction has arrived.
     OpeningArrived,
 }
 
-/// What went wrong since the start, of which no sender is told.
+/// Counts of failures that are not reported to senders.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Answers whose bytes did not leave.
+    /// Receipts that could not be sent.
     pub answers_not_sent: u64,
     /// Handlers that failed.
     pub handlers_failed: u64,
-    /// Messages that were given up after they were answered.
+    /// Messages abandoned after their receipt was sent.
     pub given_up: u64,
     /// Audit records that could not be written.
     pub audits_lost: u64,
 }
 
-/// The receipts of one device. Cheap to clone. Nothing of them is on a disk: a restart forgets what was seen, what waits for
-/// a receipt, and what was answered and is not handled yet.
+/// The receipt protocol of one device. Clones share it. A restart loses all state, including messages that
+/// were acknowledged but not yet handled.
 #[derive(Clone)]
 pub struct Receipts(pub(super) Arc<Inner>);
 
@@ -93,7 +93,7 @@ impl std::fmt::Debug for Receipts {
 }
 
 impl Receipts {
-    /// The receipts of `device`, which has seen nothing yet.
+    /// Starts the protocol with empty tables.
     pub fn new(host: &Host, device: Arc<dyn Device>, config: ReceiptsConfig) -> Self {
         let tables = Tables {
             waits: Waits::new(config.waits, config.bugs),
@@ -107,11 +107,10 @@ impl Receipts {
         Self(Arc::new(Inner { host, device, config, turns, tables: Mutex::new(tables) }))
     }
 
-    /// A frame arrived. It takes effect at the call, in the order of the calls; what is to be sent or handled for it goes on
-    /// by itself.
+    /// Records an arriving frame immediately. Its receipt and handler run in the background.
     ///
     /// # Errors
-    /// [`Dropped`].
+    /// If the frame is dropped.
     pub fn receive(&self, from: Sender, frame: &Bytes) -> Result<Received, Dropped> {
         let peer = from.identity();
         let received = match Frame::decode(frame) {
@@ -130,7 +129,7 @@ impl Receipts {
         })
     }
 
-    /// What went wrong so far.
+    /// The failure counts so far.
     pub fn counters(&self) -> Counters {
         self.0.locked().counters
     }

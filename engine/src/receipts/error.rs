@@ -7,17 +7,17 @@ use crate::host::Unscheduled;
 use std::time::Duration;
 
 crate::named! {
-    /// Why a send ended without what it waited for.
+    /// Why a send failed.
     #[derive(Debug, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum SendError {
-        /// It did not begin.
+        /// Too many sends are waiting, or this message is already being sent.
         #[error(transparent)]
         NoPlace(#[from] NoPlace) => NoPlace::id,
         /// No receipt came within the window of any attempt. The message may have arrived all the same.
         #[error("no receipt after {attempts} attempts; the message may still have arrived")]
         TimedOut { attempts: u32 } = "timed-out",
-        /// The bytes of a message that nobody waits for did not leave.
+        /// A message that expects no receipt could not be written.
         #[error("the message was not sent: {0}")]
         NotSent(Cause) = "not-sent",
     }
@@ -25,7 +25,7 @@ crate::named! {
     /// Why a frame was dropped. Nothing is sent back, so its sender cannot tell this from a loss.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     pub enum Dropped {
-        /// It does not read.
+        /// It cannot be decoded.
         #[error(transparent)]
         Malformed(#[from] Malformed) = "malformed",
         /// An ordinary message that is not bound to the identity that it claims to come from.
@@ -34,19 +34,19 @@ crate::named! {
         /// The limit that all introductions share is used up.
         #[error("the introduction rate limit, which all senders share, is exceeded")]
         IntroductionRateExhausted = "introduction-rate-exhausted",
-        /// A receipt whose wait is over, or never was.
+        /// No send is waiting for this receipt.
         #[error("no send is waiting for a receipt for attempt {} of message {}", .0.number, .0.message)]
         NobodyWaits(Attempt) = "nobody-waits",
-        /// The machine is going down.
+        /// The machine is shutting down.
         #[error(transparent)]
         Unscheduled(#[from] Unscheduled) = "unscheduled",
     }
 }
 
-/// A connection took no bytes for as long as anybody could wait for them.
+/// A write to a connection timed out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the connection accepted no data for {} s", window.as_secs_f64())]
 pub struct Stalled {
-    /// How long.
+    /// The timeout.
     pub window: Duration,
 }

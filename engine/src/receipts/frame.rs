@@ -22,9 +22,9 @@ impl fmt::Display for MessageId {
 /// What a message is for, which decides how it is checked and answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// It opens an introduction. Nobody waits for a receipt: a signal of its own tells that it arrived.
+    /// Opens an introduction. Its arrival is reported by a separate notice instead of a receipt.
     Opening,
-    /// It carries an introduction back. Its sender waits for the receipt.
+    /// Answers an introduction. The sender waits for a receipt.
     Reply,
     /// It comes from a device that is known. Its sender waits for the receipt.
     Ordinary,
@@ -48,14 +48,14 @@ pub struct Attempt {
     pub number: u32,
 }
 
-/// A message on its way.
+/// An application message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// What it is for.
+    /// Its kind.
     pub kind: Kind,
-    /// Which message.
+    /// Its id.
     pub id: MessageId,
-    /// What it says to the application. Follows the rest of its frame, so that it is never copied out of what arrived.
+    /// The payload. It shares the buffer of the received frame.
     #[serde(skip)]
     pub body: Bytes,
 }

@@ -16,24 +16,24 @@ use futures_util::{FutureExt, select_biased};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// What a send can say of its message.
+/// The result of a successful send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
-    /// It arrived and was recorded. Whether it was handled, or will be, is not said.
+    /// The message arrived and was recorded. It may not have been handled.
     Acknowledged {
         /// Which attempt arrived.
         attempt: u32,
     },
-    /// Its bytes are away. Whether they arrived is not known.
+    /// The message was written. Its arrival is unconfirmed.
     Sent,
 }
 
 impl Receipts {
-    /// Sends a message. All but the opening of an introduction wait for their receipt, if this device can read one: they are
-    /// sent up to three times. Whoever drops this gives the send up.
+    /// Sends a message, with up to three attempts until a receipt arrives. Openings, and devices that cannot
+    /// receive receipts, do not wait. Dropping the future cancels the send.
     ///
     /// # Errors
-    /// [`SendError`].
+    /// See [`SendError`].
     pub async fn send(&self, to: Did, message: Message, jitter: Jitter) -> Result<Delivery, SendError> {
         let inner = &*self.0;
         if message.kind == Kind::Opening || !inner.config.reads_receipts {

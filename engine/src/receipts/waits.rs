@@ -18,8 +18,7 @@ pub const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(2), Duration::from_
 /// The longest jitter.
 pub const MAX_JITTER: Duration = Duration::from_millis(200);
 
-/// Chance that spreads attempts, so that two devices that retry at once do not go on so: a random number for each of
-/// [`RETRY_DELAYS`], of which 0 adds nothing and the highest adds [`MAX_JITTER`].
+/// A random number for each retry, so that devices do not retry in lockstep. 0 adds no delay and `u16::MAX` adds 200 ms.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Jitter(pub [u16; RETRY_DELAYS.len()]);
 

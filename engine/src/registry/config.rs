@@ -5,20 +5,20 @@ use crate::bugs::{Bug, Bugs};
 use crate::units::WallMs;
 use serde::{Deserialize, Serialize};
 
-/// How many ids a registry holds where nothing else is said.
+/// The default capacity, in ids.
 pub const USUAL_ENTRIES: usize = 10_000;
 
-/// How far ahead a message may expire where nothing else is said, in seconds.
+/// The default maximum lifetime of a message, in seconds.
 pub const USUAL_LIFETIME_S: u32 = 1_800;
 
 /// What becomes of an id whose handler rejects its message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WhenRejected {
-    /// It stays reserved until its message expires: nothing is handled twice, and an honest sender cannot try again.
+    /// The id stays reserved until it expires. Nothing is handled twice, but the sender cannot retry.
     #[default]
     Keep,
-    /// It is free: a sender may try again, and a handler that acted before it rejected acts twice.
+    /// The id is released. The sender can retry, but side effects before the rejection are repeated.
     Release,
 }
 
@@ -26,9 +26,9 @@ pub enum WhenRejected {
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RegistryConfig {
-    /// Most ids that are held at one time. 0 stands for [`USUAL_ENTRIES`]; below 0 every message is refused.
+    /// The capacity in ids. 0 means [`USUAL_ENTRIES`], and a negative value refuses every message.
     pub max_entries: i64,
-    /// How far ahead messages may expire, in seconds. 0 stands for [`USUAL_LIFETIME_S`].
+    /// The maximum lifetime of a message, in seconds. 0 means [`USUAL_LIFETIME_S`].
     pub max_lifetime_s: u32,
     /// What becomes of an id whose handler rejects its message.
     pub when_rejected: WhenRejected,

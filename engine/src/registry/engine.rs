@@ -11,7 +11,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-/// The registry of one server. Each connection has a clone of it, and all clones share one memory.
+/// The registry of one server. Clones share their state; give one to each connection.
 #[derive(Debug)]
 pub struct Registry {
     host: Host,
@@ -34,14 +34,13 @@ impl Registry {
         Self { host: host.clone(), config, reservations: Arc::new(Mutex::new(Reservations::new(config))) }
     }
 
-    /// Submits a message that came over a connection. `authenticate` runs if the message is valid, and gives the certificate
-    /// that it was signed under, where signers have any; `handle` runs if this delivery is the first with the message's id.
+    /// Submits a received message. `authenticate` runs if its lifetime is valid, and returns the signer's
+    /// certificate if there is one. `handle` runs if this is the first delivery of the id.
     ///
-    /// Whoever drops the call ends its handler where it stands. Nobody knows then what the handler has done, so the id stays
-    /// reserved until the message expires.
+    /// Dropping the future cancels the handler, and the id stays reserved until it expires.
     ///
     /// # Errors
-    /// [`Rejection`]: the message was refused, or its handler rejected it.
+    /// If the registry, `authenticate` or `handle` rejects the message.
     pub async fn submit<E>(
         &self,
         message: Message,

@@ -10,17 +10,17 @@ crate::named! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum NotReserved {
-        /// Its last second is over.
+        /// The message has expired.
         #[error("the message expired at second {expires_at_s}; it is {now_s} now")]
         Expired { expires_at_s: u32, now_s: u64 } = "expired",
-        /// It claims to be valid for longer than messages may be.
+        /// Its expiry is further ahead than the maximum lifetime.
         #[error("the message expires at second {expires_at_s}, more than {longest_s} s ahead: it is {now_s} now")]
         TooFarAhead { expires_at_s: u32, now_s: u64, longest_s: u32 } = "too-far",
-        /// Another delivery has reserved its id, over whichever connection.
+        /// Another delivery has reserved its id.
         #[error("message {id} was already received")]
         AlreadyReceived { id: MessageId } = "already-received",
-        /// The id is new, and the registry is full. It never forgets a live id to make room. The limit is 0 where a negative one
-        /// refuses every message.
+        /// The id is new and the registry is full. Unexpired ids are never evicted. A negative capacity is
+        /// reported as 0.
         #[error(
             "the registry is full with {entries} ids until one expires"
         )]
@@ -31,7 +31,7 @@ crate::named! {
     }
 }
 
-/// Why a submission was not accepted. `E` is what authentication and the handler say themselves.
+/// Why a submission was not accepted. `E` is the error type of authentication and the handler.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection<E> {
     /// The registry refuses it; its handler did not run.
@@ -49,7 +49,7 @@ pub enum Rejection<E> {
 }
 
 impl<E> Rejection<E> {
-    /// The name as reports spell it.
+    /// The reason's name in reports.
     pub const fn id(&self) -> &'static str {
         match self {
             Self::NotReserved(why) => why.id(),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// A message's id, which stands for its content: who authenticates a message computes it anew.
+/// A digest of a message's content. Authentication must recompute it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId(pub [u8; 32]);
 
@@ -27,7 +27,7 @@ pub struct Message {
     pub expires_at_s: u32,
 }
 
-/// The certificate that a message was signed under, of a signer that numbers its certificates.
+/// A numbered certificate under which a message was signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Certificate {
     /// The signer's long-lived key.

@@ -1,13 +1,15 @@
-//! A registry of message ids: one delivery of a live id reaches the handler, over all connections of a server. See `docs/registry.md`.
+//! An in-memory registry of message ids, shared by all connections of a server. See `docs/registry.md`.
 //!
-//! Promise: a message is checked in this order: lifetime, authentication, lifetime again, then, in one step, duplicate, limit,
-//! certificate and reservation; only then its handler runs. What is refused changes nothing. The registry is kept in
-//! memory: a restart forgets it, and so does a wall clock that steps forward and back.
+//! Only one delivery of an unexpired id reaches the handler. The checks run in this order: lifetime,
+//! authentication, lifetime again, and then atomically duplicate, capacity and certificate. A refusal changes
+//! nothing. A restart empties the registry, and a wall clock that jumps forward and back expires ids early.
 
+#[doc(hidden)]
 pub mod bugs;
 mod config;
 mod engine;
 mod error;
+#[doc(hidden)]
 pub mod events;
 mod message;
 mod reservations;

@@ -30,18 +30,18 @@ use crate::units::{MonotonicNs, Sequence, count};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-/// The most streams in each table.
+/// The default maximum number of streams in each table.
 pub const STREAM_CAPACITY: usize = 16_384;
 
-/// Sequences that a written lease covers at least.
+/// The default number of sequence numbers that one write reserves.
 pub const SEQUENCE_LEASE: NonZeroU64 = NonZeroU64::new(64).unwrap();
 
 /// Where the tables are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Storage {
-    /// In an authoritative file store of at most so many bytes.
+    /// In a file store.
     Authoritative {
-        /// The store's budget.
+        /// The store's maximum size.
         capacity_bytes: u64,
     },
     /// Nowhere: every reservation and admission is refused.
@@ -51,7 +51,7 @@ pub enum Storage {
 /// How a node's streams are set up.
 #[derive(Clone, Copy, Debug)]
 pub struct StreamsConfig {
-    /// The overlay.
+    /// The network.
     pub network_id: NetworkId,
     /// This node's account.
     pub account: Did,
@@ -59,13 +59,13 @@ pub struct StreamsConfig {
     pub crypto: Crypto,
     /// Where the tables are kept.
     pub storage: Storage,
-    /// The most streams in each table, bad records counted in both.
+    /// The maximum number of streams in each table. Damaged records count in both.
     pub capacity: usize,
-    /// How much each origin may send; `None` where nothing limits it.
+    /// The rate limit per origin, if any.
     pub quota: Option<QuotaConfig>,
-    /// Connection slots, and the most streams that each introducer may have in the receiver's table.
+    /// Connection slots, and each introducer's share of the receiver table.
     pub slots: SlotLimits,
-    /// The known-bad behaviours asked for.
+    /// The enabled injected bugs.
     pub bugs: Bugs,
 }
 
@@ -86,6 +86,7 @@ impl StreamsConfig {
 }
 
 /// How a transaction came to its admission.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Arrival<'a> {
     /// Whom a new stream is charged to.
@@ -97,7 +98,7 @@ pub struct Arrival<'a> {
     pub witness: &'a Arc<Signer>,
 }
 
-/// The streams of one node. Cheap to clone; the store is given up with the last clone.
+/// The sender and receiver tables of one node. Clones share them, and dropping the last one closes the store.
 #[derive(Clone, Debug)]
 pub struct Streams {
     pub(super) host: Host,
@@ -108,11 +109,11 @@ pub struct Streams {
 }
 
 impl Streams {
-    /// Opens the store in `root` and restores both tables from one scan. A record that does not restore is kept, and its
-    /// stream alone is refused.
+    /// Opens the store in `root` and restores both tables. A damaged record is kept, and only its stream is
+    /// refused.
     ///
     /// # Errors
-    /// [`OpenError`]; another open begins again.
+    /// See [`OpenError`]. The call can be retried.
     pub async fn open(host: &Host, root: DiskPath, config: StreamsConfig) -> Result<Self, OpenError> {
         Self::open_tuned(host, root, config, Tuning::default()).await
     }
@@ -148,14 +149,15 @@ impl Streams {
         Ok(streams)
     }
 
-    /// The same streams, with namespaces of application traffic that look after themselves. To be said before anything
-    /// arrives.
+    /// Declares application namespaces that have their own replay protection. Call it before receiving
+    /// anything.
     #[must_use]
     pub fn declaring(self, namespaces: Namespaces) -> Self {
         Self { namespaces: Arc::new(namespaces), ..self }
     }
 
     /// Reserves `count` sequences for what `signer` sends to `destination` in `class`.
+    #[doc(hidden)]
     pub fn reserve(&self, signer: &Signer, destination: Did, class: Class, count: NonZeroU64) -> Reserving {
         let StreamsConfig { network_id, bugs, .. } = self.config;
         let stream = StreamKey { network_id, origin: signer.account(), destination, class };
@@ -172,6 +174,7 @@ impl Streams {
     }
 
     /// Admits a verified transaction, if this node is its destination and its stream's window lets it in.
+    #[doc(hidden)]
     pub fn admit(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
         let (destination, account) = (verified.transaction().destination, self.config.account);
         if destination != account {
@@ -183,6 +186,7 @@ impl Streams {
 
     /// The same for what ends here whoever it was signed for: mail that this node is to hold for another, and requests that
     /// look for their end on the way. What this node only passes on is admitted by neither.
+    #[doc(hidden)]
     pub fn admit_here(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
         let transaction = verified.transaction();
         let (stream, sequence) = (*verified.stream(), transaction.sequence);
@@ -233,6 +237,7 @@ impl Streams {
 
     /// The application takes mail that was dispatched out of the relay inbox. It is handed over once that is durable: what
     /// waits for this gets it, and nobody gets it again.
+    #[doc(hidden)]
     pub fn taken(&self, stream: &StreamKey, sequence: Sequence, digest: &Digest) -> Taking {
         self.transact(|tables, staging| {
             let before = tables.custody().len();
@@ -247,6 +252,7 @@ impl Streams {
 
     /// A drain pass of this node's relay inbox read this much of what was admitted before. Nothing leaves custody on its
     /// word: the reading may come from a holder that a membership change has just named.
+    #[doc(hidden)]
     pub fn drained(&self, read: &[(StreamKey, Sequence, Digest)]) {
         if self.config.bugs.has(Bug::CustodyDroppedOnAbsentCarrier) && read.is_empty() {
             let dropped: Waiting<(), Refusal> = self.transact(|tables, staging| {
@@ -316,6 +322,7 @@ impl Streams {
     ///
     /// # Errors
     /// [`NoFreeSlot`]: the connection is not to be admitted.
+    #[doc(hidden)]
     pub fn connected(&self, peer: Did) -> Result<SlotLease, NoFreeSlot> {
         let unused = || vec![0; usize::from(self.config.slots.slots)];
         let charged = || {
@@ -343,8 +350,8 @@ impl Streams {
         })
     }
 
-    /// Gives what says how much was counted since the open, for who looks on: it neither keeps the store open nor waits for the
-    /// lock. `None` while a transition holds it, and once the streams are gone.
+    /// Returns a function that reads the counters without blocking or keeping the store open. The function
+    /// returns `None` while the tables are locked and after they are closed.
     pub fn watch_counters(&self) -> impl Fn() -> Option<Counters> + use<> {
         let look = |commit: &GroupCommit<Tables>| {
             commit.watch(|tables, persistence_failure| Counters { persistence_failure, ..*tables.counters() })

@@ -16,29 +16,29 @@ use crate::store;
 use crate::units::{Sequence, WallMs};
 
 crate::named! {
-    /// Why neither a reservation nor an admission can be judged or kept.
+    /// A failure common to reservations and admissions.
     #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum Refusal {
-        /// No authoritative store was supplied: what is kept in memory alone is lost at the next restart.
+        /// There is no durable store.
         #[error("this node has no durable store: every reservation and admission is refused")]
         StorageUnavailable = "storage-unavailable",
-        /// The stream's record is bad, until an operator clears it.
+        /// The stream's record is damaged, and an operator must clear it.
         #[error(
             "stream {stream} is refused until an operator clears it: its record {record} is damaged or missing"
         )]
         StreamUnavailable { stream: StreamKey, record: RecordName } = "stream-unavailable",
-        /// The stream is new, and who introduced it is at a limit. Streams in the table go on.
+        /// The stream is new and its introducer is at a limit. Existing streams are unaffected.
         #[error("new stream {stream} is refused: {introducer} has reached {limit}")]
         StreamCapacityExceeded {
             /// The new stream.
             stream: StreamKey,
-            /// Whom it would be charged to.
+            /// The introducer that it would be charged to.
             introducer: Introducer,
             /// Which limit.
             limit: CapacityLimit,
         } = "stream-capacity-exceeded",
-        /// So much mail is admitted and not taken that no more is let in. The mail stays where it is held.
+        /// Too much admitted mail has not been taken. The new mail stays with its holder.
         #[error(
             "mail {sequence} of {stream} has to wait until another is taken, or one expires at {until}: custody is full with {held} of {limit} mails"
         )]
@@ -49,21 +49,21 @@ crate::named! {
             sequence: Sequence,
             /// Deliveries in custody.
             held: usize,
-            /// How many may be.
+            /// The custody limit.
             limit: usize,
-            /// The last instant of the one that is spent first.
+            /// When the earliest entry expires.
             until: WallMs,
         } = "relay-custody-full",
         /// The origin is over its quota: see [`QuotaError`]. A later transaction may pass.
         #[error(transparent)]
         Quota(#[from] QuotaError) => QuotaError::id,
-        /// The stream is new, and this node's own table is full. Streams in it go on.
+        /// The stream is new and the sender table is full. Existing streams are unaffected.
         #[error("new stream {stream} is refused: the table of this node's own streams is full with {capacity}")]
         SenderTableFull { stream: StreamKey, capacity: usize } = "stream-capacity-exceeded",
-        /// The result is not durable: see [`CommitError`].
+        /// The result could not be stored.
         #[error(transparent)]
         Commit(#[from] CommitError) => not_durable,
-        /// Nothing was started.
+        /// The machine is shutting down.
         #[error(transparent)]
         Unscheduled(#[from] Unscheduled) = "unscheduled",
     }
@@ -90,17 +90,16 @@ crate::named! {
         /// Another transaction was admitted at this sequence. The evidence has both digests, signed by this node.
         #[error("a fork of {stream} at {}", evidence.incoming().sequence)]
         Fork { stream: StreamKey, evidence: Box<ForkEvidence> } = "fork",
-        /// The sequence lies below the window.
+        /// The sequence number is below the window.
         #[error("{stream} at {sequence} is stale: the window begins at {retained_min}")]
         Stale { stream: StreamKey, sequence: Sequence, retained_min: Sequence } = "stale",
-        /// It is too late for the transaction: no clock within the tolerance lets it be delivered any more, and its stream may be
-        /// forgotten. Met by what was verified in time and came to its admission long after.
+        /// The transaction passed its last possible delivery time between verification and admission.
         #[error("{stream} at {sequence} expired at {spent}, and it is now {now}")]
         Spent { stream: StreamKey, sequence: Sequence, spent: WallMs, now: WallMs } = "spent",
         /// This node is not the transaction's destination: it relays, and its tables do not change.
         #[error("the transaction is for {destination}, but this node is {account}")]
         NotDestination { destination: Did, account: Did } = "not-destination",
-        /// It carries a chunk, at the sequence of what the chunks make together: that is admitted, never one of them.
+        /// It is a single chunk. Only the reassembled transaction can be admitted.
         #[error("{stream} at {sequence} is a chunk: only the whole message can be admitted")]
         ChunkEnvelope { stream: StreamKey, sequence: Sequence } = "chunk-envelope",
         /// See [`Refusal`].
@@ -135,14 +134,14 @@ pub enum OpenError {
     /// The store does not open.
     #[error(transparent)]
     Store(#[from] store::OpenError),
-    /// The machine is going down.
+    /// The machine is shutting down.
     #[error(transparent)]
     Unscheduled(#[from] Unscheduled),
 }
 
 impl OpenError {
-    /// What an open that failed counted: a scan that fails as a whole is one persistence failure. The
-    /// next open begins at zero: who opens again in the same process adds this up.
+    /// The counters of the failed attempt. Each attempt starts at zero, so a caller that retries should add
+    /// them up.
     pub fn counters(&self) -> Counters {
         let persistence_failure = u64::from(matches!(self, OpenError::Store(_)));
         Counters { persistence_failure, ..Counters::default() }

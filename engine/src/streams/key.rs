@@ -1,6 +1,4 @@
-//! Which stream a transaction belongs to: network, origin, destination, class.
-//!
-//! Promise: the key is computed from signed data on both sides; no field of it travels as a claim.
+//! Stream keys. Both ends derive the key from signed data.
 
 pub use crate::host::observe::Table;
 use crate::host::observe::Whose;
@@ -10,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 crate::named! {
-    /// A traffic class; also the index of its lane, and its place in the order of streams.
+    /// A traffic class. Each has its own streams and its own lane.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     #[serde(rename_all = "kebab-case")]
     #[repr(u8)]
@@ -45,7 +43,7 @@ impl fmt::Display for Class {
 /// One stream. Ordered field by field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct StreamKey {
-    /// The receiver's overlay.
+    /// The receiver's network.
     pub network_id: NetworkId,
     /// The delegator of the delegation in the transaction's proof: never the delegatee, never a relay.
     pub origin: Did,
@@ -57,6 +55,7 @@ pub struct StreamKey {
 
 impl StreamKey {
     /// By the nodes whose accounts are its ends, as far as they are some node's: `n1->n3/control`.
+    #[doc(hidden)]
     pub fn named(&self, whose: Whose<'_>) -> String {
         format!("{}->{}/{}", self.origin.named(whose), self.destination.named(whose), self.class)
     }

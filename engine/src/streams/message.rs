@@ -1,6 +1,4 @@
-//! The kinds of message that a transaction carries, and the class of each.
-//!
-//! Promise: the class of a transaction is a function of its signed data, so both sides agree on it without a field.
+//! Message kinds and their traffic classes.
 
 use super::key::Class;
 use serde::Deserialize;
@@ -36,7 +34,7 @@ pub enum MessageKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid message: {}", match first { Some(byte) => format!("kind {byte} is unknown"), None => "empty".to_owned() })]
 pub struct InvalidMessage {
-    /// The first byte; `None` where there is none.
+    /// The first byte, or `None` for empty data.
     pub first: Option<u8>,
 }
 
@@ -52,7 +50,7 @@ impl MessageKind {
         kind.ok_or(InvalidMessage { first })
     }
 
-    /// A kind of each class, for whoever only needs some message of a class.
+    /// A representative kind of the class.
     pub const fn plain(class: Class) -> Self {
         match class {
             Class::Control => MessageKind::ProbeRequest,
@@ -62,7 +60,8 @@ impl MessageKind {
         }
     }
 
-    /// Whether it looks for its end on the way: it is signed for its first hop, and ends at whoever its header names last.
+    /// Whether it is a search, which is signed for its first hop and ends at the last node named in its
+    /// header.
     pub const fn finds_its_end(self) -> bool {
         matches!(self, MessageKind::FindSuccessorRequest | MessageKind::SearchEntry)
     }

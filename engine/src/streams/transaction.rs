@@ -1,7 +1,5 @@
-//! A signed transaction: what an origin sends to a destination, at one sequence of one stream.
-//!
-//! Promise: destination, id, sequence, reply path, data and lifetime are covered by the origin's signature, and the digest
-//! covers the whole transaction, so nobody on the way can make one transaction into another.
+//! Signed transactions. The origin's signature covers the destination, id, sequence number, reply path, data
+//! and lifetime.
 
 use super::key::{Class, NetworkId};
 use super::message::{InvalidMessage, MessageKind};
@@ -15,38 +13,38 @@ use crate::identity::signing::{Crypto, PublicKey, Purpose, Signature, Statement,
 use crate::units::{Sequence, WallMs, count};
 use bytes::Bytes;
 
-/// A transaction's lifetime where nothing else is asked for, in milliseconds.
+/// The default lifetime of a transaction, in milliseconds.
 pub const DEFAULT_LIFETIME_MS: u64 = 600_000;
 
 /// The longest lifetime of a transaction, in milliseconds.
 pub const LIFETIME_MAX_MS: u64 = 6_000_000;
 
-/// The most data that a transaction carries, in bytes.
+/// The maximum size of a transaction's data, in bytes.
 pub const DATA_MAX_BYTES: usize = 60_000_000;
 
 /// The longest time that mail may wait in a relay inbox, in milliseconds: seven days.
 pub const RELAY_INBOX_MAX_MS: u64 = 604_800_000;
 
-/// What tells two transactions of equal content apart.
+/// Distinguishes transactions with equal content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransactionId(pub [u8; 16]);
 
-/// What an origin is about to sign.
+/// An unsigned transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct Draft<'a> {
     /// The final destination.
     pub destination: Did,
-    /// The id, brought by the caller.
+    /// An id chosen by the caller.
     pub id: TransactionId,
-    /// A sequence that the stream's durable lease covers.
+    /// A sequence number reserved for this stream.
     pub sequence: Sequence,
-    /// Through whom an answer should come.
+    /// The relay for replies, if any.
     pub reply_via: Option<Did>,
     /// The message; its first byte is its [`MessageKind`].
     pub data: &'a [u8],
-    /// When, by the origin's clock.
+    /// The time of signing, by the origin's clock.
     pub issued: WallMs,
-    /// For how long, at most [`LIFETIME_MAX_MS`].
+    /// The lifetime, at most [`LIFETIME_MAX_MS`].
     pub lifetime_ms: u64,
 }
 
@@ -75,15 +73,16 @@ pub struct Transaction {
     pub destination: Did,
     /// The id.
     pub id: TransactionId,
-    /// The place in its stream.
+    /// Its sequence number in the stream.
     pub sequence: Sequence,
-    /// Through whom an answer should come.
+    /// The relay for replies, if any.
     pub reply_via: Option<Did>,
-    /// When, by the origin's clock.
+    /// The time of signing, by the origin's clock.
     pub issued: WallMs,
-    /// For how long.
+    /// The lifetime.
     pub lifetime_ms: u64,
-    /// The origin's.
+    /// The origin's signature and delegation.
+    #[doc(hidden)]
     pub seal: Seal,
 }
 
@@ -92,6 +91,7 @@ impl Transaction {
     ///
     /// # Errors
     /// [`DraftError`].
+    #[doc(hidden)]
     pub fn sign(
         draft: &Draft<'_>,
         signer: &Signer,
@@ -169,6 +169,7 @@ impl Transaction {
     }
 
     /// The hash that origin and hops sign.
+    #[doc(hidden)]
     pub fn signed_hash(&self) -> [u8; 32] {
         signed_hash(self.destination, self.id, self.sequence, self.reply_via, &self.data)
     }
@@ -179,11 +180,13 @@ impl Transaction {
     }
 
     /// What `purpose` signs of it: its hash, and its lifetime.
+    #[doc(hidden)]
     pub fn statement(&self, purpose: Purpose, network_id: NetworkId) -> Statement {
         Statement::new(purpose, network_id, &self.signed_hash(), [self.issued.0, self.lifetime_ms])
     }
 
     /// What signing it costs.
+    #[doc(hidden)]
     pub fn signing_work(&self) -> Work {
         signing_work(&self.data, &self.encoded)
     }
@@ -193,6 +196,7 @@ impl Transaction {
 /// for application traffic after the time that mail may wait in a relay inbox. It is spent after it.
 ///
 /// What is spent need not be remembered: a stream that is forgotten once all it admitted is spent reopens nothing.
+#[doc(hidden)]
 pub fn spent(transaction: &Transaction) -> WallMs {
     let spent = transaction.expires().plus_ms(CLOCK_TOLERANCE_MS);
     match transaction.class() {
@@ -206,16 +210,16 @@ pub(super) fn spent_by(transaction: &Transaction, bugs: Bugs) -> WallMs {
     if bugs.has(Bug::RetiredTooEarly) { transaction.expires() } else { spent(transaction) }
 }
 
-/// Why bytes are not a payload, or not evidence.
+/// Why bytes could not be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// They do not begin with the marker; nothing more was read.
+    /// The format marker is missing.
     #[error("the bytes do not begin with the marker")]
     NoMarker,
-    /// They are a frame of a link, whose references mean nothing outside it; nothing more was read.
+    /// The frame contains references that are valid only on its own connection.
     #[error("the frame belongs to a link: outside it, its delegation references cannot be resolved")]
     OutsideLink,
-    /// See [`WireError`].
+    /// A field is malformed.
     #[error(transparent)]
     Wire(#[from] WireError),
     /// See [`InvalidMessage`].
@@ -230,6 +234,7 @@ const ENCODED_AROUND_DATA_MAX_BYTES: usize = 20 + 16 + 10 + 21 + 5 + 10 + 10 + S
 pub(super) const DELEGATION_MAX_BYTES: usize = 32 + 32 + 10 + 10 + 64;
 
 /// A delegatee's signature, and in whose name it signed.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seal {
     /// In whose name.

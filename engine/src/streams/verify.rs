@@ -1,7 +1,4 @@
-//! Verification of a payload: the step before admission.
-//!
-//! Promise: a [`Verified`] exists only after both signatures, both delegations and the transaction's lifetime were checked
-//! by this node's clock and network; admission asks for nothing else.
+//! The result of verifying a payload's signatures, delegations and lifetime.
 
 use super::inbox::{HeldMail, WitnessError};
 use super::key::{NetworkId, StreamKey};
@@ -31,7 +28,7 @@ crate::named! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum VerifyError {
-    /// The transaction's lifetime is past.
+    /// The transaction has expired.
     #[error("the transaction expired at {expires}, and it is now {now}")]
     Expired { expires: WallMs, now: WallMs },
     /// The transaction was issued further ahead than clocks may differ.
@@ -40,10 +37,10 @@ pub enum VerifyError {
     /// The lifetime is beyond its limit.
     #[error("a lifetime of {lifetime_ms} ms is longer than {LIFETIME_MAX_MS} ms")]
     LifetimeTooLong { lifetime_ms: u64 },
-    /// A delegation does not count now.
+    /// A delegation is invalid.
     #[error("{}: {error}", proof.id())]
     Delegation { proof: Proof, error: DelegationError },
-    /// A signature is not the delegatee's over it for this network.
+    /// A signature is invalid for this network.
     #[error("the signature of the {} was not made by its delegated key for this network", proof.id())]
     BadSignature { proof: Proof },
 }
@@ -63,7 +60,7 @@ impl VerifyError {
     }
 }
 
-/// A payload that verified here, with what verification found out about it.
+/// A payload that this node has verified.
 #[derive(Clone, Debug)]
 pub struct Verified {
     payload: Payload,
@@ -102,13 +99,14 @@ impl Verified {
         Self { digest, ..self }
     }
 
-    /// The instant that it verified at, by this node's clock.
+    /// The time of verification, by this node's clock.
     pub const fn at(&self) -> WallMs {
         self.at
     }
 }
 
 /// One node's verification: its network, its way of signing, and the delegations that it knows.
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct Verifier {
     network_id: NetworkId,

@@ -1,7 +1,5 @@
-//! The 32-slot window of one stream, and the verdict on one transaction.
-//!
-//! Promise: [`Window::observe`] is a function of window, sequence and digest alone; a rejection leaves the window as it
-//! was, and an acceptance can be undone exactly.
+//! The verdicts of a stream's 32-slot window. They depend only on the window, the sequence number and the
+//! digest.
 
 use crate::units::Sequence;
 
@@ -9,17 +7,18 @@ use crate::units::Sequence;
 pub const WINDOW_SLOTS: u64 = 32;
 
 /// How far below the highest sequence the window reaches.
+#[doc(hidden)]
 pub const WINDOW_BACKTRACK: u64 = WINDOW_SLOTS - 1;
 
 /// SHA-256 of a whole transaction, its delegation and signature included.
 pub type Digest = [u8; 32];
 
 crate::named! {
-    /// How a transaction stands to its stream's window.
+    /// The window's verdict on a transaction.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
     #[repr(u8)]
     pub enum VerdictKind {
-        /// Establishes a baseline: no stream was retained.
+        /// The first transaction of a stream without a window.
         First = "first",
         /// Moves the window to a higher sequence.
         Advance = "advance",
@@ -31,7 +30,7 @@ crate::named! {
         Fork = "fork",
         /// Below the retained window.
         Stale = "stale",
-        /// Out of the relay inbox, admitted before and not taken: in relay custody, so that the window was not asked.
+        /// Mail that was admitted earlier and not yet taken. It bypasses the window.
         Redelivered = "redelivered",
     }
 }
@@ -49,6 +48,7 @@ impl VerdictKind {
 }
 
 /// A verdict with what it found.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Verdict {
@@ -87,6 +87,7 @@ impl Verdict {
 ///
 /// A sequence's digest lies in place `sequence mod 32`, under a bit that says whether it counts. So an advance clears bits
 /// and writes one digest, and undoing it puts back one digest and the bits: what was cleared still lies in its place.
+#[doc(hidden)]
 #[derive(Clone)]
 pub struct Window {
     high: Sequence,
@@ -95,6 +96,7 @@ pub struct Window {
 }
 
 /// What [`Window::undo`] needs to take an acceptance back.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct WindowUndo {
     high: Sequence,
@@ -104,6 +106,7 @@ pub struct WindowUndo {
 }
 
 /// Why stored slots are not a window.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum InvalidWindow {
@@ -244,6 +247,7 @@ const fn bit(sequence: Sequence) -> u32 {
 }
 
 /// Judges one transaction of a stream that may not be retained: [`Window::observe`], and `First` where there is no window.
+#[doc(hidden)]
 pub fn observe(
     window: &mut Option<Window>,
     sequence: Sequence,

@@ -1,8 +1,8 @@
-//! What an invariant is, whatever protects the nodes: which are asked, what they may look at, how often one may break; and
-//! those that hold for every engine.
+//! Invariants, tolerated deviations and coverage points.
 //!
-//! Promise: outcome invariants read observed events and the disk only, so that an engine that misreports is still detected;
-//! mechanism invariants may read what an engine reports.
+//! To write an invariant, implement [`Judge`](crate::program::Judge). Outcome invariants read only observed
+//! events and the disk, so they catch an engine that misreports. Mechanism invariants may also read the
+//! engine's reports.
 
 pub(crate) mod checker;
 mod universal;
@@ -10,6 +10,7 @@ mod universal;
 pub use crate::ledger::selection::{InvariantKind, InvariantSelection};
 pub use crate::ledger::view::{RecordImage, StoreUse, View};
 pub(crate) use universal::PerBoot;
+#[doc(hidden)]
 pub use universal::{NoPanic, NoThread};
 
 use crate::cases::CaseCounts;
@@ -20,11 +21,11 @@ use crate::plan::Plan;
 use crate::units::SimTime;
 use std::collections::BTreeMap;
 
-/// How often one invariant may be broken before it is no longer asked: enough to see a pattern, and a limit on what a
-/// run that breaks at every event keeps.
+/// After this many violations an invariant receives no more events, which bounds the size of an outcome.
+#[doc(hidden)]
 pub const MOST_VIOLATIONS_PER_INVARIANT: usize = 16;
 
-/// What a list says of an invariant.
+/// The description of an invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct About {
     /// Its id, such as `program/acted-once`.
@@ -35,10 +36,11 @@ pub struct About {
     pub states: &'static str,
 }
 
-/// Something that an invariant tolerates, since an act of the plan licenses it.
+/// An exception to an invariant that is tolerated because the plan caused it, for example by restoring a
+/// backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deviation {
-    /// Its id, as plans give its ceiling.
+    /// The key under which a plan sets its ceiling.
     pub id: &'static str,
     /// What it means for a user, in one sentence.
     pub means: &'static str,
@@ -46,7 +48,7 @@ pub struct Deviation {
     pub invariants: &'static [&'static str],
 }
 
-/// A place or a state that a run over many seeds must reach.
+/// A coverage point: a state that a scenario must reach over many seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Point {
     /// Its id.
@@ -59,25 +61,25 @@ pub struct Point {
     pub per_thousand_seeds: u64,
 }
 
-/// One invariant, whatever protects the nodes.
+/// The object-safe form of an invariant. [`judged`](crate::program::judged) creates one from a `Judge`.
 pub trait Invariant: Send {
-    /// What a list says of it.
+    /// Its id and statement.
     fn about(&self) -> &'static About;
-    /// A run of this plan begins.
+    /// Called before the first event.
     fn begin(&mut self, _plan: &Plan) {}
-    /// Reads one event, which happens at `at`.
+    /// Checks one event, and appends any violations to `broken`.
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>);
-    /// The run is over.
+    /// Called at the end of the run, unless the run was cut short.
     fn end(&mut self, _at: SimTime, _view: &dyn View, _broken: &mut Vec<Violation>) {}
-    /// Adds the tolerated deviations that it met in place of a violation: id -> how often.
+    /// Adds its counts of tolerated deviations, by id.
     fn deviations(&self, _into: &mut BTreeMap<&'static str, u64>) {}
-    /// Adds the coverage points that it saw reached: id -> how often.
+    /// Adds its counts of coverage points, by id.
     fn coverage(&self, _into: &mut BTreeMap<&'static str, u64>) {}
     /// The cases that it checked and skipped. By default it does not count them, and reports show no numbers for it.
     fn cases(&self) -> Option<CaseCounts> {
         None
     }
-    /// What it counted, in the order in which it is shown.
+    /// Its metrics, in display order.
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         Vec::new()
     }

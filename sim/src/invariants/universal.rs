@@ -28,12 +28,12 @@ impl<I: Invariant> Invariant for PerBoot<I> {
     }
 }
 
-/// Whatever comes from outside, an engine answers with a typed error and not with a panic.
+/// Checks that no task of a node panics.
 #[derive(Default)]
 pub struct NoPanic;
 
 impl NoPanic {
-    /// What a list says of it.
+    /// Its id and statement.
     pub const ABOUT: About = About {
         id: "engine/no-panic",
         kind: InvariantKind::Outcome,
@@ -54,12 +54,12 @@ impl Invariant for NoPanic {
     }
 }
 
-/// An engine starts no thread of the operating system; its tasks are all that runs.
+/// Checks that no task of a node starts a thread.
 #[derive(Default)]
 pub struct NoThread;
 
 impl NoThread {
-    /// What a list says of it.
+    /// Its id and statement.
     pub const ABOUT: About = About {
         id: "engine/no-thread",
         kind: InvariantKind::Outcome,

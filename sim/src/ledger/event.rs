@@ -1,6 +1,5 @@
-//! One event: something that the world observed, or that an engine reported.
-//!
-//! Promise: an event holds no address, no hash order and no number of the process: equal runs give equal events.
+//! Events that the simulator observes or an engine reports. They contain nothing that differs between
+//! processes.
 
 #[cfg(feature = "streams")]
 #[doc(hidden)]
@@ -22,6 +21,7 @@ use std::any::Any;
 use std::fmt::{self, Write};
 
 /// The last step that an engine reported, with its batch and what it touched.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastStep(pub Step, pub BatchNumber, pub Roles);
 
@@ -32,14 +32,14 @@ groundhog_engine::events! {
     /// The kinds of events that every world has.
     EventKind;
 
-    /// A node boots. `wall` is what its clock says.
+    /// A node boots. `wall` is its wall clock.
     Booted = 0 "boot" { node: NodeId, life: Life, wall: WallMs, };
-    /// Its engines are open.
+    /// A node has finished starting.
     Ready = 1 "ready" { node: NodeId, life: Life, };
-    /// Its engines did not open; `reason` in kebab case.
+    /// A node failed to start. `reason` is in kebab case.
     OpenFailed = 2 "open-failed" { node: NodeId, life: Life, reason: &'static str, };
-    /// A life ended. `during` is the last step that its engine reported, if a batch was being written or opened; `gathering`
-    /// whether another was gathering on top.
+    /// A node crashed. `during` is the last step of a store operation in progress, and `gathering` is true if
+    /// another batch was being collected.
     Died = 3 "died" {
         node: NodeId,
         life: Life,
@@ -48,13 +48,13 @@ groundhog_engine::events! {
         fault: Option<FaultId>,
         during: Option<LastStep>,
     };
-    /// What a power failure left of the pending changes of a disk.
+    /// A power failure kept some of a disk's unflushed changes and dropped the others.
     PowerLost = 4 "power-lost" { node: NodeId, kept: u32, lost: u32, };
     /// A task of the node panicked, with this message.
     Panicked = 5 "panicked" { node: NodeId, life: Life, message: &'a str, };
-    /// The node's wall clock was set: from, to.
+    /// A node's wall clock was set.
     ClockSet = 6 "clock-set" { node: NodeId, from: WallMs, to: WallMs, };
-    /// A disk operation was answered (or, with `error`, failed). `injected` when a fault made it so.
+    /// A disk operation completed or failed. `injected` is true if a fault caused the result.
     DiskAnswered = 7 "disk" {
         node: NodeId,
         life: Life,
@@ -64,7 +64,7 @@ groundhog_engine::events! {
         error: Option<DiskErrorKind>,
         injected: bool,
     };
-    /// A fault of the plan takes effect, or ends.
+    /// A fault of the plan takes effect.
     FaultBegan = 8 "fault" { fault: FaultId, };
     /// A fault of the plan has ended.
     FaultEnded = 9 "fault-ended" { fault: FaultId, };
@@ -72,7 +72,7 @@ groundhog_engine::events! {
     Quiesced = 10 "quiesced";
     /// The workload intends to send a message now.
     Intended = 11 "intend" { message: MessageId, node: NodeId, to: NodeId, lane: Lane, };
-    /// The message was given up before any frame of it left its origin.
+    /// A message was abandoned before any of its frames was sent.
     NotSent = 12 "not-sent" { message: MessageId, node: NodeId, cause: LossCause, };
     /// A frame is handed to a channel.
     FrameSent = 15 "send" {
@@ -85,36 +85,35 @@ groundhog_engine::events! {
         channel: u8,
         bytes: u32,
     };
-    /// A frame is lost on its way, or at an end that died.
+    /// A frame was lost in flight or in a crash.
     FrameLost = 16 "frame-lost" { frame: FrameNumber, message: Option<MessageId>, cause: LossCause, };
-    /// The receiver's transport has the frame.
+    /// A frame reached the receiver's transport.
     FrameDelivered = 17 "deliver" {
         frame: FrameNumber,
         message: Option<MessageId>,
         to: NodeId,
         duplicate: bool,
     };
-    /// An adversary at the node had not recorded the frame that it was to send again, or had no connection to send it by.
+    /// An attacker could not replay a frame, because it had no recording or no connection.
     ReplayMissed = 25 "no-replay" { node: NodeId, };
-    /// A task of the node started a thread of the operating system, or would have: the simulation refuses it, and the
-    /// life is over.
+    /// A task tried to start a thread, which ends the node's incarnation.
     ThreadStarted = 26 "thread" { node: NodeId, life: Life, task: Task, };
-    /// The store or the group commit of an engine reports.
+    /// A report from an engine's store or group commit.
     Commit = 62 "commit" { node: NodeId, life: Life, event: CommitEvent<'a>, };
-    /// An engine reports something of its own.
+    /// A protection-specific report from an engine. Read it with [`Event::reported`].
     Engine = 63 "engine" { node: NodeId, life: Life, event: &'a dyn Reported, };
-    /// The world sees what a protection's nodes do.
+    /// A protection-specific observation. Read it with [`Event::seen`].
     Seen = 60 "seen" { event: &'a dyn Seen, };
 }
 
-/// Something that is seen of a protection's nodes, whatever it is.
+/// A protection-specific observation of a node.
 pub trait Seen: Reported {
-    /// The node that it happened at, and in which life, where it says so.
+    /// The node and incarnation involved, if known.
     fn place(&self) -> (Option<NodeId>, Option<Life>);
 }
 
 impl Event<'_> {
-    /// What a protection's world has seen, where it is one of these.
+    /// The observation in this event, if it has type `T`.
     pub fn seen<T: Seen + Clone>(&self) -> Option<T> {
         let Self::Seen { event } = self else { return None };
         let event: &dyn Any = *event;
@@ -123,6 +122,7 @@ impl Event<'_> {
 
     /// The number of its kind, a protection's own kinds included: every kind has its own, below
     /// [`KIND_NUMBERS`](super::mask::KIND_NUMBERS).
+    #[doc(hidden)]
     #[inline]
     pub fn number(&self) -> u8 {
         match self {
@@ -133,7 +133,7 @@ impl Event<'_> {
         }
     }
 
-    /// The word that a timeline opens its line with.
+    /// The event's name in timelines.
     pub fn word(&self) -> &'static str {
         match self {
             Self::Commit { event, .. } => event.kind().word(),
@@ -144,6 +144,7 @@ impl Event<'_> {
     }
 
     /// Appends its encoding, as of an event that happened at `at`.
+    #[doc(hidden)]
     #[inline]
     pub fn encode(&self, at: SimTime, out: &mut Vec<u8>) {
         out.push(self.number());
@@ -151,7 +152,7 @@ impl Event<'_> {
         Encode::encode(self, out);
     }
 
-    /// The node that it happened at, and its life, where it names them.
+    /// The node and incarnation involved, if known.
     pub fn place(&self) -> (Option<NodeId>, Option<Life>) {
         match *self {
             Self::Booted { node, life, .. }
@@ -181,6 +182,7 @@ impl Event<'_> {
     ///
     /// # Errors
     /// Those of `out`.
+    #[doc(hidden)]
     pub fn say(&self, out: &mut String, names: &Names) -> fmt::Result {
         let whose: Whose<'_> = &|did| (names.account_of)(did).map(|node| node.0);
         match *self {
@@ -244,6 +246,7 @@ impl Event<'_> {
 }
 
 /// A message as a line goes on, where there is one.
+#[doc(hidden)]
 pub struct OfMessage(pub Option<MessageId>);
 
 impl fmt::Display for OfMessage {
@@ -253,6 +256,7 @@ impl fmt::Display for OfMessage {
 }
 
 /// Which copy of a message it is, as a line goes on. The original goes without saying.
+#[doc(hidden)]
 pub struct Copy(pub u32);
 
 impl fmt::Display for Copy {

@@ -1,18 +1,24 @@
-//! What did happen: events in their order, and the fingerprint of them all.
+//! The events of a run.
 //!
-//! Promise: every event goes once, in order, to the fingerprint and to the monitors of the run's protection; none of them can
-//! change what the run does.
+//! The ledger passes every event once, in order, to the fingerprint and to the protection's checkers.
 
+#[doc(hidden)]
 pub mod actor;
+#[doc(hidden)]
 pub mod compare;
 pub(crate) mod deliveries;
 pub mod event;
+#[doc(hidden)]
 pub mod fingerprint;
 pub mod loss;
+#[doc(hidden)]
 pub mod mask;
+#[doc(hidden)]
 pub mod names;
+#[doc(hidden)]
 pub mod observer;
 pub(crate) mod selection;
+#[doc(hidden)]
 pub mod spans;
 pub(crate) mod totals;
 pub(crate) mod view;
@@ -32,12 +38,13 @@ use names::Names;
 use observer::{Line, Sink, Subjects};
 use view::View;
 
-/// Reads events as they happen, and keeps what it needs of them: invariants, coverage points and figures.
+/// The ledger's single connection to a protection. It receives every event and produces the outcome.
+#[doc(hidden)]
 pub trait Monitor: Send {
-    /// Takes one event, and says what is broken by it.
+    /// Reads one event, and appends any violations to `broken`.
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>);
-    /// The run is over; with `whole`, by its plan: what had to happen until then and did not is broken too. Gives all
-    /// figures that are counted from events.
+    /// Produces the outcome. End-of-run checks apply only if `whole`, which is false for a run that was cut
+    /// short.
     fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome;
     /// The number of messages that are neither delivered nor lost yet. A run continues past its planned end while this
     /// keeps falling. It must not depend on which invariants are selected. The default ends every run as planned.
@@ -47,8 +54,9 @@ pub trait Monitor: Send {
 }
 
 /// How a run's protection reads its events.
+#[doc(hidden)]
 pub struct Readers {
-    /// Judges and counts.
+    /// Runs the checkers.
     pub monitor: Box<dyn Monitor>,
     /// What a timeline calls things.
     pub names: Names,
@@ -56,18 +64,20 @@ pub struct Readers {
     pub subjects: Box<dyn Subjects>,
 }
 
-/// What a ledger keeps beside the outcome.
+/// Options for checking and observing events.
 #[derive(Default)]
 pub struct LedgerOptions {
     /// Which invariants are checked.
     pub invariants: selection::InvariantSelection,
-    /// No fingerprint is taken, and the outcome's is that of no events: to measure what it costs.
+    /// Skips hashing, to measure its cost. The fingerprint is then that of an empty run.
     pub unhashed: bool,
     /// Takes every event as a line of the timeline.
+    #[doc(hidden)]
     pub sink: Option<Sink>,
 }
 
 /// The ledger of one run.
+#[doc(hidden)]
 pub struct Ledger {
     fingerprint: Fingerprint,
     hashed: bool,
@@ -82,7 +92,7 @@ impl Ledger {
         Self { fingerprint: Fingerprint::default(), hashed: !unhashed, readers, sink, broken: Vec::new() }
     }
 
-    /// Whether somebody looks on who wants to know who is at work.
+    /// Whether there is a sink, which needs to know the current task.
     pub fn asks_who(&self) -> bool {
         self.sink.is_some()
     }
@@ -110,7 +120,7 @@ impl Ledger {
         });
     }
 
-    /// Takes one event, which happens at `at` while `doer` is at work.
+    /// Records an event that `doer` caused at `at`.
     #[inline]
     pub fn record(&mut self, at: SimTime, event: &Event<'_>, doer: &Doer, view: &dyn View) {
         if self.hashed {
@@ -137,7 +147,7 @@ impl Ledger {
         }
     }
 
-    /// The run is over; `whole` unless it was cut short: then what it saw stands, but what was still to come is not lost.
+    /// Produces the outcome. `whole` is false if the run was cut short.
     pub fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool) -> Outcome {
         let figures = self.readers.monitor.finish(at, view, whole, &mut self.broken);
         let mut violations = std::mem::take(&mut self.broken);

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 /// Which invariants a run checks.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub enum InvariantSelection {
-    /// All that were given.
+    /// All invariants.
     #[default]
     All,
-    /// None: for measuring, and for runs whose invariants were checked before.
+    /// No invariants, for measurements and repeated runs.
     None,
     /// Those of one kind.
     Kind(InvariantKind),

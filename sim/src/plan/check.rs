@@ -1,6 +1,4 @@
-//! Whether a plan is one: everything that it names exists, and every limit of the format holds.
-//!
-//! Promise: the world never meets a plan that this has not passed, so it may assert instead of answering.
+//! Parses and validates plans. The world runs only validated plans, so it may assert what is checked here.
 
 use super::{
     DiskFault, FORMAT, Fault, FaultKind, LinkFault, LinkPlan, MAX_NODES, NodePlan, Plan, Survivors, When,
@@ -20,7 +18,7 @@ pub const MAX_FAULTS: usize = 1_000_000;
 /// The most changes of one disk that a death in a plan may decide.
 pub const MAX_SURVIVORS: u32 = 1 << 20;
 
-/// Why a text is no plan of this build: it is something else, or of another format, or what it says cannot be.
+/// A plan is malformed, invalid or in an unsupported format.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct PlanError(String);
@@ -35,7 +33,7 @@ pub(crate) const MAX_WAIT_US: u64 = 60_000_000;
 pub(crate) const TOO_MANY: &str = "a value in thousandths is above 1,000";
 
 impl PlanError {
-    /// Something that a plan says cannot be: where it says that, and what is wrong.
+    /// Creates an error from a location in the plan and a description.
     pub fn wrong(place: impl Display, what: impl Display) -> Self {
         Self(format!("{place}: {what}"))
     }
@@ -59,10 +57,10 @@ pub(crate) fn within(place: impl Display, value: u64, least: u64, most: u64) -> 
 }
 
 impl Plan {
-    /// A plan of one of these protections from its text, checked.
+    /// Like [`Plan::from_json`], but looks for the plan's protection in `protections` first.
     ///
     /// # Errors
-    /// As [`Plan::from_json`].
+    /// If the text is not a plan in a supported format, or the plan is invalid.
     pub fn from_json_of(text: &str, protections: &[Protected]) -> Result<Self, PlanError> {
         let mut value: serde_json::Value = serde_json::from_str(text)?;
         let is_migrated = crate::compat::plan_format_1::migrate(&mut value);
@@ -90,10 +88,10 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Checks what the format's types do not.
+    /// Validates the plan's references and limits.
     ///
     /// # Errors
-    /// [`PlanError`] at the first thing that is wrong.
+    /// The first problem found.
     pub fn check(&self) -> Result<(), PlanError> {
         let (format, nodes, protection) = (self.format, self.nodes.len(), self.protection.id());
         ensure(format == FORMAT, "plan", format_args!("this build does not read format {format}"))?;
@@ -262,6 +260,7 @@ impl Plan {
     }
 
     /// What the links between two nodes are like, whether they are listed or made on demand.
+    #[doc(hidden)]
     pub fn links_between(&self, one: NodeId, other: NodeId) -> Vec<LinkPlan> {
         let ends = (one.min(other), one.max(other));
         let mut links: Vec<_> = self.links.iter().filter(|link| (link.a, link.b) == ends).cloned().collect();

@@ -1,6 +1,4 @@
-//! A plan in words: one sentence for each action and fault, in the order in which they are written down.
-//!
-//! Promise: every number that decides what an action or fault does is in its sentence, exactly.
+//! Describes a plan in sentences that include every parameter of its actions and faults.
 
 use super::{ClockFault, Fault, FaultKind, NodePlan, Phase, Plan, Table, When};
 use crate::units::NodeId;
@@ -36,7 +34,7 @@ impl Told {
 }
 
 impl Plan {
-    /// Its sentences: wrong clocks, then actions in order of time, then faults.
+    /// Describes the plan: clock errors, then actions in order of time, then faults.
     pub fn sentences(&self) -> Vec<String> {
         let mut actions: Vec<_> = self.actions.iter().collect();
         actions.sort_by_key(|action| (action.at_us, action.id));
@@ -49,6 +47,7 @@ impl Plan {
     }
 
     /// The clock faults that are properties of nodes, and therefore not in [`Plan::faults`].
+    #[doc(hidden)]
     pub fn initial_clock_faults(&self) -> Vec<Told> {
         let mut faults = Vec::new();
         for &NodePlan { id, clock, .. } in &self.nodes {

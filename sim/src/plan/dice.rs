@@ -89,19 +89,20 @@ impl Dice {
     }
 }
 
-/// What a scenario says about one integer: a fixed value or a distribution.
+/// The value of a scenario key: a constant or a distribution.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Draw {
-    /// Always this.
+    /// A constant.
     Fixed(i64),
-    /// From the first to the second, both included, each as likely.
+    /// Uniform over an inclusive range.
     Between(i64, i64),
-    /// One of these, by weight.
+    /// A weighted choice.
     OneOf(Vec<(i64, u32)>),
 }
 
 impl Draw {
     /// One value.
+    #[doc(hidden)]
     pub fn roll(&self, dice: &mut Dice) -> i64 {
         match self {
             Self::Fixed(value) => *value,

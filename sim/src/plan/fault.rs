@@ -200,7 +200,8 @@ impl FaultKind {
 }
 
 impl Plan {
-    /// A fault in words.
+    /// Describes a fault.
+    #[doc(hidden)]
     pub fn told(&self, fault: &Fault) -> Told {
         match &fault.kind {
             FaultKind::Crash { node, death, down_us, survivors } => {

@@ -1,13 +1,14 @@
-//! Everything that will happen, written down before it happens: inputs, faults, adversaries' acts, as data.
+//! Scenarios, and the plans generated from them.
 //!
-//! Promise: a plan alone fixes a run. What a plan does not name, the world does not do; unknown formats and fields are
-//! errors that say so.
+//! A [`Scenario`] specifies distributions. [`generate`] samples them with a seed to produce a [`Plan`], which
+//! lists every action and fault and fully determines a run.
 
 mod adjustment;
 pub(crate) mod check;
 mod describe;
 mod dice;
 pub(crate) mod disk_model;
+#[doc(hidden)]
 pub mod draw;
 mod exact_seeds;
 mod extensions;
@@ -16,8 +17,10 @@ mod notation;
 mod options;
 mod pace;
 pub(crate) mod scenario;
+#[doc(hidden)]
 pub mod swarm;
 mod text;
+#[doc(hidden)]
 pub mod traffic;
 
 #[cfg(feature = "streams")]
@@ -26,15 +29,24 @@ pub use crate::compat::paths::plan::*;
 
 pub use adjustment::Adjustment;
 pub use check::PlanError;
+#[doc(hidden)]
 pub use describe::Told;
-pub use dice::{Dice, Draw};
-pub use draw::{Draft, Span, generate, generate_swarm};
+#[doc(hidden)]
+pub use dice::Dice;
+pub use dice::Draw;
+#[doc(hidden)]
+pub use draw::{Draft, Span};
+pub use draw::{generate, generate_swarm};
+#[doc(hidden)]
 pub use fault::{
     ClockFault, Death, DiskFault, DiskOperation, Fault, FaultKind, LinkFault, Phase, Survivors, Table, When,
 };
 pub use groundhog_engine::identity::signing::Crypto;
+#[doc(hidden)]
 pub use notation::Notation;
-pub use scenario::{Key, Kind, Scenario, Section};
+#[doc(hidden)]
+pub use scenario::Kind;
+pub use scenario::{Key, Scenario, Section};
 
 use crate::protection::Protected;
 use crate::units::{ActionId, NodeId};
@@ -46,65 +58,75 @@ use std::fmt;
 use std::sync::Arc;
 
 /// The format that this build reads and writes.
+#[doc(hidden)]
 pub const FORMAT: u32 = 2;
 
 /// The most nodes that a plan may hold.
+#[doc(hidden)]
 pub const MAX_NODES: usize = 10_000;
 
-/// One run, whole.
+/// The complete input of one run. Its JSON form is the supported way to edit individual nodes, links, actions
+/// and faults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// [`FORMAT`].
+    /// The version of the plan format.
     pub format: u32,
     /// The version of Groundhog that wrote it.
     pub groundhog: String,
-    /// The scenario that it was drawn from.
+    /// The name of the scenario that it was generated from.
     pub scenario: String,
-    /// The seed that it was drawn with; also the seed of every keyed draw of the world.
+    /// The seed that generated it. It also seeds random choices during the run, such as latencies.
     pub seed: u64,
     /// The seed of the executor that picks the next ready task.
     pub schedule_seed: u64,
-    /// Ids of the injected bugs switched on.
+    /// The ids of the enabled injected bugs.
     pub bugs: Vec<String>,
-    /// Signatures: real, or replaced.
+    /// The signature scheme.
     pub crypto: Crypto,
-    /// What the machines are like.
+    /// Disk and processor characteristics.
+    #[doc(hidden)]
     pub profile: Profile,
     /// The replay protection that its nodes run.
     pub protection: Protected,
-    /// The protection's limits, all inlined so that a change of a default moves no old plan.
+    /// The protection's configuration.
     pub config: Entry,
     /// The nodes, by id.
+    #[doc(hidden)]
     pub nodes: Vec<NodePlan>,
     /// The links that exist.
+    #[doc(hidden)]
     pub links: Vec<LinkPlan>,
-    /// The invariant that it was cut down for; absent in a plan that was drawn or written.
+    /// The invariant that it was shrunk for, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shows: Option<String>,
-    /// Why it is a regression case; absent where it is none.
+    /// Present if it is a regression case.
+    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regression: Option<Regression>,
-    /// Inputs and adversaries' acts, in order of id.
+    /// Workload and attacker actions, in order of id.
+    #[doc(hidden)]
     pub actions: Vec<Action>,
     /// Faults, in order of id.
+    #[doc(hidden)]
     pub faults: Vec<Fault>,
-    /// When every fault has ended and only healing goes on.
+    /// The time by which all faults have ended.
     pub quiesce_us: u64,
     /// When the workload stops. The run ends then, or later if it has a backlog to drain.
     pub end_us: u64,
-    /// How often each tolerated deviation may occur; once more breaks its invariant.
+    /// The ceiling of each tolerated deviation. Exceeding it violates the invariant.
     pub deviations: BTreeMap<String, u64>,
-    /// What the seed had of each kind of fault of its scenario; empty where it was drawn without swarm. It changes nothing:
-    /// the faults themselves stand above.
+    /// The swarm level chosen for each kind of fault, for information only. Empty without swarm.
+    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "swarm::Levels::is_empty")]
     pub swarm: swarm::Levels,
-    /// What else the protection says of the whole run. Edit it with [`Entry::change`]: assigning a new entry also drops the
-    /// plan's disk model.
+    /// Additional protection-specific fields. Edit them with [`Entry::change`]: assigning a new entry also
+    /// drops the plan's disk model.
     #[serde(flatten, with = "extensions")]
     pub own: Entry,
 }
 
-/// One thing that somebody does at a time: an input of the workload, or an act of an adversary.
+/// A scheduled action of the workload or of an attacker.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Action<A = Entry> {
     /// Its id, kept when other actions are cut.
@@ -113,14 +135,12 @@ pub struct Action<A = Entry> {
     pub at_us: u64,
     /// Who does it.
     pub node: NodeId,
-    /// What is done: the protection's own words, or what it reads in them.
+    /// The protection-specific content.
     #[serde(flatten)]
     pub act: A,
 }
 
-/// What a protection says in a plan, in words of its own: a JSON object, such as `{"do": "send", "to": 3}`. It is kept as it
-/// is written, with its fields in their order, and the world reads nothing in it but what the protection's vocabulary says
-/// of its fields.
+/// A protection-specific JSON object in a plan, such as `{"do": "send", "to": 3}`. Field order is preserved.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Entry {
     text: Arc<str>,
@@ -131,20 +151,20 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// The entry that says this.
+    /// Serializes a value.
     ///
     /// # Panics
-    /// When the type has no form as a JSON object.
+    /// If the value does not serialize to a JSON object.
     pub fn of(said: &impl Serialize) -> Self {
         let text = serde_json::to_string(said).expect("it has a form in JSON");
         assert!(text.starts_with('{'), "an entry is an object, not {text}");
         Self { text: text.into(), disk_model: None, adjustments: Arc::default() }
     }
 
-    /// What it says, in a type of the protection.
+    /// Deserializes the entry.
     ///
     /// # Errors
-    /// When it is no such thing: the error names the field or the value.
+    /// If it is not a valid `T`. The error names the field or value.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
         // A place in this text would mean nothing to whoever reads the plan, and errors of values name none.
         serde_json::from_str(&self.text)
@@ -152,25 +172,25 @@ impl Entry {
             .or_else(|error| self.read_without_options().ok_or(error))
     }
 
-    /// The same, where it is known to be such a thing.
+    /// Like [`read`](Self::read), for an entry that has been validated.
     ///
     /// # Panics
-    /// When it is not.
+    /// If it is not a valid `T`.
     pub fn said<T: DeserializeOwned>(&self) -> T {
         self.read().unwrap_or_else(|error| panic!("{self:?}: {error}"))
     }
 
-    /// Changes what it says.
+    /// Edits the entry as a `T`.
     ///
     /// # Panics
-    /// When it is no such thing.
+    /// If it is not a valid `T`.
     pub fn change<T: Serialize + DeserializeOwned>(&mut self, change: impl FnOnce(&mut T)) {
         let mut said = self.said();
         change(&mut said);
         self.text = self.keep_options::<T>(Self::of(&said)).text;
     }
 
-    /// A whole number that it says; 0 where it has no such field.
+    /// The value of an unsigned integer field, or 0 if there is none.
     pub fn number(&self, field: &str) -> u64 {
         self.fields().get(field).and_then(Value::as_u64).unwrap_or(0)
     }
@@ -207,6 +227,7 @@ impl<'de> Deserialize<'de> for Entry {
 }
 
 /// Why a plan is in the corpus.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Regression {
@@ -217,6 +238,7 @@ pub struct Regression {
 }
 
 /// One node.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodePlan {
@@ -229,6 +251,7 @@ pub struct NodePlan {
 }
 
 /// A node's clocks.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClockPlan {
@@ -243,6 +266,7 @@ pub struct ClockPlan {
 }
 
 /// The machines of a run.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Profile {
@@ -259,18 +283,19 @@ pub struct Profile {
     pub disk_ignores_case: bool,
 }
 
-/// How a disk keeps what is not flushed.
+/// Which unflushed changes can survive a power failure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskProfile {
-    /// Each unflushed name change, size change and sector survives or not by itself.
+    /// Each name change, size change and sector survives or is lost independently.
     #[default]
     Strict,
-    /// As ext4 with data=ordered.
+    /// Like ext4 with `data=ordered`.
     Ordered,
 }
 
 /// Disk latencies in nanoseconds: at least `_ns`, and up to `jitter_per_mille` thousandths more.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskLatency {
@@ -287,6 +312,7 @@ pub struct DiskLatency {
 }
 
 /// Processor costs in nanoseconds.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Costs {
@@ -303,6 +329,7 @@ pub struct Costs {
 }
 
 /// A link: where a connection can stand. Several can join the same two nodes, and one a node to itself.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinkPlan {

@@ -20,6 +20,7 @@ impl Notation {
     pub const ONE: i64 = 1_000_000;
 }
 
+#[doc(hidden)]
 impl Key {
     /// How this key's value is written.
     pub fn notation(&self) -> Notation {

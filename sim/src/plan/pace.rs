@@ -21,6 +21,7 @@ impl Profile {
 impl Plan {
     /// Latencies of a disk without queues that is at least as slow as this plan's disk, for a node that has up to
     /// [`CONCURRENT_FILES`] operations in flight. Use it instead of [`Profile::disk_latency`] to bound a duration.
+    #[doc(hidden)]
     pub fn disk_latency_bound(&self) -> DiskLatency {
         let latency = self.profile.disk_latency;
         let Some(model) = self.disk_model() else { return latency };

@@ -1,7 +1,4 @@
-//! What a scenario says: the distributions that plans are drawn from. Each key stands once, where it is drawn, with its
-//! meaning, its default, its range and the kind of fault that it counts.
-//!
-//! Promise: every key has a range, so that no drawn value can be refused by the plan's format.
+//! Scenarios and their keys. Each key is declared once, next to the code that samples it.
 
 use super::check::MAX_WAIT_US;
 use super::dice::{Dice, Draw};
@@ -15,13 +12,14 @@ use std::ops::RangeInclusive;
 pub struct Key {
     /// Its section and its name, such as `links.channels`.
     pub path: &'static str,
-    /// What it means.
+    /// Its description.
     pub about: &'static str,
-    /// Which values it may take.
+    /// The allowed values.
     pub range: RangeInclusive<i64>,
-    /// What it is where a file leaves it out.
+    /// The value used if a scenario omits the key.
     pub default: i64,
-    /// The kind of fault that it says the amount of.
+    /// The kind of fault whose amount it sets, for swarm testing.
+    #[doc(hidden)]
     pub kind: Option<Kind>,
 }
 
@@ -38,12 +36,12 @@ pub struct Kind {
     pub with: &'static [&'static str],
 }
 
-/// Keys that belong together.
+/// A section of a scenario file. Declare one with [`section!`](crate::section).
 #[derive(Clone, Copy, Debug)]
 pub struct Section {
     /// Its name.
     pub name: &'static str,
-    /// What it is about.
+    /// Its description.
     pub about: &'static str,
     /// Its keys.
     pub keys: &'static [&'static Key],
@@ -61,41 +59,59 @@ pub(crate) fn merged(sections: impl IntoIterator<Item = Section>) -> Vec<Section
     merged
 }
 
-/// One scenario.
+/// The distributions from which plans are generated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
     /// Its name.
     pub name: String,
-    /// What it is for, in one sentence.
+    /// A one-sentence description.
     pub about: String,
     /// The protection that its nodes run.
     pub protection: Protected,
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: u32,
     /// The number of nodes that the counts of bursts, hubs, chords and faults are written for; another number of nodes
     /// scales them in proportion.
     pub counts_for: u32,
-    /// Whether signatures are real.
+    /// Signature schemes, with weights.
     pub crypto: Vec<(Crypto, u32)>,
-    /// How disks keep what is not flushed.
+    /// Disk profiles, with weights.
     pub disk: Vec<(DiskProfile, u32)>,
-    /// What it says of keys, by their paths; of every other the default holds.
+    /// Values by key path. Other keys have their defaults.
     pub draws: BTreeMap<&'static str, Draw>,
     /// When several scenarios are run together, how many of 1,000 seeds this one gets.
     pub seeds_per_thousand: u32,
     /// How often each tolerated deviation may occur in one run.
     pub deviations: BTreeMap<String, u64>,
-    /// By how many per cent a latency may rise from one version to the next, by percentile. Changes no run.
+    /// The allowed latency increase between versions, by percentile. It does not affect runs.
     pub may_rise_percent: BTreeMap<String, u64>,
 }
 
 impl Scenario {
-    /// What it says of a key.
+    /// Creates a scenario with default keys, strict disks and the fast signature substitute.
+    pub fn new(name: &str, protection: Protected, nodes: u32) -> Self {
+        Self {
+            name: name.to_owned(),
+            about: String::new(),
+            protection,
+            nodes,
+            counts_for: nodes,
+            crypto: vec![(Crypto::KeyedHash, 1)],
+            disk: vec![(DiskProfile::Strict, 1)],
+            draws: BTreeMap::new(),
+            seeds_per_thousand: 1_000,
+            deviations: BTreeMap::new(),
+            may_rise_percent: BTreeMap::new(),
+        }
+    }
+
+    /// The distribution of a key, or its default.
     pub fn draw(&self, key: &Key) -> Draw {
         self.draws.get(key.path).cloned().unwrap_or(Draw::Fixed(key.default))
     }
 
     /// A count of the file for this scenario's number of nodes: never zero where the file's is not.
+    #[doc(hidden)]
     pub fn for_nodes(&self, count: u64) -> u64 {
         let scaled = u128::from(count) * u128::from(self.nodes) / u128::from(self.counts_for.max(1));
         u64::try_from(scaled).unwrap_or(u64::MAX).max(count.min(1))
@@ -105,6 +121,7 @@ impl Scenario {
     ///
     /// # Panics
     /// When the type has no room for the key's range.
+    #[doc(hidden)]
     pub fn roll<T: TryFrom<i64>>(&self, key: &Key, dice: &mut Dice) -> T {
         let value = self.draws.get(key.path).map_or(key.default, |draw| draw.roll(dice));
         T::try_from(value).unwrap_or_else(|_| panic!("{} is {value}", key.path))
@@ -120,8 +137,24 @@ pub(crate) const TIME_US: RangeInclusive<i64> = 0..=604_800_000_000;
 pub(crate) const WAIT_US: RangeInclusive<i64> = 0..=MAX_WAIT_US as i64;
 pub(crate) const SIZE: RangeInclusive<i64> = 0..=i64::MAX;
 
-/// A section: its keys with their meanings, defaults and ranges, and the kinds of fault that they count: the word, how many
-/// times as much a heavy seed has, and what it is unless that is what the key means.
+/// Declares a section of scenario keys, each with a one-line description, a default and a range.
+///
+/// The three names are a static that holds the keys, its type, and the section's name in scenario files. A
+/// key that sets the amount of a fault can add `=> "kind" x 4` after its range: swarm testing then disables
+/// it or multiplies it by 4.
+///
+/// ```
+/// groundhog_sim::section! {
+///     /// The replay window.
+///     WINDOW WindowKeys window {
+///         /// Packets between two saves.
+///         save_every = 1, 0..=1_000;
+///     }
+/// }
+///
+/// assert_eq!(WINDOW.save_every.path, "window.save_every");
+/// assert_eq!(WindowKeys::SECTION.keys.len(), 1);
+/// ```
 #[macro_export]
 macro_rules! section {
     (

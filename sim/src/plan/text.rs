@@ -9,10 +9,7 @@ use serde_json::Value;
 const DEPTH_OF_LINES: usize = 2;
 
 impl Plan {
-    /// Its text: a line for each of its things, stable, and read back to an equal plan.
-    ///
-    /// # Panics
-    /// Never: every part of a plan has a form in JSON.
+    /// Serializes the plan with one line per node, link, action and fault.
     pub fn to_json(&self) -> String {
         let mut text = String::new();
         let mut value = serde_json::to_value(self).expect("a plan has a form in JSON");

@@ -16,7 +16,7 @@ pub(super) const RETRY_REQUESTED: &str = "challenge-awaits-retry";
 
 groundhog_engine::events! {
     /// A decision by `node`, in the boot `life`, about one copy of `message`. `copy` is
-    /// [`REPLAYED`](crate::world::network::REPLAYED) if an attacker sent the packet.
+    /// [`REPLAYED`](crate::units::REPLAYED) if an attacker sent the packet.
     #[expect(missing_docs, reason = "each variant describes its fields")]
     Seen,
     /// The kinds of decisions.

@@ -1,12 +1,32 @@
-//! Invariants of programs: each says what must hold, and what it meets is counted here for all of them. And those that hold
-//! for whoever decides about packets.
+//! The trait for writing a program's invariants.
 
 use super::prelude::*;
 use crate::cases::CaseCounts;
 use crate::invariants::{InvariantKind, View};
 use crate::outcome::Violation;
 
-/// What must hold of a program. [`judged`] makes an [`Invariant`] of it.
+/// An invariant of a program. Wrap it with [`judged`] and return it from [`Program::invariants`].
+///
+/// ```
+/// use groundhog_sim::program::prelude::*;
+///
+/// struct OriginalsNotBlamed;
+///
+/// impl Judge for OriginalsNotBlamed {
+///     const ID: &'static str = "guard/originals-not-blamed";
+///     const STATES: &'static str = "A node never blames a peer for the first copy of a message.";
+///
+///     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+///         match event.seen::<Seen>() {
+///             Some(Seen::Acted { copy: 0, .. } | Seen::Refused { copy: 0, .. }) => found.checked(),
+///             Some(Seen::Blamed { node, message, copy: 0, .. }) => {
+///                 found.did_wrong(node, format!("blamed the sender of message {message}"));
+///             }
+///             _ => {}
+///         }
+///     }
+/// }
+/// ```
 pub trait Judge: Send + 'static {
     /// Its id, such as `program/acted-once`.
     const ID: &'static str;
@@ -14,35 +34,35 @@ pub trait Judge: Send + 'static {
     /// What must hold, in a sentence.
     const STATES: &'static str;
 
-    /// What a list says of it.
+    /// Its description in listings.
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Outcome, states: Self::STATES };
 
-    /// Coverage points that are told even where none is reached.
+    /// Coverage points to report even if their count is zero.
     const POINTS: &'static [&'static str] = &[];
 
     /// Whether it calls [`Found::checked`] and [`Found::skipped`]. If so, reports list it even if it met no case.
     const COUNTS_CASES: bool = false;
 
-    /// A run of this plan begins.
+    /// Called before the first event.
     fn begin(&mut self, _plan: &Plan) {}
 
     /// Reads one event.
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>);
 
-    /// The run is over.
+    /// Called at the end of the run, unless the run was cut short.
     fn end(&mut self, _found: &mut Found<'_>) {}
 
-    /// What it counted, in the order in which it is shown.
+    /// Its metrics, in display order.
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         Vec::new()
     }
 }
 
-/// What a judge may look at beside an event, and where it says what it finds.
+/// Gives a [`Judge`] the context of an event and collects its findings.
 pub struct Found<'a> {
-    /// When it is.
+    /// The time of the event.
     pub at: SimTime,
-    /// The disks, and what nodes say when they are asked.
+    /// The nodes' stores, clocks and published state.
     pub view: &'a dyn View,
     invariant: &'static str,
     broken: &'a mut Vec<Violation>,
@@ -72,22 +92,22 @@ impl Found<'_> {
         self.met.cases.count(can_judge)
     }
 
-    /// The invariant is broken, at one node if it names one.
+    /// Reports a violation, optionally at a node.
     pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: String) {
         self.broken.push(Violation { invariant: self.invariant, at: self.at, node: node.into(), saw });
     }
 
-    /// A node has broken it: by what it did, in words that follow its name.
+    /// Reports a violation whose description is the node's name followed by `did`.
     pub fn did_wrong(&mut self, node: NodeId, did: String) {
         self.broken(node, format!("{node} {did}"));
     }
 
-    /// It would be broken, had an act of the plan not licensed this deviation.
+    /// Counts a tolerated deviation instead of a violation.
     pub fn tolerated(&mut self, deviation: &'static str) {
         *self.met.deviations.entry(deviation).or_default() += 1;
     }
 
-    /// A coverage point is reached.
+    /// Counts a coverage point.
     pub fn reached(&mut self, point: &'static str) {
         *self.met.points.entry(point).or_default() += 1;
     }
@@ -98,7 +118,7 @@ struct Judged<J> {
     met: Met,
 }
 
-/// The invariant that a judge is.
+/// Wraps a [`Judge`] as an [`Invariant`].
 pub fn judged<J: Judge>(judge: J) -> Box<dyn Invariant> {
     let points = J::POINTS.iter().map(|point| (*point, 0)).collect();
     Box::new(Judged { judge, met: Met { deviations: BTreeMap::new(), points, cases: CaseCounts::default() } })

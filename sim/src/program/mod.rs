@@ -26,6 +26,7 @@ pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
 pub use peer::{CHALLENGE, Peer};
 pub use work::{Message, Packet, Told, Work};
+#[doc(hidden)]
 pub use workload::{Act, Burst, Manner, PutBack, Recorded};
 
 /// The imports that most programs and their invariants need.

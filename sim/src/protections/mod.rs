@@ -4,17 +4,23 @@
 //! protections in parallel without registering them. The process-wide list is for commands, which read ids from files.
 
 #[cfg(feature = "guard")]
+#[doc(hidden)]
 pub mod guard;
 #[cfg(feature = "receipts")]
+#[doc(hidden)]
 pub mod receipts;
 mod registered;
 #[cfg(feature = "registry")]
+#[doc(hidden)]
 pub mod registry;
 mod resolve;
 #[cfg(feature = "streams")]
+#[doc(hidden)]
 pub mod streams;
 
-pub use registered::{all, bring, bug, bugs, coverage, detected_by, deviations, invariants, register};
+pub use registered::{all, register};
+#[doc(hidden)]
+pub use registered::{bring, bug, bugs, coverage, detected_by, deviations, invariants};
 
 use crate::protection::Protected;
 

@@ -5,20 +5,23 @@ use crate::ledger::LedgerOptions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
-/// Polls of tasks that a run may use: far beyond any plan of the catalogue, and seconds of real time.
+/// The default limit on task polls in a run, far above what any built-in scenario needs.
+#[doc(hidden)]
 pub const POLL_BUDGET: u64 = 200_000_000;
 
-/// How a run is made, apart from what its plan says. None of it changes an event, but for a plant.
+/// Limits and observers for a run. They do not change its events.
 pub struct RunOptions {
-    /// What the ledger checks and keeps.
+    /// The invariants to check.
     pub ledger: LedgerOptions,
-    /// Polls that the run may use.
+    /// The maximum number of task polls.
     pub poll_budget: u64,
     /// Set from outside to interrupt the run.
     pub stop: Arc<AtomicBool>,
-    /// Told how far the run is, in simulated microseconds.
+    /// Updated with the run's progress, in simulated microseconds.
     pub reached_us: Arc<AtomicU64>,
-    /// What is planted in it to examine the examination; nothing unless that is asked for. This alone may change events.
+    /// Nondeterminism to inject, to test the determinism check. Unlike the other options, it can change
+    /// events.
+    #[doc(hidden)]
     pub plant: Option<Plant>,
 }
 

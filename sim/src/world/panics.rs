@@ -8,10 +8,10 @@ thread_local! {
 /// A panic that was caught.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Panic {
-    /// A thread was to be started, which the simulation refuses; the standard library takes that for impossible.
+    /// The standard library panicked because the simulation refused to start a thread.
     #[error("a thread was started inside the run")]
     Thread,
-    /// Anything else: what it said, and where.
+    /// Any other panic, with its message and location.
     #[error("{0}")]
     Other(String),
 }
@@ -19,12 +19,12 @@ pub(crate) enum Panic {
 /// The name of the threads that runs run on.
 pub(crate) const THREAD_NAME: &str = "groundhog-run";
 
-/// What the panic just caught on this thread was.
+/// The last panic on this thread.
 pub(crate) fn caught() -> Panic {
     PANICKED.with_borrow(Panic::clone)
 }
 
-/// A panic inside a run is an outcome, told where outcomes are told, and not a trace on the screen of whoever waits.
+/// Installs the panic hook, once. Panics on other threads go to the previous hook.
 pub(crate) fn keep_panics_of_runs() {
     static ONCE: std::sync::Once = std::sync::Once::new();
     ONCE.call_once(|| {

@@ -9,29 +9,16 @@ use groundhog_engine::bugs::Bugs;
 use groundhog_sim::explore::shrink::{Over, Plans, Runner, Seen, shrink};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Crypto, DiskProfile, Draw, Fault, FaultKind, LinkFault, Plan, Scenario, generate};
+use groundhog_sim::plan::{Draw, Fault, FaultKind, LinkFault, Plan, Scenario, generate};
 use groundhog_sim::program::protected;
 use groundhog_sim::protection;
 use groundhog_sim::run::{RunError, RunOptions, run};
-use std::collections::BTreeMap;
 use vpn::Vpn;
 
 pub fn scenario(draws: &[(&'static str, i64)]) -> Scenario {
     let more = [("time.settle_ms", 1_000), ("links.ordered_per_mille", 1_000), ("load.replays", 40)];
     let draws = more.iter().chain(draws).map(|(path, value)| (*path, Draw::Fixed(*value)));
-    Scenario {
-        name: "storm".to_owned(),
-        about: "Packets, attackers who send them again, and what is asked for.".to_owned(),
-        protection: protected(Vpn),
-        nodes: 4,
-        counts_for: 4,
-        crypto: vec![(Crypto::KeyedHash, 1)],
-        disk: vec![(DiskProfile::Strict, 1)],
-        draws: draws.collect(),
-        seeds_per_thousand: 1_000,
-        deviations: BTreeMap::new(),
-        may_rise_percent: BTreeMap::new(),
-    }
+    Scenario { draws: draws.collect(), ..Scenario::new("storm", protected(Vpn), 4) }
 }
 
 /// Runs one plan after the other, until nothing can be left out.

@@ -1,8 +1,7 @@
-//! The real machine: tokio, real files, real clocks.
+//! A host for production, using tokio, real files and real clocks.
 //!
-//! Promise: a disk operation never runs on an asynchronous worker, begins at its first poll, and goes on though its
-//! future is dropped. This is the only place of the engine that reads real time or starts a thread (the blocking
-//! pool's). Unix only: elsewhere a directory cannot be flushed, and without that no name is durable.
+//! Disk operations run on tokio's blocking pool. It requires Unix, because durable renames need a directory
+//! fsync.
 
 mod disk;
 mod lock;
@@ -19,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::runtime::Handle;
 
-/// Why there is no real machine to stand on.
+/// Why a [`NativeMachine`] could not be created.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum NativeError {
@@ -38,7 +37,8 @@ pub struct NativeMachine {
     files: Arc<Files>,
     booted: Instant,
     going_down: AtomicBool,
-    /// Told of each batch, where somebody wants to know; it stands in the engines' way, so it must be quick.
+    /// An optional observer of commit events. It is called inline, so it must be fast.
+    #[doc(hidden)]
     pub watch: OnceLock<fn(CommitEvent<'_>)>,
 }
 
@@ -52,11 +52,11 @@ impl NativeMachine {
         Self::over(base, false)
     }
 
-    /// A machine whose owner only looks: nothing below `base` is created or changed, not even the file of a lock, so that
-    /// a read-only directory can be looked into. Whoever writes needs [`Self::new`].
+    /// Creates a machine for inspecting a store. It creates nothing below `base`, not even a lock file, so it
+    /// works on a read-only directory.
     ///
     /// # Errors
-    /// [`NativeError::NoRuntime`].
+    /// [`NativeError::NoRuntime`] outside a tokio runtime.
     pub fn only_looking(base: &Path) -> Result<Arc<Self>, NativeError> {
         Self::over(base, true)
     }
@@ -80,7 +80,7 @@ impl NativeMachine {
         Host::new(Arc::clone(self) as Arc<dyn Machine>)
     }
 
-    /// From now on nothing new is started. What runs already goes on.
+    /// Refuses new work. Work that has started continues.
     pub fn shutdown(&self) {
         self.going_down.store(true, Ordering::SeqCst);
     }

@@ -103,6 +103,7 @@ impl Encode for DiskErrorKind {
 }
 
 /// Encodes types by what each is as a byte, as a number, or as bytes of which there are always as many.
+#[doc(hidden)]
 #[macro_export]
 macro_rules! encoded {
     (
@@ -153,6 +154,7 @@ encoded! {
 
 /// Events: for each its number, which no other kind has and which never changes meaning, the word that a timeline opens its
 /// line with, and its fields in the order in which they are encoded.
+#[doc(hidden)]
 #[macro_export]
 macro_rules! events {
     (

@@ -176,16 +176,15 @@ impl Draft {
     }
 }
 
-/// The plan of one seed.
+/// Generates the plan for one seed.
 ///
 /// # Panics
-/// When the scenario breaks a range of its keys, or has fewer than 2 or more than [`super::MAX_NODES`] nodes: readers of
-/// scenarios check both.
+/// If a key is out of range, or the scenario has fewer than 2 or more than 10,000 nodes.
 pub fn generate(scenario: &Scenario, seed: u64) -> Plan {
     with_levels(scenario, seed, |_| Levels::default())
 }
 
-/// The plan of one seed in which each kind of fault of the scenario is off, light or heavy.
+/// Like [`generate`], but first sets each kind of fault to off, light or heavy at random.
 ///
 /// # Panics
 /// As [`generate`].

@@ -1,7 +1,4 @@
-//! What reads events and keeps state: an invariant, coverage points and figures are one kind of thing.
-//!
-//! Promise: each is told of every event of the kinds that it names, once and in order, and finds beside it what is worked out
-//! once for all.
+//! The trait for writing the invariants, coverage points and metrics of streams.
 
 use super::coverage::{COVERAGE_POINTS, CoveragePoint};
 use super::event::Event;
@@ -16,25 +13,25 @@ use crate::units::{NodeId, SimTime};
 use std::collections::BTreeMap;
 use std::ops::Deref;
 
-/// See the module.
+/// Reads typed streams events, with access to the shared model.
 pub trait Monitor: Send {
-    /// The kinds of events that it reads: it is told of no other.
+    /// The kinds of events that it receives.
     fn reads(&self) -> EventMask;
-    /// A run of this plan begins. Returns whether there is anything in it for this monitor; else it is told of no event.
+    /// Called before the first event. Return false to receive no events in this run.
     fn begin(&mut self, _: &Plan) -> bool {
         true
     }
     /// Reads one event.
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found);
-    /// The run is over, as its plan has it: what had to happen until now and did not is found.
+    /// Called at the end of the run, unless the run was cut short.
     fn end(&mut self, _: &Now<'_>, _: &mut Found) {}
-    /// What it counted, in the order in which it is shown.
+    /// Its metrics, in display order.
     fn figures(&mut self, _: &Now<'_>) -> Vec<(&'static str, Figure)> {
         Vec::new()
     }
 }
 
-/// The kinds of events that a monitor always reads.
+/// Implements [`Monitor::reads`] from a list of event variants.
 macro_rules! reads {
     ($($set:ident { $($event:ident)+ })*) => {
         fn reads(&self) -> $crate::ledger::mask::EventMask {
@@ -44,12 +41,12 @@ macro_rules! reads {
 }
 pub(crate) use reads;
 
-/// When an event happens, and what is known then.
+/// The context of an event. It dereferences to the shared model.
 #[derive(Clone, Copy)]
 pub struct Now<'a> {
     /// True simulated time.
     pub at: SimTime,
-    /// The disks, and what nodes say when they are asked.
+    /// The nodes' stores, clocks and published state.
     pub view: &'a dyn View,
     pub(super) known: &'a Known,
 }
@@ -101,25 +98,25 @@ impl Found {
         self.cases.count(can_judge)
     }
 
-    /// The invariant is broken, at one node or at none in particular: what was seen, in one line; nothing where that is none.
+    /// Reports a violation, optionally at a node. Does nothing if `saw` is `None`.
     pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: impl Into<Option<String>>) {
         if let Some(saw) = saw.into() {
             self.pending.push(Violation { invariant: self.invariant, at: self.at, node: node.into(), saw });
         }
     }
 
-    /// The invariant would be broken, but for this tolerated deviation.
+    /// Counts a tolerated deviation instead of a violation.
     pub fn tolerated(&mut self, deviation: &'static str) {
         *self.deviations.entry(deviation).or_default() += 1;
     }
 
-    /// A coverage point is reached.
+    /// Counts a coverage point.
     #[inline]
     pub fn reached(&mut self, point: CoveragePoint) {
         self.reached_if(true, point);
     }
 
-    /// A coverage point is reached where this is so.
+    /// Counts a coverage point if the condition holds.
     #[inline]
     pub fn reached_if(&mut self, is_so: bool, point: CoveragePoint) {
         self.reached[point as usize] += u64::from(is_so);
