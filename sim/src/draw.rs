@@ -1,8 +1,7 @@
-//! Keyed draws: the world's randomness, by identity and never by order.
+//! Random values computed from the plan's seed, a purpose and the identity of their subject.
 //!
-//! Promise: a draw is a function of the plan's seed, its purpose and the identity of what it is drawn for. Cutting one
-//! message, operation or fault from a plan moves no other's draw. Integers only; golden tests pin every value, since a
-//! changed mixing would move every run.
+//! They do not depend on call order, so removing a message or fault leaves all other values unchanged. Golden
+//! tests pin the mixing function, because changing it would change every run.
 
 /// What a draw decides. Two purposes of one identity are independent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,7 +1,5 @@
-//! Looking for failures and making them small: more than one run, decided from outcomes alone.
-//!
-//! Promise: nothing in here starts a thread or reads a real clock; who runs plans, on how many cores and until when, is
-//! the caller's. The same plans and outcomes lead to the same steps.
+//! Searches that run a plan many times: shrinking and crash sweeps. They are deterministic; the caller
+//! supplies threads and deadlines.
 
 pub mod shrink;
 pub mod sweep;

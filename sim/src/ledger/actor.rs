@@ -1,6 +1,4 @@
-//! Who was at work when an event was recorded: a task of a node, or the world itself.
-//!
-//! Promise: a name is the same in every run of a plan; it holds no address and no number of the process.
+//! Identifies the cause of an event: a node's task or the world. Names are the same in every run of a plan.
 
 use crate::units::{Life, NodeId};
 use groundhog_engine::host::observe::Encode;

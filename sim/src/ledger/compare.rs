@@ -1,7 +1,4 @@
-//! Where two runs that should be equal part.
-//!
-//! Promise: the first event that differs is named, with both sides, and never one after it. Two events differ when their
-//! encodings do.
+//! Finds the first event whose encoding differs between two runs.
 
 use super::fingerprint::CHECKPOINT_EVENTS;
 use super::observer::Line;

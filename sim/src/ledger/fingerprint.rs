@@ -1,7 +1,6 @@
-//! The fingerprint of a run: SHA-256 over its events' encodings, with checkpoints to find where two runs part.
+//! The fingerprint of a run: SHA-256 over its events and their times.
 //!
-//! Promise: it depends on the events, their times and their order alone. A checkpoint is chained: it covers every event
-//! before it, so two runs whose checkpoints differ parted in the first interval whose checkpoint differs.
+//! Each checkpoint covers all earlier events, so the first differing checkpoint locates a divergence.
 
 use super::event::Event;
 use crate::units::SimTime;

@@ -1,8 +1,4 @@
-//! Events as lines that a person reads, and what things are called there.
-//!
-//! Promise: one event is one line: true simulated time, node and life, what happened. How long a line may be is left to
-//! whoever shows it; most fit 80 columns. Hashes are cut short, so two different events may read the same: only encodings
-//! tell events apart.
+//! Formats each event as one line. Hashes are abbreviated, so compare encodings rather than lines.
 
 use super::event::Event;
 use crate::plan::Plan;

@@ -1,6 +1,4 @@
-//! What whoever looks on at a run is told of each event: a line of its timeline.
-//!
-//! Promise: a run at which nobody looks on formats nothing, and nobody has to know which task is at work.
+//! The timeline lines that an observer receives. Without an observer, nothing is formatted.
 
 use super::actor::Doer;
 use super::event::Event;

@@ -1,7 +1,7 @@
-//! Completions that tasks wait for: a disk answer, the end of a sleep, of a charge, of a stall.
+//! Slots for results that tasks wait for, such as disk answers and timers.
 //!
-//! Promise: a slot is filled at most once, a freed slot is never mistaken for its successor, and the slots of a dead life
-//! are freed with it.
+//! A slot is filled at most once and is freed when its node crashes. Generations distinguish the uses of a
+//! slot.
 
 use super::slab::Slab;
 use std::task::Waker;

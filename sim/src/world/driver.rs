@@ -1,6 +1,4 @@
-//! The driver: takes what is due, lets it happen, and lets the woken tasks run until none is ready.
-//!
-//! Promise: of two things due at one instant nothing runs between but what they woke.
+//! The main loop. It takes one due entry from the queue, then polls the woken tasks until none is ready.
 
 use super::clock::{Clock, EPOCH_MS};
 use super::timeline::Due;

@@ -1,7 +1,6 @@
-//! Which faults are on, which wait for their moment, and how each begins and ends.
+//! Starts and ends the plan's faults.
 //!
-//! Promise: a fault does something while it is on and nothing before or after. At quiescence every one ends, at once, and those
-//! that have not begun never will: what a fault did to work under way ends with it, what it did to data stays done.
+//! At quiescence all active faults end and pending ones are cancelled. Damage to data remains.
 
 use super::World;
 use super::clock::{Clock, ClockChange};

@@ -1,7 +1,7 @@
-//! Lives: a node boots, opens its engines, works, dies, and boots again.
+//! Boots and crashes of nodes.
 //!
-//! Promise: what a dead life did stays done, what it had not done stays undone, and nothing of it happens later; a
-//! process crash keeps the wall clock and the page cache, a power failure keeps only what was durable or survives by chance.
+//! A crashed incarnation runs no further code. A process crash keeps the wall clock and the page cache. A
+//! power failure keeps durable data and an arbitrary part of the rest.
 
 use super::clock::Clock;
 use super::disk::Disk;

@@ -1,8 +1,7 @@
-//! What passes between nodes: connections, frames over them, and the faults of links.
+//! Connections, frame delivery and link faults.
 //!
-//! Promise: what dies with a connection is told once, with its cause; a frame reaches the protection of its receiver once its
-//! transport has it, in the order of its channel, and no earlier than a stalled receiver hands it on. Each end learns by itself
-//! that a connection has closed, unless the protection has both see it at once.
+//! Each frame lost with a connection is recorded once, with its cause. By default, each end notices a closed
+//! connection separately.
 
 use super::World;
 use super::completions::SlotKey;

@@ -1,7 +1,5 @@
-//! The simulated machine: what an engine of one life of one node stands on.
-//!
-//! Promise: every call goes to the world at once and in order; once the life is over nothing it asks for happens, and
-//! nothing it waits for completes.
+//! The simulated `Machine` of one incarnation. After a crash its calls have no effect and its futures never
+//! complete.
 
 use super::completions::SlotKey;
 use super::disk::Request;

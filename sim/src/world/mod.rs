@@ -1,7 +1,6 @@
-//! The world: nodes with clocks, disks, processors and links, and the one heap of time that moves them.
+//! The simulated world: nodes with clocks, disks, processors and links, driven by one event queue.
 //!
-//! Promise: nothing happens in it but by the plan, by keyed draws of the plan's seed, and by the order in which the
-//! executor, seeded by the plan, picks ready tasks.
+//! Its only inputs are the plan, random values derived from the plan's seed, and the seeded order of tasks.
 
 mod access;
 pub mod clock;

@@ -1,13 +1,8 @@
-//! Plants: what must never be in a run, planted on purpose, to show that the examination of determinism sees it.
+//! Nondeterminism that `groundhog run --plant` injects to test the determinism check. Plans cannot enable it.
 //!
-//! Promise: without one that is asked for by name nothing here does anything; no plan names one; and this is the one place
-//! of the simulator that may hold a map in hash order, a thread, real time or entropy of the operating system.
-//!
-//! What each shows is tested, by `groundhog run --plant`; the rest was read in madsim's source. Inside a run it stands
-//! before the C library: `SystemTime`, `Instant`, the keys of std maps, `getrandom` and the number of cores are the
-//! same in every run of a plan, and the standard library gets no thread, which it takes for impossible, so that it
-//! panics. Nothing stands before files, the process's number and environment, code that asks the kernel without the C
-//! library, and C code that starts a thread without attributes: those only the comparison of two runs shows.
+//! madsim intercepts libc calls for time, entropy, hash keys, the core count and threads. According to its
+//! source, it does not intercept files, the process id, the environment, raw system calls, or threads that C
+//! code starts without attributes. Only a comparison of two runs reveals those.
 
 use crate::outcome::Outcome;
 use std::hash::{BuildHasher, RandomState};

@@ -1,7 +1,5 @@
-//! Looks at every point at which one life could be ended, and at what would be left of its disk there.
-//!
-//! Promise: looking changes no event of the run. A point that is given can be struck by a plan, as it is written here, and
-//! what it says is left is what a plan with those survivors leaves.
+//! Lists the crash points of one incarnation and the disk states that each can leave. Probing changes no
+//! event, and a plan can reproduce every listed point and state.
 
 use super::World;
 use super::completions::SlotKey;

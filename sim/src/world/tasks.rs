@@ -1,7 +1,5 @@
-//! Every task of every node runs inside a [`Polled`]: counted, bounded, silenced once its life is over.
-//!
-//! Promise: the driver goes on exactly when no task is ready; a dead life's tasks run no more code; a panic of an engine
-//! is caught and told, and ends its life alone; tasks that go on and on without time moving are stopped, and named.
+//! Wraps every task in a [`Polled`], which counts polls, detects livelock, catches panics and stops the task
+//! when its node crashes.
 
 use super::Shared;
 use super::machine::SimMachine;

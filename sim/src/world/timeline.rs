@@ -1,9 +1,6 @@
-//! All world time is one queue of things that are due.
+//! The event queue. Entries with equal times keep the order in which they were scheduled.
 //!
-//! Promise: what is due earlier happens earlier, and of two things due at once, the one that was scheduled first.
-//!
-//! Time never goes back, so what is due later needs no order until its time is near: this is a radix heap (Ahuja, Mehlhorn,
-//! Orlin and Tarjan 1990).
+//! Time never goes back, which allows a radix heap (Ahuja, Mehlhorn, Orlin and Tarjan 1990).
 
 use super::completions::SlotKey;
 use super::network::FrameHandle;

@@ -1,7 +1,4 @@
-//! Waits: sleeps by a node's own clock, charges of its processors, and for what the protection lets go on.
-//!
-//! Promise: a sleep ends when the node's monotonic clock says so, whatever happens to that clock meanwhile; a wait of a
-//! dead life never ends.
+//! Sleeps, processor charges and stalls. A sleep follows the node's monotonic clock even if its rate changes.
 
 use super::World;
 use super::completions::SlotKey;

@@ -1,8 +1,4 @@
-//! What invariants may look at beside the events: the disks, over all states that could survive a power failure now,
-//! and counters.
-//!
-//! Promise: looking changes nothing, and shows what is on the disks; of what an engine believes only what it says when it is
-//! asked, as an operator asks it.
+//! Implements the invariants' read-only view of the simulated disks and nodes.
 
 use super::disk::Disk;
 use super::lifecycle::NodeState;

@@ -5,7 +5,7 @@ use crate::support::{burst, quiet_plan};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::{Class, Table};
-use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{
     self, Action, ClockFault, Death, DiskFault, DiskOperation, DiskProfile, Fault, FaultKind, LinkFault,

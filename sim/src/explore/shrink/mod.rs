@@ -1,13 +1,10 @@
-//! Shrinking: a plan that breaks an invariant is cut down for as long as the same invariant is broken, until nothing
-//! can be left out.
+//! Shrinks a failing plan for as long as it violates the same invariant under the same assumptions.
 //!
-//! Promise: what is handed over broke the same invariant in two more runs with equal fingerprints; a failure of another
-//! invariant, or of a world that the original's premises exclude, is never taken for it. Which plan comes out depends
-//! on the plan, the invariant and the deadline, not on the number of cores.
+//! The result is confirmed by two more runs with equal fingerprints, and does not depend on the number of
+//! cores.
 //!
-//! Nodes that nothing names are removed and the others numbered anew, since a node's id is its place. That moves the keyed
-//! draws of what is left, so it is one more step that the failure must survive, tried in several orders: by then most of
-//! what is drawn, such as jitter, is gone from the plan.
+//! Removing unused nodes renumbers the others and so changes their random values. That step is tried in
+//! several orders, after most randomness such as jitter has been removed.
 
 mod cut;
 mod merge;

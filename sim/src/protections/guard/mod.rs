@@ -1,4 +1,5 @@
-//! The guard in the world: nodes number and sign their messages, and refuse what they have accepted before.
+//! Simulates the guard. Nodes number and sign their messages, and refuse those that they have accepted
+//! before.
 
 mod invariants;
 mod limits;

@@ -1,4 +1,4 @@
-//! What a node does in one life: it numbers, signs and sends messages, and asks its guard about those of others.
+//! One incarnation of a node. It signs and sends messages, and passes arriving ones to its guard.
 
 use super::Config;
 use crate::ledger::event::{Copy, OfMessage, Seen};

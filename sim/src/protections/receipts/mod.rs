@@ -1,4 +1,4 @@
-//! Receipts in the world: devices that tell each other that a message arrived, and then do what it asks for.
+//! Simulates receipts. Devices acknowledge each message and then handle it.
 
 mod invariants;
 mod metrics;

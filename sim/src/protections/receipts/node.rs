@@ -1,7 +1,4 @@
-//! What a device does in one life: it sends messages and waits for their receipts, and it answers those of others and does their
-//! work.
-//!
-//! Promise: what is noted of a message is what the application or the wire sees of it, never a word of the engine's tables.
+//! One incarnation of a device. It records only what the application or the wire can observe.
 
 use super::Config;
 use super::invariants::note;

@@ -1,6 +1,5 @@
-//! The registry in the world: nodes submit messages to each other, and each handles a message once.
-//!
-//! A node is a server, with one registry that all its connections share, and a client of the nodes that it is linked to.
+//! Simulates the registry. Each node is a server with one registry, and a client of the nodes that it is
+//! linked to.
 
 mod invariants;
 mod metrics;

@@ -1,4 +1,4 @@
-//! The protection `streams`: what a plan says of it, and what the world needs to test it.
+//! Simulates streams. This file holds its vocabulary and its typed view of a plan.
 
 pub mod checkers;
 mod config;

@@ -1,5 +1,5 @@
-//! What must hold for a guard, from what is seen of its node and from its disk: what it decides, which numbers it uses and
-//! believes, and how long it makes others wait. No word of its engine is believed.
+//! The guard's invariants, covering its decisions, sequence numbers and waiting times. They read observed
+//! events and the disk, never the engine's reports.
 
 mod model;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What each node must know of its peers, from what was seen: every decision with what came before it.
+//! A reference model of each node's peers, which pairs every decision with the history before it.
 
 use crate::plan::{ClockFault, DiskFault, FaultKind, When};
 use crate::program::Act;

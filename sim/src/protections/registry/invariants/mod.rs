@@ -1,5 +1,5 @@
-//! What must hold for a registry, from what is seen of its node: what it decides, how much it holds, and that it answers. And
-//! what it costs to keep or to release the ids of rejected messages. No word of its engine is believed.
+//! The registry's invariants, covering its decisions, size and liveness, and metrics on rejected ids. They
+//! never read the engine's reports.
 
 mod model;
 #[cfg(test)]

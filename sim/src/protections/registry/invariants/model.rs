@@ -1,4 +1,4 @@
-//! What each registry must know, from what was seen: every decision with what came before it.
+//! A reference model of each registry, which pairs every decision with the history before it.
 
 use crate::program::prelude::*;
 use crate::protections::registry::Config;

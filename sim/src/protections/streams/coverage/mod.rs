@@ -1,8 +1,5 @@
-//! Coverage points: places and states that a run over many seeds must reach, so that a scenario that no longer tests
-//! what it was written for is seen.
-//!
-//! Promise: every coverage point has an id, a sentence, the scenarios that must reach it and how often. It is counted once
-//! for each time that its sentence comes true, from events alone but for one that looks at the store.
+//! Coverage points: states that a scenario must reach over many seeds. They reveal a scenario that has
+//! stopped testing what it was written for.
 
 mod restarts;
 mod single_events;

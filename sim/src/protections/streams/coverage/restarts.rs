@@ -1,8 +1,7 @@
-//! Coverage points of lives: how they ended, and what clocks they began with.
+//! Coverage points of crashes and of clocks at boot.
 //!
-//! Promise: the phase of a death is that of the batch in flight, as [`crate::protections::streams::model::batches`] defines phases: where a batch
-//! waits for its release while the next is being written, both are counted, and a batch that holds records of both tables
-//! counts for both roles.
+//! A crash counts once for the [phase](crate::protections::streams::model::batches) and each table of every
+//! batch in flight.
 
 use crate::plan::{ClockFault, FaultKind};
 use crate::protections::streams::invariants::prelude::*;

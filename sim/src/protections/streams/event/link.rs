@@ -1,6 +1,4 @@
-//! What is observed beside admissions: the namespace that looks after its own replays, references, chunks, the mailbox.
-//!
-//! Promise: each is one thing that the world saw an application or a transport do, whatever an engine says of it.
+//! Observed events of link-local namespaces, delegation references, chunks and the mailbox.
 
 use crate::units::{FrameNumber, MessageId, NodeId};
 use groundhog_engine::host::observe::Encode;

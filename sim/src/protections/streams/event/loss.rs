@@ -1,4 +1,4 @@
-//! Why messages of streams are lost, beside what may happen to any.
+//! The causes of loss that are specific to streams.
 
 use crate::ledger::loss::LossCause;
 

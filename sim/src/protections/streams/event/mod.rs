@@ -1,6 +1,4 @@
-//! What the world sees nodes do around their streams, and how invariants read it.
-//!
-//! Promise: each is one thing that the world saw, whatever an engine says of it.
+//! The observed events of streams, and the typed event that its monitors read.
 
 pub mod link;
 pub mod loss;

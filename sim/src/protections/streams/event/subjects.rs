@@ -1,7 +1,4 @@
-//! Which streams an event is about, for whoever looks for one.
-//!
-//! Promise: told of every event in order, it names the streams of each that has any: by signed data where the event carries
-//! it, else by the message, the transition or the batch that the event names. It reads, and changes nothing.
+//! Finds the streams that an event concerns, for filtering timelines. It must be given every event, in order.
 
 use crate::ledger::event::{Event as Recorded, LastStep};
 use crate::ledger::names::{AccountOf, Names};

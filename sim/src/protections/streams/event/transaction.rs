@@ -1,4 +1,4 @@
-//! What travels, how it came to its admission, and what became of it there.
+//! Event fields that describe a transaction, its route and the result of its admission.
 
 use crate::ledger::event::Copy as OfCopy;
 use crate::units::NodeId;

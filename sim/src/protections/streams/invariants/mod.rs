@@ -1,7 +1,4 @@
-//! The invariants of streams: one file each, read from the ledger as it grows.
-//!
-//! Promise: outcome invariants read observed events and the disk only, so that an engine that misreports is still detected;
-//! mechanism invariants may read what an engine reports.
+//! The invariants of streams, one per file, and their reference models. [`catalogue`] lists them.
 
 pub mod arrival_order;
 pub mod at_most_once;

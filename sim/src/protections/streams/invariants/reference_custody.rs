@@ -1,7 +1,5 @@
-//! Relay custody as an onlooker knows it: from what came out of inboxes, how it was answered, and what was taken.
-//!
-//! Promise: it is kept from observed events alone and shares no code with the engine's. What nobody was told is neither
-//! known to be in custody nor known not to be.
+//! A reference model of relay custody, built from observed events and sharing no code with the engine.
+//! Custody is unknown for mail whose result was never returned.
 
 use super::prelude::*;
 use super::store_acts::StoreActs;

@@ -1,7 +1,5 @@
-//! Records as invariants read them: a sender's lease, or a receiver's window, out of a record file's value.
-//!
-//! Promise: the window here follows `docs/streams.md` and shares no code with the engine's, so that an invariant that
-//! compares the two compares two things.
+//! Decodes leases and windows from record files. The reference window follows `docs/streams.md` and shares no
+//! code with the engine's.
 
 use super::prelude::*;
 use groundhog_engine::store::name::record_name;

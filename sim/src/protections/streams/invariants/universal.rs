@@ -1,4 +1,4 @@
-//! `engine/no-panic` and `engine/no-thread`: what holds for whatever protects a node.
+//! Adapts `engine/no-panic` and `engine/no-thread` to streams.
 
 use super::prelude::*;
 use crate::invariants::Invariant;

@@ -1,6 +1,4 @@
-//! Counts events into an outcome: here what every run has, in the folder beside this file what the protection adds.
-//!
-//! Promise: every figure is counted from events, except the use of stores, which is read from the disks.
+//! The metrics of streams. All are counted from events, except store usage, which is read from the disks.
 
 mod answers;
 pub(crate) mod buffer_gauges;

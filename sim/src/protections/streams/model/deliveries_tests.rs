@@ -1,4 +1,4 @@
-//! What becomes of messages, by what was seen of them.
+//! Tests of delivery accounting.
 
 use super::*;
 use crate::plan::Death;

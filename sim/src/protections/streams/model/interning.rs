@@ -1,7 +1,7 @@
-//! Small numbers for what events name by long keys: streams, their records, transactions.
+//! Assigns dense indices to streams, records and transactions, so that monitors can use vectors instead of
+//! maps.
 //!
-//! Promise: each has its number from the first event that names it until the run ends, so that whoever keeps something of
-//! each keeps a vector. Two nodes that run one account have records and transactions of their own.
+//! An index is stable for the run. Two nodes that share an account have separate records and transactions.
 
 use crate::protections::streams::invariants::prelude::*;
 use groundhog_engine::streams::events::Decision;

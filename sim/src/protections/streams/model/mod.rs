@@ -1,8 +1,8 @@
-//! What is worked out of events once, for every monitor.
+//! State that is derived from events once and shared by all monitors.
 //!
-//! Promise: kept from observed events and the plan alone, but for batches and quotas, of which engines report: only mechanism
-//! invariants, coverage points and figures ask for these. The windows that connections keep in memory are no part of
-//! what is known of charges and arrivals: they are never written, and end with their connections.
+//! Batches and quotas come from the engine's reports, so outcome invariants must not use them. Everything
+//! else comes from observed events and the plan. Charges and arrivals exclude link-local windows, which are
+//! never stored.
 
 pub mod batches;
 pub mod deliveries;

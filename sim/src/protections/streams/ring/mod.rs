@@ -1,7 +1,6 @@
-//! The ring that nodes live on: who stands where, who answers for what, and which way a message goes.
+//! Positions, ownership and routing on a 160-bit ring.
 //!
-//! Promise: pure; positions are exact 160-bit integers, and every hop that [`next_hop`] names is strictly nearer to its
-//! destination, so that no message goes in a circle whatever the views on its way say.
+//! Each [`next_hop`] is strictly closer to the destination, so outdated views cannot cause a routing loop.
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,4 @@
-//! Attackers, who record every frame and send some again; connections that are closed, disks that are put back, and second
-//! runtimes on an account.
+//! Generates replay attacks, closed connections, restored backups and second runtimes on one account.
 
 use super::draft::prelude::*;
 use crate::plan::MAX_NODES;

@@ -1,4 +1,4 @@
-//! Whether what a plan says in the words of streams can be.
+//! Validates the streams-specific parts of a plan.
 
 use super::acts::At;
 use crate::plan::PlanError;

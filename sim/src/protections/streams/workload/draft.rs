@@ -1,6 +1,5 @@
-//! A plan of streams that is being drawn.
-//!
-//! Promise: every part is drawn from its own keyed streams; one that a scenario leaves out is drawn from none.
+//! A streams plan under construction. Each part has its own random stream, so omitting one does not change
+//! the others.
 
 use self::prelude::*;
 use super::lost_mail::LostMail;

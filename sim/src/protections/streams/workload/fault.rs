@@ -1,4 +1,4 @@
-//! The faults that only streams knows, and those of handlers and processors as they are drawn.
+//! Streams-specific faults, and the generation of handler stalls and slow processors.
 
 use super::draft::prelude::*;
 use crate::plan::{Entry, Span, Told};

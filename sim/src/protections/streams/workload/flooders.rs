@@ -1,8 +1,5 @@
-//! Parties that flood a node each: who they are, whom they strike, and what they send when. On a ring they are members as any
-//! others, over connections of their own or behind whoever is nearest before their victim.
-//!
-//! Promise: each party has its own nodes, connections, accounts and rate; nodes of parties are no hubs, and no spokes of a
-//! hub. Nothing is drawn where a scenario has no party.
+//! Generates flooding attackers. Each has its own nodes, connections, accounts and rate, and is never a hub
+//! or a spoke. On a ring they are ordinary members, connected directly or through the victim's predecessor.
 
 use super::adversaries::{ADVERSARIES, put_backs, reconnects, retire};
 use super::draft::prelude::*;

@@ -1,5 +1,4 @@
-//! What connections carry beside plain frames: a namespace that looks after its own replays, delegation references, chunks;
-//! and connections that are torn down and made again.
+//! Optional link features (link-local namespaces, delegation references and chunks), and reconnections.
 
 use super::acts::is_zero;
 use super::draft::prelude::*;

@@ -1,5 +1,5 @@
-//! What the nodes send: bursts in waves around the hubs, bursts elsewhere, fresh delegatee keys, and the bursts after
-//! quiescence that must arrive.
+//! Generates honest traffic: bursts, key rotations, and the bursts that must arrive after all faults have
+//! ended.
 
 use super::draft::prelude::*;
 use super::ring::RING;

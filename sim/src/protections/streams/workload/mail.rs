@@ -1,5 +1,4 @@
-//! Mail: how it is held for nodes that are away, what becomes of it there, hubs that are away while mail for them is sent,
-//! and what can go wrong with it afterwards.
+//! Generates held mail: absent receivers, custody stalls, floods and faults of carriers.
 
 use super::acts::At;
 use super::draft::prelude::*;

@@ -1,5 +1,5 @@
-//! Scenes of overtaking: one class or one channel of a pair of nodes stands still, and everything beside it goes on for
-//! more than a window's length; and long dense bursts.
+//! Generates long bursts, and stalls of one class or channel during which other traffic advances by more than
+//! a window.
 
 use super::draft::prelude::*;
 use super::load::LOAD;

@@ -1,7 +1,5 @@
-//! The ring of a plan: how its members keep their views, what the links between any two of them are like, and who is on it
-//! when.
-//!
-//! Promise: the link of a pair depends on the seed and the pair alone, whenever it is first needed.
+//! A plan's ring settings, links and membership changes. A link's properties depend only on the seed and its
+//! two nodes.
 
 use super::draft::prelude::*;
 use crate::accounts::account;

@@ -1,8 +1,5 @@
-//! When a plan's nodes are at rest, as far as the plan says how fast they are.
-//!
-//! Promise: an estimate from above of what links, disks and processors need for what is sent, so that a run of slow
-//! machines ends when they are done and not when fast ones would have been. It covers the last copy of the last
-//! message. If the estimate is too low, the world drains the backlog.
+//! Estimates when a plan's links, disks and processors finish their work, so that slow machines get a longer
+//! run. If the estimate is too low, the world drains the backlog.
 
 use crate::plan::LinkPlan;
 use crate::protections::streams::{Act, Action, Burst, Flood, Plan, RingPlan, Route};

@@ -1,8 +1,8 @@
-//! Acts on a node's store that no engine does: an operator's, and damage that came from outside; and how they are drawn: each at
-//! a stream that has been used before and is used again after, with a frame of it that is sent once more.
+//! Operator actions and external damage to a store. They identify a record by stream and table, and are
+//! durable at once.
 //!
-//! Promise: a record is named by its stream and its table, never by its file; what an act did is durable when it is done. No
-//! two drawn acts strike one node, so that each is seen alone.
+//! Each generated act targets a different node, and a stream that is used before and after it and then
+//! replayed.
 
 use super::draft::prelude::*;
 use crate::plan::{DiskFault, DiskOperation, Span};

@@ -1,7 +1,5 @@
-//! The plans that speed is measured with: no fault, no adversary, a load that never ends before its messages do.
-//!
-//! Promise: nodes stand on a ring with links to their nearest neighbours, so that links grow with nodes and not with their
-//! square, and every node does the same.
+//! Fault-free plans for measuring simulator speed. Every node has the same load and links to its nearest
+//! neighbours, so the work grows linearly with the number of nodes.
 
 use crate::plan::{
     Action, ClockPlan, Costs, Crypto, DiskLatency, DiskProfile, Entry, FORMAT, LinkPlan, NodePlan, Plan,
