@@ -116,7 +116,6 @@ crate::named! {
     /// One disk operation. Its name is a verb.
     #[doc(hidden)]
     #[derive(Clone, Debug)]
-    #[expect(missing_docs, reason = "each is documented at the method of `Host` that issues it")]
     pub enum DiskRequest {
         Create { path: DiskPath } = "create",
         Open { path: DiskPath } = "open",

@@ -50,7 +50,6 @@ impl VerdictKind {
 /// A verdict with what it found.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Verdict {
     /// See [`VerdictKind::First`].
     First,
@@ -108,7 +107,6 @@ pub struct WindowUndo {
 /// Why stored slots are not a window.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum InvalidWindow {
     /// The slot of the highest sequence is empty.
     #[error("the slot of the highest sequence {high} is empty")]

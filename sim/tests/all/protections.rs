@@ -7,9 +7,9 @@ use groundhog_sim::program::protected;
 
 #[derive(Clone, Copy)]
 enum Policy {
-    AcceptAll,
-    RefuseAll,
-    IgnoreAll,
+    Accept,
+    Refuse,
+    Ignore,
 }
 
 impl Program for Policy {
@@ -22,9 +22,9 @@ impl Program for Policy {
             loop {
                 match (peer.next().await, policy) {
                     (Work::Send(message), _) => peer.send(&message, "data".into()),
-                    (Work::Packet(packet), Self::AcceptAll) => peer.act(packet),
-                    (Work::Packet(packet), Self::RefuseAll) => peer.refuse(packet, "replay"),
-                    (Work::Packet(_), Self::IgnoreAll) => {}
+                    (Work::Packet(packet), Self::Accept) => peer.act(packet),
+                    (Work::Packet(packet), Self::Refuse) => peer.refuse(packet, "replay"),
+                    (Work::Packet(_), Self::Ignore) => {}
                 }
             }
         })
@@ -37,8 +37,8 @@ fn plan(policy: Policy) -> Plan {
 
 #[test]
 fn unregistered_protections_with_the_same_id_run_in_parallel() {
-    let text = &plan(Policy::AcceptAll).to_json();
-    let cases = [(Policy::AcceptAll, "program/acted-once"), (Policy::RefuseAll, "program/accepted")];
+    let text = &plan(Policy::Accept).to_json();
+    let cases = [(Policy::Accept, "program/acted-once"), (Policy::Refuse, "program/accepted")];
     std::thread::scope(|scope| {
         for (policy, violated) in cases {
             scope.spawn(move || {
@@ -52,7 +52,7 @@ fn unregistered_protections_with_the_same_id_run_in_parallel() {
 
 #[test]
 fn undecided_messages_of_a_program_are_accounted_for() {
-    let outcome = outcome(&plan(Policy::IgnoreAll));
+    let outcome = outcome(&plan(Policy::Ignore));
     assert!(outcome.losses["unexplained"] > 0);
     assert_eq!(outcome.losses.values().sum::<u64>(), outcome.intended);
 }
