@@ -7,7 +7,7 @@
 use crate::plot::place;
 use groundhog_engine::host::observe::CommitEvent;
 use groundhog_sim::ledger::event::Event;
-use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};

@@ -1,7 +1,7 @@
 //! The text and position of one event in a diagram.
 
 use crate::story::{Mark, Place};
-use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::units::{MessageId, NodeId};
 use groundhog_sim::world::network::REPLAYED;
 use std::collections::BTreeMap;

@@ -6,7 +6,7 @@ use super::rows::{self, Row, Rows};
 use crate::format::{count, first_of};
 use crate::story::{Mark, Place, Story};
 use crate::text::wrapped;
-use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::NodeId;

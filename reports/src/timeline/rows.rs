@@ -5,7 +5,7 @@ use super::listing::abbreviated;
 use crate::story::{Mark, Place, Step};
 use groundhog_engine::host::observe::CommitEvent;
 use groundhog_sim::ledger::event::{Event, LastStep};
-use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::{Fault, FaultKind, Plan};
 use groundhog_sim::units::{FaultId, FrameNumber, Life, NodeId, SimTime};

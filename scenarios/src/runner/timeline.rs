@@ -3,7 +3,7 @@
 use crate::support::simulate::{self, Manner};
 use groundhog_reports::Story;
 use groundhog_reports::timeline::{Describer, Diagram, Until};
-use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::NodeId;

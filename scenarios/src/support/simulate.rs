@@ -2,7 +2,7 @@
 
 use groundhog_sim::invariants::{InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
-use groundhog_sim::ledger::onlooker::{Line, Sink};
+use groundhog_sim::ledger::observer::{Line, Sink};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{self, Plant, RunError, RunOptions};

@@ -24,6 +24,21 @@ pub fn bring(protections: Vec<Protected>) {
 }
 
 /// Appends a protection to the list, or replaces the one with the same id. Existing plans and scenarios keep theirs.
+///
+/// ```
+/// # use groundhog_sim::plan::{Scenario, generate};
+/// # use groundhog_sim::program::{prelude::*, protected};
+/// # struct Mine;
+/// # impl Program for Mine {
+/// #     const ID: &'static str = "mine";
+/// #     fn live(&self, _: Peer) -> BoxFuture<'static, ()> { Box::pin(async {}) }
+/// # }
+/// let stored = generate(&Scenario::new("example", protected(Mine), 2), 0).to_json();
+/// assert!(Plan::from_json(&stored).is_err());
+///
+/// groundhog_sim::protections::register(protected(Mine));
+/// assert!(Plan::from_json(&stored).is_ok());
+/// ```
 pub fn register(protection: Protected) {
     let mut current = registered();
     let mut list = current.to_vec();

@@ -3,9 +3,9 @@
 use groundhog_engine::streams::events::{Decision, EngineEvent};
 use groundhog_reports::Mark;
 use groundhog_reports::timeline::{Caption, Message, SequenceNumbers, spaced};
-use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::streams::event::transaction::{Answer, Transaction};
 use groundhog_sim::streams::event::{Event, Report, Seen};
-use groundhog_sim::streams::passing::{Answer, Transaction};
 use groundhog_sim::units::NodeId;
 
 pub fn describe(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {

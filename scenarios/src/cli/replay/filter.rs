@@ -7,7 +7,7 @@ use super::Arguments;
 use crate::support::Result;
 use crate::support::print::text::first_of;
 use groundhog_sim::ledger::event::Event;
-use groundhog_sim::ledger::onlooker::{Line, Subject};
+use groundhog_sim::ledger::observer::{Line, Subject};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, NodeId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};

@@ -18,7 +18,7 @@ use clap::Args;
 use filter::{Filter, Streams, Traffic};
 use groundhog_reports::timeline::{Diagram, Until, picture};
 use groundhog_reports::{Exit, count, counted, hex};
-use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
 use printer::Printer;

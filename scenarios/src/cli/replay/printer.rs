@@ -4,7 +4,7 @@ use super::filter::{Filter, name};
 use crate::support::print::escape::escape;
 use crate::support::print::text;
 use groundhog_reports::timeline::{Until, event_line, violation_lines};
-use groundhog_sim::ledger::onlooker::Line;
+use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
 use std::collections::VecDeque;
 use std::io::{BufWriter, Stdout, Write};
