@@ -62,6 +62,7 @@ impl Plan {
     /// # Errors
     /// If the text is not a plan in a supported format, or the plan is invalid.
     pub fn from_json_of(text: &str, protections: &[Protected]) -> Result<Self, PlanError> {
+        let text = text.trim_start_matches('\u{feff}');
         let mut value: serde_json::Value = serde_json::from_str(text)?;
         let is_migrated = crate::compat::plan_format_1::migrate(&mut value);
         // A summary has a format, too, and says what kind it is.

@@ -13,6 +13,7 @@ pub mod draw;
 mod exact_seeds;
 mod extensions;
 pub(crate) mod fault;
+pub(crate) mod message_limits;
 mod notation;
 mod options;
 mod pace;

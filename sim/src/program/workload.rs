@@ -3,6 +3,7 @@
 use super::attacks::Attack;
 use crate::plan::check::ensure;
 use crate::plan::draw::adjust::{Dependency, LONGER_CHAOS};
+use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::traffic::Sender;
 use crate::plan::{
@@ -187,12 +188,15 @@ impl Step {
 /// Parses and validates the actions of a plan.
 pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Step>, PlanError> {
     let links: BTreeSet<_> = plan.links.iter().map(|link| (link.a, link.b)).collect();
+    let mut messages = MessageTotal::default();
     let read = |action: &Action| {
         let (node, place) = (action.node, format_args!("action {}", action.id.0));
         let act = Step::read(&action.act).map_err(|error| PlanError::wrong(place, error))?;
         let to = match &act {
-            Step::Send(Burst { to, count, .. }) => {
+            Step::Send(Burst { to, count, bytes, .. }) => {
                 ensure(*count > 0, place, "`count` must be at least 1")?;
+                messages.add(action.id, (*count).into())?;
+                check_message_size(action.id, *bytes)?;
                 *to
             }
             Step::Replay { target, .. } => *target,

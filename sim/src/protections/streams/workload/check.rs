@@ -3,12 +3,10 @@
 use super::acts::At;
 use crate::plan::PlanError;
 use crate::plan::check::{MAX_RUN_US, MAX_WAIT_US, TOO_MANY, ensure, within};
+use crate::plan::message_limits::MessageTotal;
 use crate::protections::streams::{ChunksPlan, OwnFault, Plan, ReferencesPlan, RingPlan};
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES};
 use groundhog_engine::streams::transaction::LIFETIME_MAX_MS;
-
-/// The most messages that a plan may send, copies included.
-const MAX_FRAMES: u64 = 100_000_000;
 
 /// The longest table of delegations.
 const MAX_REFERENCES: u32 = 65_536;
@@ -98,12 +96,12 @@ impl Plan {
 
     fn check_acts(&self) -> Result<(), PlanError> {
         let links = self.links.iter().map(|link| (link.a, link.b)).collect();
-        let mut frames = 0_u64;
+        let mut messages = MessageTotal::default();
         for action in &self.actions {
             action.act.check(&At { plan: self, action, links: &links })?;
-            frames = frames.saturating_add(action.act.frames());
+            messages.add(action.id, action.act.frames())?;
         }
-        ensure(frames <= MAX_FRAMES, "plan", format_args!("more than {MAX_FRAMES} frames are sent"))
+        Ok(())
     }
 
     fn check_faults(&self) -> Result<(), PlanError> {

@@ -155,6 +155,7 @@ impl Act {
         match self {
             Self::Send(burst) => u64::from(burst.count).saturating_mul(burst.copies.into()),
             Self::Flood(flood) => flood.count.into(),
+            Self::Signalling { count, .. } => (*count).into(),
             _ => 0,
         }
     }
@@ -251,7 +252,7 @@ impl At<'_> {
     /// There are messages, and each has no more data than `holder` holds.
     fn has_messages(&self, count: u32, bytes: u32, (holder, most): (&str, u32)) -> Result<(), PlanError> {
         self.ensure(count > 0, "`count` must be at least 1")?;
-        let what = format_args!("{bytes} bytes per message, but {holder} holds at most {most}");
+        let what = format_args!("`bytes` is {bytes}, but {holder} holds at most {most}");
         self.ensure(bytes <= most, what)
     }
 
