@@ -53,6 +53,8 @@ mod format;
 mod histograms;
 #[doc(hidden)]
 pub mod history;
+#[doc(hidden)]
+pub mod input;
 mod junit;
 mod overview;
 mod page;

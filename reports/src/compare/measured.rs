@@ -4,6 +4,7 @@
 
 use super::key::{MetricKey, UNCORRECTED};
 use crate::compat::summary_format_1;
+use crate::input::{has_extension, locate, read_text};
 use crate::summary::FORMAT;
 use crate::write::{CHECKPOINTS, PLAN, SUMMARY};
 use serde::{Deserialize, Serialize};
@@ -65,9 +66,9 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
         return baseline(path).map(|baseline| vec![baseline]);
     }
     let files = fs::read_dir(path).map_err(unread(path))?.flatten().map(|file| file.path());
-    let baselines = files.filter(|path| path.extension().is_some_and(|is| is == "json"));
+    let baselines = files.filter(|path| has_extension(path, "json"));
     let mut baselines: Vec<PathBuf> = baselines.collect();
-    if baselines.is_empty() || path.join(SUMMARY).exists() {
+    if baselines.is_empty() || locate(&path.join(SUMMARY)).exists() {
         return run(path);
     }
     baselines.sort();
@@ -75,7 +76,7 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
 }
 
 fn baseline(path: &Path) -> Result<Measured, CompareError> {
-    let text = fs::read_to_string(path).map_err(unread(path))?;
+    let text = read_text(path).map_err(unread(path))?;
     serde_json::from_str(&text).map_err(|error| {
         let what = format!("not a baseline (to compare a run, pass its folder): {error}");
         CompareError(path.to_owned(), what)
@@ -83,8 +84,8 @@ fn baseline(path: &Path) -> Result<Measured, CompareError> {
 }
 
 fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
-    let path = folder.join(SUMMARY);
-    let text = fs::read_to_string(&path).map_err(unread(&path))?;
+    let path = locate(&folder.join(SUMMARY));
+    let text = read_text(&path).map_err(unread(&path))?;
     let malformed = |what: String| CompareError(path.clone(), what);
     let mut summary: Value = serde_json::from_str(&text).map_err(|error| malformed(error.to_string()))?;
     summary_format_1::migrate(&mut summary).map_err(|error| malformed(error.to_string()))?;
@@ -99,10 +100,10 @@ fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
         return Ok(scenarios.iter().map(|scenario| of_scenario(scenario, &summary["command"])).collect());
     }
     // A folder of an older version has no checkpoints; runs are compared without them.
-    let checkpoints = fs::read_to_string(folder.join(CHECKPOINTS)).unwrap_or_default();
+    let checkpoints = read_text(&locate(&folder.join(CHECKPOINTS))).unwrap_or_default();
     let digest = |line: &str| u64::from_str_radix(line, 16).map(u64::to_be_bytes).ok();
     let checkpoints = checkpoints.lines().map_while(digest).collect();
-    let plan = fs::read_to_string(folder.join(PLAN)).ok();
+    let plan = read_text(&locate(&folder.join(PLAN))).ok();
     Ok(vec![Measured { checkpoints, plan, ..of_scenario(&summary, &summary["repeat"]) }])
 }
 

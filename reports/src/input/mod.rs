@@ -1,0 +1,171 @@
+//! The reader for all text files that users supply: UTF-8 or UTF-16, with or without a byte order mark or gzip.
+//!
+//! The format is detected from the content, not from the file name.
+
+#[cfg(test)]
+mod tests;
+mod utf16;
+
+use flate2::Compression;
+use flate2::read::MultiGzDecoder;
+use flate2::write::GzEncoder;
+use std::fs::{self, File};
+use std::io::{self, Cursor, ErrorKind, Read, Write};
+use std::path::{Path, PathBuf};
+use utf16::{ByteOrder, Utf16Reader};
+
+/// The largest file that is read into memory, measured both before and after decoding.
+const MAX_FILE_BYTES: u64 = 512 << 20;
+
+/// The number of leading bytes that identify a format.
+const SIGNATURE_BYTES: u64 = 4;
+
+const GZIP_SIGNATURE: [u8; 2] = [0x1f, 0x8b];
+
+/// The compression and encoding of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TextFormat {
+    is_gzip: bool,
+    utf16: Option<ByteOrder>,
+}
+
+impl TextFormat {
+    /// Encodes `text` so that it can be appended to a file of this format.
+    pub fn encode(self, text: &str) -> Vec<u8> {
+        let bytes = self.utf16.map_or_else(|| text.into(), |order| order.encode(text));
+        if !self.is_gzip {
+            return bytes;
+        }
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+        encoder.write_all(&bytes).and_then(|()| encoder.finish()).expect("writing to memory cannot fail")
+    }
+}
+
+/// Wraps `input` in a reader that yields UTF-8 without a byte order mark. UTF-8 input is not validated.
+///
+/// # Errors
+/// Fails if the first bytes are unreadable or identify an unsupported format.
+pub fn decode<'a>(input: impl Read + 'a) -> io::Result<(Box<dyn Read + 'a>, TextFormat)> {
+    let mut input: Box<dyn Read + 'a> = Box::new(input);
+    let mut signature = read_signature(&mut input)?;
+    let is_gzip = signature.starts_with(&GZIP_SIGNATURE);
+    if is_gzip {
+        input = Box::new(GzipReader(MultiGzDecoder::new(Cursor::new(signature).chain(input))));
+        signature = read_signature(&mut input)?;
+    }
+    let unsupported =
+        |format| invalid(format!("{format} is not supported; use UTF-8 or UTF-16 text, plain or with gzip"));
+    let (mark_bytes, utf16) = match signature[..] {
+        [0xff, 0xfe, 0, 0] | [0, 0, 0xfe, 0xff] => return Err(unsupported("UTF-32")),
+        [b'P', b'K', 3, 4] => return Err(unsupported("zip")),
+        [0x28, 0xb5, 0x2f, 0xfd] => return Err(unsupported("zstd")),
+        [0xfd, b'7', b'z', b'X'] => return Err(unsupported("xz")),
+        [b'B', b'Z', b'h', b'1'..=b'9'] => return Err(unsupported("bzip2")),
+        [0xef, 0xbb, 0xbf, ..] => (3, None),
+        [0xff, 0xfe, ..] => (2, Some(ByteOrder::Little)),
+        [0xfe, 0xff, ..] => (2, Some(ByteOrder::Big)),
+        // JSON and TOML start with an ASCII character and never contain NUL.
+        [1..=0x7f, 0, ..] => (0, Some(ByteOrder::Little)),
+        [0, 1..=0x7f, ..] => (0, Some(ByteOrder::Big)),
+        _ => (0, None),
+    };
+    input = Box::new(Cursor::new(signature.split_off(mark_bytes)).chain(input));
+    if let Some(order) = utf16 {
+        input = Box::new(Utf16Reader::new(input, order));
+    }
+    Ok((input, TextFormat { is_gzip, utf16 }))
+}
+
+fn read_signature(input: impl Read) -> io::Result<Vec<u8>> {
+    let mut signature = Vec::new();
+    input.take(SIGNATURE_BYTES).read_to_end(&mut signature)?;
+    Ok(signature)
+}
+
+/// Names gzip in the decoder's errors, which are otherwise as vague as "unexpected end of file".
+struct GzipReader<R>(MultiGzDecoder<R>);
+
+impl<R: Read> Read for GzipReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer).map_err(|error| io::Error::new(error.kind(), format!("gzip: {error}")))
+    }
+}
+
+/// Reads all of `input` through [`decode`].
+///
+/// # Errors
+/// Fails if the input cannot be decoded or exceeds the size limit.
+pub fn decode_all(input: impl Read) -> io::Result<(Vec<u8>, TextFormat)> {
+    let (input, format) = decode(input)?;
+    Ok((read_at_most(input, MAX_FILE_BYTES)?, format))
+}
+
+fn read_at_most(input: impl Read, limit: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    input.take(limit + 1).read_to_end(&mut bytes)?;
+    check_size(bytes.len() as u64, limit)?;
+    Ok(bytes)
+}
+
+fn check_size(bytes: u64, limit: u64) -> io::Result<()> {
+    if bytes > limit {
+        return Err(invalid(format!("the file size exceeds the limit of {} MiB", limit >> 20)));
+    }
+    Ok(())
+}
+
+/// Opens a file that is to be read into memory.
+///
+/// # Errors
+/// Fails if the file is unreadable, too large, or a pipe or device, which could block forever.
+pub fn open(path: &Path) -> io::Result<File> {
+    let metadata = fs::metadata(path)?;
+    if metadata.is_dir() {
+        return Err(ErrorKind::IsADirectory.into());
+    }
+    if !metadata.is_file() {
+        return Err(io::Error::other("not a regular file; save the content to a file first"));
+    }
+    check_size(metadata.len(), MAX_FILE_BYTES)?;
+    File::open(path)
+}
+
+/// Reads a text file.
+///
+/// # Errors
+/// Fails if [`open`] or [`decode_all`] does, or if the content is not Unicode text.
+pub fn read_text(path: &Path) -> io::Result<String> {
+    let (bytes, _) = decode_all(open(path)?)?;
+    String::from_utf8(bytes).map_err(|error| {
+        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        let line = valid.split(|byte| *byte == b'\n').count();
+        invalid(format!("line {line} is not valid UTF-8; save the file as UTF-8 or UTF-16"))
+    })
+}
+
+/// Whether `path` has this extension in any letter case, optionally followed by `.gz`.
+pub fn has_extension(path: &Path, extension: &str) -> bool {
+    without_gz(path).extension().is_some_and(|found| found.eq_ignore_ascii_case(extension))
+}
+
+/// `path` without a final `.gz`.
+pub fn without_gz(path: &Path) -> PathBuf {
+    match path.extension() {
+        Some(extension) if extension.eq_ignore_ascii_case("gz") => path.with_extension(""),
+        _ => path.to_owned(),
+    }
+}
+
+/// Finds a file with a fixed name, such as `summary.json`, that may have gained `.gz` or an upper-case extension.
+/// Returns `path` if no such file exists.
+pub fn locate(path: &Path) -> PathBuf {
+    let upper_case = path.with_extension(path.extension().unwrap_or_default().to_ascii_uppercase());
+    let mut candidates = [path, &upper_case]
+        .into_iter()
+        .flat_map(|path| ["", "gz", "GZ"].map(|suffix| path.with_added_extension(suffix)));
+    candidates.find(|candidate| candidate.exists()).unwrap_or_else(|| path.to_owned())
+}
+
+fn invalid(message: impl Into<String>) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, message.into())
+}
