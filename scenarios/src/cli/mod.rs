@@ -12,6 +12,7 @@ mod judge;
 mod list;
 mod merge;
 mod nightly;
+mod numeric_flags;
 mod plan;
 mod random_settings;
 mod replay;
@@ -137,6 +138,7 @@ enum Command {
 fn parse_arguments() -> clap::ArgMatches {
     // Report a negative number as an invalid value, not as an unknown option.
     let cli = Cli::command().mut_subcommands(|command| command.allow_negative_numbers(true));
+    let cli = numeric_flags::with_units(cli);
     command_line::parse(cli.term_width(text::width().min(100)), time)
 }
 

@@ -11,6 +11,7 @@ use crate::support::print::text;
 use crate::support::simulate::{self, Manner};
 use crate::support::{Result, target};
 use clap::Args;
+use groundhog_reports::input::without_gz;
 use groundhog_reports::{Exit, Failure, count, hex};
 use groundhog_sim::explore::shrink::ShrinkError;
 use groundhog_sim::outcome::{Cut, Outcome};
@@ -100,7 +101,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 fn file(arguments: &Arguments) -> Result<PathBuf> {
     let is_free = |file: &Path| !file.exists() && !file.with_extension("txt").exists();
     let Some(file) = &arguments.out else {
-        let plan = Path::new(&arguments.plan);
+        let plan = without_gz(Path::new(&arguments.plan));
         let stem = plan.file_stem().unwrap_or_default().to_string_lossy();
         let numbered = (2..).map(|number| format!("{stem}-shrunk-{number}.json"));
         let names = std::iter::once(format!("{stem}-shrunk.json")).chain(numbered);
@@ -109,7 +110,7 @@ fn file(arguments: &Arguments) -> Result<PathBuf> {
     };
     let what = if !is_free(file) {
         "the file or its .txt timeline already exists; use a different name"
-    } else if file.extension().is_none_or(|kind| kind != "json") {
+    } else if file.extension().is_none_or(|kind| !kind.eq_ignore_ascii_case("json")) {
         "expected a file name that ends with .json"
     } else {
         return Ok(file.clone());

@@ -1,6 +1,7 @@
 //! Format 1 kept a plan's invariant in a side file: `NAME.toml` for a regression case, `NAME.txt` for a minimal case.
 
-use crate::support::target::{self, read_text, unusable};
+use crate::support::target::{self, unusable};
+use groundhog_reports::input::{locate, read_text, without_gz};
 use groundhog_sim::plan::{Plan, Regression};
 use serde::Deserialize;
 use std::path::Path;
@@ -25,11 +26,12 @@ pub fn parse_plan(path: &Path, text: &str) -> Result<Plan, String> {
     if !serde_json::from_str(text).is_ok_and(|header: PlanHeader| header.format == 1) {
         return Ok(plan);
     }
-    if let Ok(description) = read_text(&path.with_extension("txt")) {
+    let sibling = |extension| locate(&without_gz(path).with_extension(extension));
+    if let Ok(description) = read_text(&sibling("txt")) {
         let first_line = description.lines().next().unwrap_or_default();
         plan.shows = plan.shows.or_else(|| target::invariant(first_line).ok());
     }
-    let side_file = path.with_extension("toml");
+    let side_file = sibling("toml");
     if side_file.exists() {
         let text = read_text(&side_file).map_err(unusable(&side_file))?;
         apply(&text, &mut plan).map_err(|error| format!("{}: {error}", side_file.display()))?;

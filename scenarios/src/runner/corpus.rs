@@ -9,7 +9,8 @@ use crate::support::Result;
 use crate::support::invocation::command;
 use crate::support::registration::{BROUGHT, own_folder};
 use crate::support::simulate::{self, Manner};
-use crate::support::target::{read_text, unusable};
+use crate::support::target::unusable;
+use groundhog_reports::input::{has_extension, read_text, without_gz};
 use groundhog_reports::{Exit, Failure, Part, counted, exit, file_stem, write_files};
 use groundhog_sim::explore::{SCHEDULE_SEEDS, schedule_seeds};
 use groundhog_sim::plan::{Plan, Regression};
@@ -80,7 +81,7 @@ pub fn all(folders: &[PathBuf]) -> Result<Corpus> {
     let (mut cases, mut empty) = (built_in()?, Vec::new());
     for folder in folders {
         let files = std::fs::read_dir(folder).map_err(unusable(folder))?.flatten().map(|file| file.path());
-        let plans = files.filter(|path| path.extension().is_some_and(|extension| extension == "json"));
+        let plans = files.filter(|path| has_extension(path, "json"));
         let plans: Vec<PathBuf> = plans.collect();
         empty.extend(plans.is_empty().then(|| folder.clone()));
         for path in plans {
@@ -107,7 +108,7 @@ fn case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<RegressionCa
         return lacks("the plan has no action, so it checks nothing");
     }
     let Some(why) = &plan.regression else { return lacks("the field `regression` is missing") };
-    let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    let name = without_gz(path).file_stem().unwrap_or_default().to_string_lossy().into_owned();
     Ok(RegressionCase { regression: why.clone(), name, plan, shows, folder })
 }
 

@@ -123,9 +123,10 @@ pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result
     let said = |name: &str| environment(name)?.parse::<u32>().ok();
     let (number, of) = if number == "auto" {
         // An Indexed Job of Kubernetes does not say how many there are.
-        let kubernetes = || Some((said("JOB_COMPLETION_INDEX")? + 1, None));
+        let kubernetes = || Some((said("JOB_COMPLETION_INDEX")?.checked_add(1)?, None));
         let slurm = || {
-            let number = said("SLURM_ARRAY_TASK_ID")?.checked_sub(said("SLURM_ARRAY_TASK_MIN")?)? + 1;
+            let number =
+                said("SLURM_ARRAY_TASK_ID")?.checked_sub(said("SLURM_ARRAY_TASK_MIN")?)?.checked_add(1)?;
             Some((number, said("SLURM_ARRAY_TASK_COUNT")))
         };
         if kubernetes().is_none() && is_partial_array(said, of.and_then(|of| of.parse().ok())) {
@@ -237,5 +238,24 @@ mod tests {
             let expected = expected.map(|(number, of)| Shard { number, of });
             assert_eq!(shard(text, said).ok(), expected, "{text} {environment:?}");
         }
+    }
+
+    #[test]
+    fn fuzz_shards() {
+        let samples = [
+            "2/4",
+            "auto/4 JOB_COMPLETION_INDEX=1",
+            "auto CI_NODE_INDEX=1 CI_NODE_TOTAL=2",
+            "auto SLURM_ARRAY_TASK_ID=1 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_COUNT=3",
+        ];
+        crate::support::fuzz::check_text(&samples, |text| {
+            let (flag, variables) = text.split_once(' ').unwrap_or((text, ""));
+            let variable = |name: &str| {
+                variables
+                    .split(' ')
+                    .find_map(|pair| Some(pair.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+            };
+            shard(flag, variable).inspect(|shard| assert!((1..=shard.of).contains(&shard.number))).is_ok()
+        });
     }
 }

@@ -4,10 +4,13 @@ pub mod behaviours;
 pub mod catalogue;
 pub mod durations;
 pub mod file_names;
+#[cfg(test)]
+pub mod fuzz;
 pub mod invocation;
 mod keys;
 pub mod names;
 pub mod print;
+pub mod quantity;
 #[cfg(test)]
 mod reference_pages;
 pub mod registration;

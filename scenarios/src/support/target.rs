@@ -5,6 +5,7 @@ use crate::support::catalogue::{CATALOGUE, plans, questions};
 use crate::support::print::text;
 use crate::support::scenario_file::{self, Setting, nearest};
 use groundhog_engine::bugs::Bug;
+use groundhog_reports::input::{has_extension, read_text};
 use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::run::Plant;
@@ -173,9 +174,9 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
         return Ok(vec![plan(known.text)?]);
     }
     let path = Path::new(name);
-    let found = match path.extension().and_then(|extension| extension.to_str()) {
-        Some("toml") => target(name.to_owned(), scenario(name, &text_of(path)?)?, false),
-        Some("json") => plan(&text_of(path)?)?,
+    let found = match path.extension() {
+        _ if has_extension(path, "toml") => target(name.to_owned(), scenario(name, &text_of(path)?)?, false),
+        _ if has_extension(path, "json") => plan(&text_of(path)?)?,
         None if !path.exists() => {
             let names =
                 CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| entry.name).chain(["all"]);
@@ -193,18 +194,6 @@ pub fn swarmed(mut targets: Vec<Target>, swarm: bool) -> Result<Vec<Target>, Str
         target.swarm = swarm;
     }
     Ok(targets)
-}
-
-/// The text of a file, which must be a regular one: a pipe or a device would never end.
-///
-/// # Errors
-/// When it cannot be read or is no regular file.
-pub fn read_text(path: &Path) -> std::io::Result<String> {
-    let kind = std::fs::metadata(path)?.file_type();
-    if kind.is_file() || kind.is_dir() {
-        return std::fs::read_to_string(path);
-    }
-    Err(std::io::Error::other("not a regular file; save the input to a file first"))
 }
 
 /// Reads a file, or its archived copy if a later run moved it.

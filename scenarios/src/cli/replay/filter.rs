@@ -265,4 +265,13 @@ mod tests {
             assert_eq!(some.hold(&stream, "e2e"), holds, "{written}");
         }
     }
+
+    #[test]
+    fn fuzz_stream_filters() {
+        crate::support::fuzz::check_text(&["n3->n1/control", "node 3 => */app#41"], |text| {
+            let Ok(parsed) = streams(text) else { return false };
+            assert!(streams(&parsed.to_string()) == Ok(parsed));
+            true
+        });
+    }
 }

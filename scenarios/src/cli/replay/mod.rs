@@ -12,6 +12,7 @@ use crate::runner::timeline;
 use crate::support::durations::seconds;
 use crate::support::invocation::{command, given};
 use crate::support::print::text::{self, wrapped};
+use crate::support::quantity::Unit;
 use crate::support::simulate::{self, Manner};
 use crate::support::{Result, target};
 use clap::Args;
@@ -61,7 +62,8 @@ pub struct Arguments {
 }
 
 fn events(text: &str) -> Result<usize, String> {
-    let count = text.parse().ok().filter(|count| (1..=1_000_000).contains(count));
+    let count = Unit::Count.parse(text).ok().and_then(|count| usize::try_from(count).ok());
+    let count = count.filter(|count| (1..=1_000_000).contains(count));
     count.ok_or_else(|| "expected a number from 1 to 1000000".to_owned())
 }
 

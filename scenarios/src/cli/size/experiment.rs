@@ -11,6 +11,7 @@ use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::search::{Options, PRECISION_PERCENT};
 use crate::support::target::{self, Target};
 use clap::Args;
+use groundhog_reports::input::has_extension;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
 use groundhog_sim::traffic::AMOUNT_KEYS;
 use std::path::Path;
@@ -177,7 +178,7 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
     let entries = || questions().iter().chain(CATALOGUE.iter());
     let text = match entries().find(|entry| entry.name == name) {
         Some(entry) => entry.text.to_owned(),
-        None if name.ends_with(".toml") => target::text_of(Path::new(name))?,
+        None if has_extension(Path::new(name), "toml") => target::text_of(Path::new(name))?,
         None if name == "all" || name.contains('.') => {
             return Err(format!("{name}: expected one question, scenario or scenario file (.toml)").into());
         }

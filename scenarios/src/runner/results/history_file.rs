@@ -6,9 +6,10 @@ use crate::support::print::text;
 use crate::support::target::unusable;
 use groundhog_reports::Exit;
 use groundhog_reports::history::Night;
+use groundhog_reports::input::{self, TextFormat};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 /// How every entry starts. This distinguishes a truncated entry from the content of some other file.
@@ -51,9 +52,10 @@ impl History {
     /// # Errors
     /// Fails if the file is unreadable or is not a history.
     pub fn read(path: &Path) -> Result<Self, String> {
-        match reject_special_file(path).and_then(|()| fs::read(path)) {
+        match reject_special_file(path).and_then(|()| input::open(path)).and_then(input::decode_all) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
-            bytes => Self::parse(path, &bytes.map_err(unusable(path))?),
+            Err(error) => Err(unusable(path)(error)),
+            Ok((bytes, _)) => Self::parse(path, &bytes),
         }
     }
 
@@ -80,9 +82,7 @@ impl History {
                     let message = error.to_string();
                     let cause = message.split(" at line ").next().unwrap_or_default();
                     let position = format!("{}, line {number}, column {}", path.display(), error.column());
-                    return Err(format!(
-                        "{position}: not a history entry (one line of JSON in UTF-8): {cause}"
-                    ));
+                    return Err(format!("{position}: not a history entry (one line of JSON): {cause}"));
                 }
             }
         }
@@ -121,6 +121,7 @@ fn reject_special_file(path: &Path) -> io::Result<()> {
 pub struct HistoryWriter {
     path: PathBuf,
     file: File,
+    format: TextFormat,
     is_locked: bool,
     needs_newline: bool,
     /// The content at the time of locking.
@@ -134,7 +135,7 @@ impl HistoryWriter {
     /// Fails if the file is not writable or is not a history.
     pub fn open(path: &Path) -> Result<Self, String> {
         reject_special_file(path).map_err(unusable(path))?;
-        let mut file =
+        let file =
             OpenOptions::new().read(true).append(true).create(true).open(path).map_err(unusable(path))?;
         let lock = file.lock();
         // Some cluster file systems have no locks. Refusing to write would lose the entry for certain.
@@ -144,11 +145,10 @@ impl HistoryWriter {
                 path.display()
             ));
         }
-        let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes).map_err(unusable(path))?;
+        let (bytes, format) = input::decode_all(&file).map_err(unusable(path))?;
         let history = History::parse(path, &bytes)?;
         let needs_newline = bytes.last().is_some_and(|byte| *byte != b'\n');
-        Ok(Self { path: path.to_owned(), file, is_locked: lock.is_ok(), needs_newline, history })
+        Ok(Self { path: path.to_owned(), file, format, is_locked: lock.is_ok(), needs_newline, history })
     }
 
     /// Appends an entry and flushes it to disk.
@@ -159,7 +159,7 @@ impl HistoryWriter {
         let separator = if self.needs_newline { "\n" } else { "" };
         let line = format!("{separator}{}\n", serde_json::to_string(entry).expect("all keys are strings"));
         let length = self.file.metadata().map_err(unusable(&self.path))?.len();
-        let written = self.file.write_all(line.as_bytes()).and_then(|()| self.file.sync_all());
+        let written = self.file.write_all(&self.format.encode(&line)).and_then(|()| self.file.sync_all());
         if written.is_err() && self.is_locked {
             let _ = self.file.set_len(length);
         }
@@ -216,5 +216,31 @@ mod tests {
             history.push(entry(verdict, next_seed));
         }
         assert_eq!(next_seeds(history), [2, 9, 3]);
+    }
+
+    #[test]
+    fn entries_are_appended_in_the_encoding_of_the_file() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, b"\xff\xfe").unwrap();
+        for seed in [1, 2] {
+            HistoryWriter::open(file.path()).unwrap().append(&entry("PASSED", seed)).unwrap();
+        }
+        assert_eq!(next_seeds(History::read(file.path()).unwrap()), [1, 2]);
+    }
+
+    /// An entry that is appended to a valid history is read back.
+    #[test]
+    fn fuzz_histories() {
+        let sample = include_str!("../../../tests/released/90409bd/history.jsonl");
+        let appended = serde_json::to_vec(&entry("PASSED", 77)).unwrap();
+        let parse = |bytes: &[u8]| History::parse(Path::new("history.jsonl"), bytes);
+        crate::support::fuzz::check(&[sample], |bytes| {
+            if parse(bytes).is_err() {
+                return false;
+            }
+            let longer = parse(&[bytes, b"\n", &appended].concat()).unwrap();
+            assert_eq!(next_seeds(longer).last(), Some(&77));
+            true
+        });
     }
 }

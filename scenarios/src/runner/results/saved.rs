@@ -9,7 +9,8 @@ use crate::runner::random_settings::RandomTally;
 use crate::runner::shrinking::TEXT_COLUMNS;
 use crate::runner::timeline;
 use crate::support::Result;
-use crate::support::target::{read_text, unusable};
+use crate::support::target::unusable;
+use groundhog_reports::input::{self, read_text};
 use groundhog_reports::timeline::Until;
 use groundhog_reports::{Exit, Failure, Part, Story, write_files};
 use groundhog_sim::plan::Plan;
@@ -60,7 +61,8 @@ impl Saved {
     /// When there is nothing, or it cannot be read.
     pub fn read(folder: &Path) -> Result<Self> {
         let path = folder.join(FILE);
-        let bytes = std::fs::read(&path).map_err(unusable(&path))?;
+        let (bytes, _) =
+            input::open(&input::locate(&path)).and_then(input::decode_all).map_err(unusable(&path))?;
         // Metric names are `&'static str` that borrow from the buffer.
         rmp_serde::from_slice(bytes.leak()).map_err(|error| {
             let what = "the file is damaged or was written by an incompatible version of groundhog";

@@ -1,20 +1,23 @@
 //! Scenario files: TOML in, [`Scenario`] out.
 //!
-//! Promise: a file is read whole or refused with its file, line and key, what was expected and the nearest valid name.
+//! An error names the file, line and key, the expected value, and the nearest valid name.
 
 pub mod profile;
 pub mod question;
 mod reader;
 #[cfg(test)]
 mod tests;
+mod values;
 
 pub use reader::{ScenarioError, Setting, nearest};
 
+use super::quantity::Unit;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::plan::{Crypto, DiskProfile, MAX_NODES, Scenario};
 use groundhog_sim::{protection, traffic};
-use reader::{Reader, Value, choice, distribution, integer, one_name, string, whole};
+use reader::{Reader, Value};
 use std::ops::RangeInclusive;
+use values::{choice, distribution, one_name, quantity, string, whole};
 
 /// The format of scenario files that this build reads.
 const FORMAT: i64 = 1;
@@ -25,10 +28,10 @@ const NODES: RangeInclusive<i64> = 2..=MAX_NODES as i64;
 /// How many of 1,000 seeds a scenario may get.
 const SEEDS: RangeInclusive<i64> = 1..=1_000;
 
-/// Whether signatures are real; the first where a file does not say.
+/// Signature schemes. The first is the default.
 const CRYPTO: [(&str, Crypto); 2] = [("ed25519", Crypto::Ed25519), ("keyed-hash", Crypto::KeyedHash)];
 
-/// How disks keep what is not flushed; the first where a file does not say.
+/// Crash models of the disk. The first is the default.
 const DISK: [(&str, DiskProfile); 2] = [("strict", DiskProfile::Strict), ("ordered", DiskProfile::Ordered)];
 
 /// Keys that belong to no section, each with what it means, and its values.
@@ -121,7 +124,9 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
         counts_for: counts_for.unwrap_or(nodes) as u32,
         crypto: reader.read("crypto", crypto)?.unwrap_or_else(|| vec![(CRYPTO[0].1, 1)]),
         disk: reader.read("disk", disk)?.unwrap_or_else(|| vec![(DISK[0].1, 1)]),
-        seeds_per_thousand: reader.read("seeds_per_thousand", whole(SEEDS))?.unwrap_or(*SEEDS.end()) as u32,
+        seeds_per_thousand: reader
+            .read("seeds_per_thousand", quantity(SEEDS, Unit::PER_MILLE))?
+            .unwrap_or(*SEEDS.end()) as u32,
         protection,
         draws: Default::default(),
         deviations: Default::default(),
@@ -134,13 +139,12 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
     profile::apply(&reader, file, settings, &mut scenario)?;
     for (deviation, key) in deviations.iter().zip(&ceilings) {
         let expected = "expected how often the tolerated deviation may occur in one run, an integer from 0";
-        let ceiling = reader.read(key, |value| {
-            integer(value, &(0..=i64::MAX), "").map_err(|(at, _)| (at, expected.to_owned()))
-        })?;
+        let ceiling = reader
+            .read(key, |value| whole(0..=i64::MAX)(value).map_err(|(at, _)| (at, expected.to_owned())))?;
         scenario.deviations.extend(ceiling.map(|most| (deviation.id.to_owned(), most.cast_unsigned())));
     }
     for (label, key) in latencies().zip(&thresholds) {
-        let percent = reader.read(key, whole(0..=1_000_000))?;
+        let percent = reader.read(key, quantity(0..=1_000_000, Unit::PERCENT))?;
         scenario.may_rise_percent.extend(percent.map(|percent| (label.to_owned(), percent.cast_unsigned())));
     }
     replace_traffic_amount(&mut scenario, settings);
@@ -148,8 +152,8 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
         let at_default = ScenarioError { place: format!("{file}: {key}"), what: what.clone() };
         return Err(reader.error_at(key, what).unwrap_or(at_default));
     }
-    // What each key allows alone, and all of them together do not. Only what somebody asked for is wrong: a file of few nodes
-    // that says nothing of hubs has as many as there are nodes.
+    // Only an explicit number of hubs can be an error. The default is capped
+    // at the number of nodes.
     let most = |path: &str| {
         let key = keys.iter().find(|key| key.path == path);
         key.map_or(0, |key| u64::try_from(scenario.draw(key).bounds().1).unwrap_or(0))
@@ -160,8 +164,7 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
         reader.error_at("links.hubs", format!("{what} {hubs} and {nodes}")).map_or(Ok(()), Err)?;
     }
     if SENDING.into_iter().chain(traffic::AMOUNT_KEYS).all(|count| most(count) == 0) {
-        let what =
-            "expected something that is sent: no burst here, none in load.after_quiesce_bursts and no scene";
+        let what = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
         reader.error_at("load.bursts", what.to_owned()).map_or(Ok(()), Err)?;
     }
     Ok(scenario)

@@ -1,7 +1,9 @@
 //! Machine profiles: a reusable `[machines]` table, shipped by name or stored in a file.
 
-use super::reader::{Reader, distribution, string, whole};
+use super::reader::Reader;
+use super::values::{distribution, string, whole};
 use super::{FORMAT, ScenarioError, Setting, nearest};
+use groundhog_reports::input;
 use groundhog_sim::plan::draw::machines::Machines;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::path::Path;
@@ -58,10 +60,8 @@ fn load(name: &str, path: &Path) -> Result<String, String> {
     if let Some((_, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
         return Ok((*text).to_owned());
     }
-    // Reading a pipe or a device might never end.
     if path.is_file() {
-        return std::fs::read_to_string(path)
-            .map_err(|error| format!("cannot read {}: {error}", path.display()));
+        return input::read_text(path).map_err(|error| format!("cannot read {}: {error}", path.display()));
     }
     let hint = nearest(name, SHIPPED.iter().map(|(name, _)| *name));
     let hint = hint.map(|name| format!("; the nearest is `{name}`")).unwrap_or_default();

@@ -1,6 +1,8 @@
 //! The `[question]` section: the options of `groundhog size` that a scenario file supplies. It changes no run.
 
-use super::reader::{Reader, ScenarioError, Setting, Value, string, whole};
+use super::reader::{Reader, ScenarioError, Setting, Value};
+use super::values::{quantity, string, whole};
+use crate::support::quantity::Unit;
 use crate::support::sizing::axis::Axis;
 use crate::support::sizing::requirement::Requirement;
 
@@ -64,7 +66,9 @@ impl Question {
             show: reader.read(show, |value| list(value, string))?.unwrap_or_default(),
             seeds: reader.read(seeds, whole(1..=MAX_SEEDS))?.map(|seeds| seeds as u32),
             confirm_seeds: reader.read(confirm_seeds, whole(0..=MAX_SEEDS))?.map(|seeds| seeds as u32),
-            precision: reader.read(precision, whole(0..=MAX_PRECISION))?.map(|percent| percent as u8),
+            precision: reader
+                .read(precision, quantity(0..=MAX_PRECISION, Unit::PERCENT))?
+                .map(|percent| percent as u8),
         })
     }
 

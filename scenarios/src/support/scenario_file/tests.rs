@@ -30,7 +30,7 @@ fn every_error_names_file_line_and_key_and_what_was_expected() {
         ),
         (
             "[links]\nchannels = { min = 1, maks = 2 }",
-            "test.toml:5: links.channels: no `maks` in a distribution, expected min, max; the nearest is `max`",
+            "test.toml:5: links.channels: unknown key `maks` in a distribution, expected min, max; the nearest is `max`",
         ),
         (
             "[links]\nchannels = { min = 3, max = 2 }",
@@ -84,7 +84,7 @@ fn a_scenario_that_contradicts_itself_or_sends_nothing_names_the_key() {
         ),
         (
             "[load]\nbursts = 0\nafter_quiesce_bursts = 0",
-            "test.toml:5: load.bursts: expected something that is sent: no burst here, none in load.after_quiesce_bursts and no scene",
+            "test.toml:5: load.bursts: the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene",
         ),
     ] {
         assert_eq!(error(&format!("{HEAD}{body}\n")), expected);
@@ -153,8 +153,8 @@ fn every_value_can_be_a_distribution_that_a_setting_gives() {
 fn a_file_that_is_no_toml_or_has_no_head_says_so() {
     let text = error("format = 1\nname = \"x\nnodes = 4\n");
     assert!(text.starts_with("test.toml:2: "), "{text}");
-    assert_eq!(error("name = \"x\"\nnodes = 4\n"), "test.toml: format: it is missing");
-    assert_eq!(error("format = 1\nname = \"x\"\n"), "test.toml: nodes: it is missing");
+    assert_eq!(error("name = \"x\"\nnodes = 4\n"), "test.toml: format: this key is required");
+    assert_eq!(error("format = 1\nname = \"x\"\n"), "test.toml: nodes: this key is required");
     assert_eq!(
         error("format = 2\nname = \"x\"\nnodes = 4\n"),
         "test.toml:1: format: expected 1, the format that this build reads, found 2"

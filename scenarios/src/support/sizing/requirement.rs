@@ -2,6 +2,7 @@
 
 use super::column::{Column, Selector, Unit};
 use super::metrics::Metrics;
+use crate::support::quantity::{self, Number};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
 /// Each operator with the orderings that satisfy it. Longer operators come first, because they are matched as prefixes.
@@ -14,22 +15,19 @@ const OPERATORS: [(&str, &[Ordering]); 6] = [
     ("=", &[Equal]),
 ];
 
-/// Each suffix of a threshold, with its unit and its size in that unit.
-const SUFFIXES: [(&str, Unit, u64); 13] = [
-    ("", Unit::Number, 1),
-    ("%", Unit::Percent, 1),
-    ("/s", Unit::PerSecond, 1),
-    ("ns", Unit::Nanoseconds, 1),
-    ("us", Unit::Nanoseconds, 1_000),
-    ("ms", Unit::Nanoseconds, 1_000_000),
-    ("s", Unit::Nanoseconds, 1_000_000_000),
-    ("m", Unit::Nanoseconds, 60_000_000_000),
-    ("h", Unit::Nanoseconds, 3_600_000_000_000),
-    ("d", Unit::Nanoseconds, 86_400_000_000_000),
-    ("KiB", Unit::Number, 1 << 10),
-    ("MiB", Unit::Number, 1 << 20),
-    ("GiB", Unit::Number, 1 << 30),
-];
+/// The unit that a threshold's suffix selects, and the size of the suffix in that unit.
+fn threshold_unit(metric: &str, suffix: &str) -> Option<(Unit, i128)> {
+    let amount = if metric.contains("bytes") { quantity::Unit::Bytes(1) } else { quantity::Unit::Count };
+    let size =
+        |suffix| amount.suffix_size(suffix).or_else(|_| quantity::Unit::Bytes(1).suffix_size(suffix)).ok();
+    match suffix {
+        "" => Some((Unit::Number, 1)),
+        "%" => Some((Unit::Percent, 1)),
+        _ if let Some(multiple) = suffix.strip_suffix("/s") => Some((Unit::PerSecond, size(multiple)?)),
+        _ if let Ok(ns) = quantity::Unit::Time(1).suffix_size(suffix) => Some((Unit::Nanoseconds, ns)),
+        _ => Some((Unit::Number, size(suffix)?)),
+    }
+}
 
 /// A comparison of a metric with a threshold.
 #[derive(Clone, Debug)]
@@ -51,19 +49,22 @@ impl Requirement {
         let (name, rest) = text.split_at(operator_at);
         let (operator, accepted) =
             OPERATORS.into_iter().find(|(operator, _)| rest.starts_with(operator)).ok_or(EXPECTED)?;
-        let quantity = rest[operator.len()..].trim();
-        let suffix = quantity.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
-        let digits = &quantity[..quantity.len() - suffix.len()];
-        let number = digits.parse::<f64>().ok().filter(|number| number.is_finite());
-        let number = number.ok_or_else(|| format!("expected a number from 0 after `{operator}`"))?;
-        let Some((_, unit, size)) = SUFFIXES.into_iter().find(|(known, ..)| *known == suffix.trim()) else {
-            let known = SUFFIXES.map(|(suffix, ..)| suffix)[1..].join(", ");
-            return Err(format!("unknown unit `{}`: expected none or one of {known}", suffix.trim()));
+        let no_number = || format!("expected a number from 0 after `{operator}`");
+        let (number, suffix) = Number::split(&rest[operator.len()..]).map_err(|_| no_number())?;
+        let number = number.to_f64();
+        let Some((unit, size)) = threshold_unit(name, suffix) else {
+            return Err(format!(
+                "unknown unit `{suffix}`: expected none, %, /s, a time such as ms, or a size such as MiB"
+            ));
         };
+        let threshold = number * size as f64;
+        if threshold < 0.0 || threshold.is_infinite() {
+            return Err(no_number());
+        }
         // Zero is the same in every unit.
         let unit = (number > 0.0 || unit != Unit::Number).then_some(unit);
         let metric = Selector { name: name.trim().to_owned(), unit };
-        Ok(Self { text: text.to_owned(), threshold: number * size as f64, metric, accepted })
+        Ok(Self { text: text.to_owned(), threshold, metric, accepted })
     }
 
     /// Checks the metric's name and unit against what some runs measured.
@@ -118,6 +119,9 @@ mod tests {
             ("undelivered<=0.1%", 100.0 / 1_000.0, 0.11),
             ("goodput>=50/s", 50.0, 49.9),
             ("refused==0", 0.0, 0.5),
+            ("refused==1_000", 1e3, 1.0),
+            ("goodput==2k/s", 2e3, 2_048.0),
+            ("footprint.bytes==2K", 2_048.0, 2e3),
             ("footprint.bytes>2KiB", 2_049.0, 2_048.0),
         ] {
             let requirement = Requirement::parse(text).expect("it is valid");
@@ -129,10 +133,23 @@ mod tests {
     #[test]
     fn malformed_expressions_are_rejected() {
         for text in [
-            "", "p99", "<1", "p99<", "p99<<1", "p99=<1", "a!=1", "a<-1", "a<NaN", "a<1.2.3", "a<1µs",
+            "", "p99", "<1", "p99<", "p99<<1", "p99=<1", "a!=1", "a<-1", "a<NaN", "a<1.2.3", "a<1µ",
             "a<1,000",
         ] {
             assert!(Requirement::parse(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn fuzz_requirements() {
+        crate::support::fuzz::check_text(
+            &["p99.9 < 1.5ms", "undelivered<=0.1%", "goodput>=2k/s", "bytes==0x10MiB"],
+            |text| {
+                let Ok(parsed) = Requirement::parse(text) else { return false };
+                assert!(parsed.threshold.is_finite() && parsed.threshold.is_sign_positive());
+                assert_eq!(parsed.accepts(parsed.threshold), text.contains('='));
+                true
+            },
+        );
     }
 }
