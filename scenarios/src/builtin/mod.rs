@@ -1,6 +1,10 @@
 //! Commands and output specific to the four built-in protections. It builds on `support` and `runner`.
 
+#[cfg(test)]
+mod codec_fuzz_tests;
 pub mod guard;
+#[cfg(test)]
+mod judge_fuzz_tests;
 pub mod receipts;
 pub mod registry;
 pub mod streams;

@@ -1,55 +1,69 @@
 //! `groundhog judge`: runs recorded traffic through a protection's engine.
 
 use crate::builtin::{guard, receipts, registry, streams};
-use crate::runner::judge::{JudgeError, recording};
+use crate::runner::judge::{Options, recording};
 use crate::support::Result;
+use crate::support::print::text;
 use clap::{Args, ValueEnum};
-use groundhog_reports::Exit;
-use std::io::IsTerminal;
+use groundhog_reports::{Exit, input};
+use std::fs::File;
+use std::io::{IsTerminal, Read, stdin};
+use std::path::{Path, PathBuf};
 
 #[derive(Args)]
 #[command(after_help = "\
-Each line of the recording is one JSON object. `at_ms` is the node's wall clock.
-`do` says what happened:
+The log has one JSON object per line, or is a JSON array. `at_ms` is the node's
+wall clock, and `do` is the action:
 
   {\"at_ms\": 1000, \"do\": \"submit\", \"connection\": 1, \"id\": \"a\", \"expires_at\": 60}
 
-`groundhog explain judge` says what else may stand there.")]
+Add the real node's verdict as `observed` to check it. The exit code is 1 if the
+engine disagrees. Run `groundhog explain judge` for all actions and fields.")]
 pub struct Arguments {
-    /// Which protection the traffic is for. The recording is read from the standard input.
-    protection: Judged,
-    /// Stop at the first line that cannot be read, instead of answering `malformed` and going on.
-    #[arg(long)]
-    strict: bool,
-    /// Print how often each verdict was given to whom, instead of every answer.
-    #[arg(long)]
-    summary: bool,
+    /// The protection that the node uses
+    protection: JudgedProtection,
+    /// The log to judge, optionally compressed with gzip [default: standard input]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    options: Options,
 }
 
-/// Every protection whose traffic can be judged.
 #[derive(Clone, Copy, ValueEnum)]
-enum Judged {
-    /// Signed transactions that a destination dispatches once.
+enum JudgedProtection {
+    /// Signed transactions that a destination dispatches once
     Streams,
-    /// Messages that are answered before they are handled, and the receipts for those that were sent.
+    /// Messages that are acknowledged before they are handled
     Receipts,
-    /// Message ids that are handled once over all connections.
+    /// Message ids that are handled once across all connections
     Registry,
-    /// Numbered messages, with one counter for each sender.
+    /// Numbered messages, with one counter per sender
     Guard,
 }
 
-/// Judges it.
+/// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    if std::io::stdin().is_terminal() {
-        return Err(JudgeError::NoRecording.into());
-    }
     let judge = match arguments.protection {
-        Judged::Streams => recording::judge::<streams::judge::Streams>,
-        Judged::Receipts => recording::judge::<receipts::judge::Receipts>,
-        Judged::Registry => recording::judge::<registry::judge::Registry>,
-        Judged::Guard => recording::judge::<guard::judge::Guard>,
+        JudgedProtection::Streams => recording::judge::<streams::judge::Streams>,
+        JudgedProtection::Receipts => recording::judge::<receipts::judge::Receipts>,
+        JudgedProtection::Registry => recording::judge::<registry::judge::Registry>,
+        JudgedProtection::Guard => recording::judge::<guard::judge::Guard>,
     };
-    judge(&mut std::io::stdin().lock(), arguments.strict, arguments.summary)?;
-    Ok(Exit::Passed)
+    let diagnostics = judge(&mut open_log(arguments.file.as_deref())?, arguments.options, &mut text::out);
+    text::err(diagnostics.report());
+    Ok(diagnostics.exit())
+}
+
+/// A log is streamed, so unlike other input it can be a pipe and has no size limit.
+fn open_log(file: Option<&Path>) -> Result<Box<dyn Read>> {
+    let (name, decoded) = match file {
+        Some(path) if path != "-" => (path.display().to_string(), File::open(path).and_then(input::decode)),
+        None if stdin().is_terminal() => {
+            return Err(
+                "pass a log file or pipe one in, as in `groundhog judge registry traffic.jsonl`".into()
+            );
+        }
+        _ => ("standard input".to_owned(), input::decode(stdin().lock())),
+    };
+    let (reader, _) = decoded.map_err(|error| format!("cannot read {name}: {error}"))?;
+    Ok(reader)
 }

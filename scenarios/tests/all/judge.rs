@@ -86,18 +86,18 @@ fn what_cannot_be_read_is_answered_and_the_rest_is_judged_unless_it_is_to_be_str
     let output = judge(&["registry"], &recording);
     let told = answers(&output);
     for (place, part) in [
-        (0, "line:1,verdict:malformed,error:unknown field `expires`, expected one of"),
-        (1, "line:2,verdict:malformed,error:the line is no JSON object: "),
+        (0, "line:1,verdict:malformed,error:unknown field `expires`; did you mean `expires_at`?"),
+        (1, "line:2,verdict:malformed,error:not a JSON object: "),
         (2, "line:4,verdict:malformed,error:missing field `at_ms`"),
-        (3, "line:5,verdict:malformed,error:unknown variant `resubmit`"),
+        (3, "line:5,verdict:malformed,error:`do`: unknown action `resubmit`"),
         (4, "line:6,verdict:accept"),
-        (5, "line:7,verdict:malformed,error:`config` stands before everything else"),
+        (5, "line:7,verdict:malformed,error:`config` must be the first record"),
     ] {
         assert!(told[place].starts_with(part), "{told:#?}");
     }
     assert_eq!((told.len(), output.status.code()), (6, Some(2)));
     assert!(
-        err(&output).starts_with("error: 5 of 7 lines cannot be judged. The first is line 1: "),
+        err(&output).starts_with("error: 5 of 6 lines cannot be judged. The first is line 1: "),
         "{output:?}"
     );
     let strict = judge(&["registry", "--strict"], &recording);
@@ -109,7 +109,8 @@ fn without_the_limits_that_the_first_line_was_to_say_nothing_is_judged() {
     let more = submit(0, "a", 60, "");
     for (first, lines) in [
         (r#"{"at_ms": 0, "do": "config", "max_entries": 1,}"#, 1),
-        (r#"{"at_ms": 0, "do": "Config"}"#, 1),
+        (r#"{"at_ms": 0, "do": "Config"}"#, 2),
+        (r#"{"at_ms": 0, "do": "confgi"}"#, 1),
         (r#"{"at_ms": 0, "do": "config", "max_entries": "many"}"#, 1),
         ("\u{feff}{\"at_ms\": 0, \"do\": \"config\"}", 2),
         (r#"{"at_ms": 0, "at_ms": 1, "do": "restart"}"#, 2),
@@ -117,7 +118,7 @@ fn without_the_limits_that_the_first_line_was_to_say_nothing_is_judged() {
         let output = judge(&["registry"], &format!("{first}\n{more}"));
         assert_eq!(answers(&output).len(), lines, "{first}: {}", out(&output));
     }
-    let without_a_name = judge(&["registry"], &submit(0, "a", 60, r#", "": 1"#));
+    let without_a_name = judge(&["registry", "--strict"], &submit(0, "a", 60, r#", "": 1"#));
     assert!(out(&without_a_name).contains("unknown field ``"), "{}", out(&without_a_name));
 }
 
@@ -191,11 +192,11 @@ fn a_summary_counts_what_became_due_and_says_where_there_is_nothing_to_count() {
     let words: Vec<&str> = output.split_whitespace().skip(3).collect();
     assert_eq!(words, ["-", "sent", "3", "timed-out", "1", "all", "sent", "3", "timed-out", "1"]);
     let output = judge(&["guard", "--summary"], r#"{"at_ms": 0, "do": "restart"}"#);
-    assert_eq!(out(&output), "No line asks for a verdict: nothing was judged.\n");
+    assert_eq!(out(&output), "No record needs a verdict.\n");
     let output = judge(&["guard"], "");
     assert_eq!(
         (output.status.code(), &*err(&output)),
-        (Some(2), "error: the recording is empty: nothing was judged\n")
+        (Some(2), "error: the log contains no JSON records\n")
     );
 }
 
@@ -206,7 +207,7 @@ fn an_error_names_the_field_and_whatever_a_line_may_say() {
             submit(0, "a", 1_767_225_600_000, ""),
             "`expires_at`: invalid value: integer `1767225600000`, expected u32",
         ),
-        (act(0, r#""reboot""#), "expected `submit`; or `config`, `restart`, `power-loss`"),
+        (act(0, r#""reboot""#), "expected one of `submit`, `config`, `restart`, `power-loss`"),
     ] {
         let output = judge(&["registry"], &line);
         assert!(out(&output).contains(expected), "{}", out(&output));

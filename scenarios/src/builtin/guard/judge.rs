@@ -1,4 +1,4 @@
-//! Numbered messages to a guard, and from it.
+//! Judges the log of a guard.
 
 use crate::runner::judge::{Answer, Answering, Judge, Opening};
 use groundhog_engine::guard::limits::Limits;
@@ -21,32 +21,32 @@ pub struct Guard {
     machine: Arc<MemoryMachine>,
 }
 
-/// What a node hears and does.
+/// An action in the log.
 #[derive(Deserialize)]
-#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+#[serde(rename_all = "kebab-case")]
 pub enum Line {
-    /// A message arrives, whose signature is right.
+    /// A validly signed message arrives.
     Receive {
-        /// Its sender, in whichever form the recording has.
+        /// The sender, in any notation.
         from: String,
-        /// The sender's number for it.
+        /// The sender's sequence number.
         sequence: u64,
         /// When it was signed, by the sender's clock.
         stamp_ms: u64,
-        /// What the connection shows of the sender's counter, in a network that asks.
+        /// The kind of counter that the sender's connection announces, if the network negotiates it.
         regime: Option<Shown>,
     },
     /// The node signs messages.
     Send {
-        /// How many.
+        /// The number of messages.
         count: NonZeroU64,
     },
-    /// The record of a peer is damaged, which shows at the next start.
+    /// A peer's record is damaged. The node notices at its next start.
     Corrupt {
-        /// Whose.
+        /// The peer.
         from: String,
     },
-    /// Silent peers are forgotten, as they are once a minute.
+    /// Silent peers are forgotten. A real node does this once a minute.
     Cleanup {},
     /// The next flush fails.
     FailFlush {},
@@ -56,7 +56,7 @@ fn root() -> DiskPath {
     DiskPath::new("guard")
 }
 
-/// A peer by its DID, or by any other name.
+/// Parses a DID, or derives one from any other name.
 fn did(name: &str) -> Did {
     Did::parse(name).unwrap_or_else(|| {
         let digest = Sha256::digest(name);
@@ -86,7 +86,8 @@ impl Judge for Guard {
         let guard = self.guard.clone();
         match line {
             Line::Receive { from, sequence, stamp_ms, regime } => Box::pin(async move {
-                let (sequence, stamped) = (Sequence(sequence), WallMs(stamp_ms));
+                let sequence = Sequence(sequence);
+                let stamped = WallMs(stamp_ms);
                 match guard.judge(Message { from: did(&from), sequence, stamped, shown: regime }).await {
                     Ok(_) => Answer::new("accept"),
                     Err(why) => refused(why.reason.id()).with("scored", why.violation.is_some()),

@@ -1,4 +1,4 @@
-//! Messages that a device receives, and the receipts for those that it sends.
+//! Judges the log of a device that uses receipts.
 
 use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
 use bytes::Bytes;
@@ -22,16 +22,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub struct Receipts {
     receipts: receipts::Receipts,
     host: Host,
-    /// To whom each message went: the recording of a receipt does not say whom it is from.
+    /// The recipient of each message, because the record of a receipt does not name its sender.
     sent: BTreeMap<MessageId, Did>,
     due: Due,
 }
 
-/// What happens to a device.
+/// An action in the log.
 #[derive(Deserialize)]
-#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+#[serde(rename_all = "kebab-case")]
 pub enum Line {
-    /// A message arrives and passes the gate, of which a recording cannot tell.
+    /// A message arrives from an authenticated sender.
     Receive { from: String, message: String, attempt: u32 },
     /// The device sends a message and waits for its receipt.
     Send { to: String, message: String },
@@ -47,7 +47,8 @@ impl Judge for Receipts {
     const ORIGIN: &'static str = "from";
 
     fn open(machine: &Arc<MemoryMachine>, _: &str, config: &ReceiptsConfig) -> Opening<Self> {
-        let (host, due) = (machine.host(), Due::default());
+        let host = machine.host();
+        let due = Due::default();
         let receipts = receipts::Receipts::new(&host, Arc::new(due.clone()), *config);
         ready(Ok(Self { receipts, host, sent: BTreeMap::new(), due })).boxed()
     }
@@ -62,7 +63,7 @@ impl Judge for Receipts {
             Line::Send { to, message } => self.send(&to, message),
             Line::Receipt { message, attempt } => {
                 let id = MessageId(hashed(&message));
-                // Whoever it is from: nobody waits for the receipt of a message that was not sent.
+                // If the message was never sent, the receipt is refused regardless of its sender.
                 let from = self.sent.get(&id).copied().unwrap_or(Did(hashed("")));
                 self.arrives(from, &Frame::Receipt { id, attempt })
             }
@@ -83,9 +84,10 @@ impl Receipts {
         }
     }
 
-    /// What waits for receipts today carries an introduction back.
+    /// Sends a reply, the kind of message that waits for a receipt.
     fn send(&mut self, to: &str, text: String) -> Answer {
-        let (to, message) = (Did(hashed(to)), named(Kind::Reply, text.clone()));
+        let to = Did(hashed(to));
+        let message = named(Kind::Reply, text.clone());
         self.sent.insert(message.id, to);
         let receipts = self.receipts.clone();
         let mut sending = async move { receipts.send(to, message, Jitter::default()).await }.boxed();
@@ -108,7 +110,7 @@ impl Receipts {
     }
 }
 
-/// A device whose connections take everything and whose handlers do nothing. Keeps what became due since the last line.
+/// A device with reliable connections and no-op handlers. Collects retries and timeouts between records.
 #[derive(Clone, Default)]
 struct Due(Arc<Mutex<Vec<Answer>>>);
 
@@ -142,7 +144,7 @@ impl Device for Due {
     }
 }
 
-/// A message that has its name in the recording for a body.
+/// A message whose body is its name in the log.
 fn named(kind: Kind, text: String) -> Message {
     Message { kind, id: MessageId(hashed(&text)), body: text.into() }
 }

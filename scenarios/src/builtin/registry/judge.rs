@@ -1,4 +1,4 @@
-//! Submissions to a registry of message ids.
+//! Judges the log of a registry.
 
 use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
 use futures_util::future::ready;
@@ -16,26 +16,26 @@ pub struct Registry {
     host: Host,
 }
 
-/// What clients do.
+/// An action in the log.
 #[derive(Deserialize)]
-#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+#[serde(rename_all = "kebab-case")]
 pub enum Line {
     /// A message is submitted over a connection.
     Submit {
-        /// Which one, for the summary: all share one registry.
+        /// Used only by the summary: all connections share one registry.
         #[serde(rename = "connection")]
-        _connection: IgnoredAny,
-        /// The message's id, in whichever form the recording has.
+        _connection: Option<IgnoredAny>,
+        /// The message's id, in any notation.
         id: String,
         /// The last second at which the message is valid, since the Unix epoch.
         expires_at: u32,
-        /// What its handler says, if it is asked.
+        /// The handler's result, if it runs.
         #[serde(default)]
         handler: Handler,
         /// How long the handler takes.
         #[serde(default)]
         handler_ms: u64,
-        /// Whether its signatures are right.
+        /// Whether its signatures are valid.
         #[serde(default = "yes")]
         authentic: bool,
     },
@@ -67,7 +67,8 @@ impl Judge for Registry {
     fn judge(&mut self, line: Line) -> Answering {
         let Line::Submit { id, expires_at: expires_at_s, handler, handler_ms, authentic, .. } = line;
         let message = Message { id: MessageId(hashed(&id)), expires_at_s };
-        let (registry, host) = (self.registry.clone(), self.host.clone());
+        let registry = self.registry.clone();
+        let host = self.host.clone();
         Box::pin(async move {
             let authenticate = async { if authentic { Ok(None) } else { Err(()) } };
             let handle = async {
@@ -77,7 +78,7 @@ impl Judge for Registry {
                 match handler {
                     Handler::Accept => Ok(()),
                     Handler::Reject => Err(()),
-                    // Not `panic!`, which would be told as a defect.
+                    // `panic!` would run the hook that reports a bug in Groundhog.
                     Handler::Panic => std::panic::resume_unwind(Box::new("as the recording says")),
                 }
             };

@@ -1,4 +1,4 @@
-//! Traffic between the streams of a node and its peers.
+//! Judges the log of a node that uses streams.
 
 use super::store::charged_to;
 use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
@@ -29,43 +29,42 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-/// The streams of a node, and who is connected to it.
+/// The streams and connections of a node.
 pub struct Streams {
     machine: Arc<MemoryMachine>,
     streams: groundhog_engine::streams::Streams,
     verifier: Verifier,
-    people: People,
+    signers: Signers,
     me: String,
     connections: BTreeMap<String, SlotLease>,
 }
 
-/// What happens at the node.
+/// An action in the log.
 #[derive(Deserialize)]
-#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+#[serde(rename_all = "kebab-case")]
 pub enum Line {
     /// A connection to a peer is admitted.
     Connect { peer: String },
-    /// It is retired.
+    /// A connection is retired.
     Disconnect { peer: String },
     /// A transaction arrives.
     Admit(Arriving),
     /// The application takes mail.
     Taken { origin: String, destination: String, class: Class, sequence: u64 },
-    /// The node wants to send.
+    /// The node reserves sequence numbers.
     Reserve { destination: String, class: Class, count: NonZeroU64 },
     /// The next flush of a file fails.
     FailFlush {},
-    /// A record is damaged on the disk. This and the next two are noticed when the process begins anew.
-    Corrupt(Place),
+    /// A record is damaged. The node notices this and the next two actions at its next start.
+    Corrupt(RecordKey),
     /// A record disappears from the disk.
-    LoseRecord(Place),
+    LoseRecord(RecordKey),
     /// An operator clears a stream.
-    Clear(Place),
+    Clear(RecordKey),
 }
 
-/// A transaction, and how it came.
+/// A transaction and its route.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct Arriving {
     origin: String,
     destination: String,
@@ -80,9 +79,9 @@ pub struct Arriving {
     stamp_ms: u64,
     #[serde(default = "lifetime")]
     ttl_ms: u64,
-    /// The peer that brought it, `inbox` or `self`; its origin unless said.
+    /// The peer that delivered it, `inbox` or `self`. The default is its origin.
     via: Option<String>,
-    /// Whether its application looks after replays itself.
+    /// Whether the application handles replay protection itself.
     #[serde(default)]
     link_local: bool,
 }
@@ -91,10 +90,9 @@ const fn lifetime() -> u64 {
     DEFAULT_LIFETIME_MS
 }
 
-/// A record of a stream.
+/// Identifies a stored record.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Place {
+pub struct RecordKey {
     origin: String,
     destination: String,
     class: Class,
@@ -110,7 +108,7 @@ fn root() -> DiskPath {
     DiskPath::new("transaction-replay")
 }
 
-/// The namespace of whatever is link-local.
+/// The namespace of all link-local traffic.
 fn namespace() -> Namespace {
     let delegates = Delegates { replay: true, message_limit: false };
     Namespace::new("link-local", delegates).expect("the name fits")
@@ -122,8 +120,10 @@ impl Judge for Streams {
     const ORIGIN: &'static str = "origin";
 
     fn open(machine: &Arc<MemoryMachine>, name: &str, limits: &Limits) -> Opening<Self> {
-        let (machine, me, mut people) = (Arc::clone(machine), name.to_owned(), People::default());
-        let config = limits.config(people.signer(name).account());
+        let machine = Arc::clone(machine);
+        let me = name.to_owned();
+        let mut signers = Signers::default();
+        let config = limits.config(signers.signer(name).account());
         Box::pin(async move {
             let config = config?;
             let opened = groundhog_engine::streams::Streams::open(&machine.host(), root(), config).await;
@@ -131,7 +131,7 @@ impl Judge for Streams {
             namespaces.declare(namespace()).expect("it is the only one");
             let streams = opened.map_err(|error| error.to_string())?.declaring(namespaces);
             let verifier = Verifier::new(NETWORK, CRYPTO, config.bugs);
-            Ok(Self { machine, streams, verifier, people, me, connections: BTreeMap::new() })
+            Ok(Self { machine, streams, verifier, signers, me, connections: BTreeMap::new() })
         })
     }
 
@@ -150,7 +150,7 @@ impl Judge for Streams {
                 self.taken(&stream, Sequence(sequence))
             }
             Line::Reserve { destination, class, count } => {
-                let (me, to) = (self.people.signer(&self.me), self.people.signer(&destination).account());
+                let (me, to) = (self.signers.signer(&self.me), self.signers.signer(&destination).account());
                 let reserving = self.streams.reserve(&me, to, class, count);
                 Box::pin(async move {
                     match reserving.await {
@@ -165,17 +165,17 @@ impl Judge for Streams {
                 self.machine.fail("flush", "", DiskErrorKind::Io);
                 Answer::done().at_once()
             }
-            Line::Corrupt(place) => self.change(&place, |mut record| {
+            Line::Corrupt(key) => self.change(&key, |mut record| {
                 if let Some(last) = record.last_mut() {
                     *last ^= 1;
                 }
                 Some(record)
             }),
-            Line::LoseRecord(place) => self.change(&place, |_| None),
-            Line::Clear(place) => {
-                let marker = marker_path(&root(), self.record(&place));
+            Line::LoseRecord(key) => self.change(&key, |_| None),
+            Line::Clear(key) => {
+                let marker = marker_path(&root(), self.record(&key));
                 self.machine.put(&marker, None);
-                self.change(&place, |_| None)
+                self.change(&key, |_| None)
             }
         }
     }
@@ -183,38 +183,42 @@ impl Judge for Streams {
 
 impl Streams {
     fn connect(&mut self, peer: String) -> Answer {
-        let account = self.people.signer(&peer).account();
-        // A new connection takes the place of an old one.
+        let account = self.signers.signer(&peer).account();
+        // A new connection replaces the old one.
         self.connections.remove(&peer);
         let Ok(lease) = self.streams.connected(account) else { return Answer::refused("no-free-slot") };
         self.connections.insert(peer, lease);
         Answer::done()
     }
 
-    /// What becomes of a transaction, or at once why it does not come so far.
+    /// Starts to admit a transaction, or returns the reason why it is refused before admission.
     fn admit(&mut self, arriving: &Arriving) -> Result<Answering, &'static str> {
         let now = self.machine.host().wall_now();
         // Only application traffic has namespaces. Other classes always use the durable window.
         let is_link_local = arriving.link_local && arriving.class == Class::Application;
         let namespace = is_link_local.then(namespace);
         let prefix = namespace.as_ref().map(Namespace::prefix);
-        let payload = self.people.sends(arriving, prefix)?;
+        let payload = self.signers.sends(arriving, prefix)?;
         let verified = self.verifier.verify(payload, now).map_err(|error| error.id())?;
         let verified = verified.with_recorded_digest(hashed(&arriving.digest));
+        // A connected peer may be called `Inbox` or `Self`.
+        let is_keyword = |via: &str, keyword: &str| {
+            via == keyword || (via.eq_ignore_ascii_case(keyword) && !self.connections.contains_key(via))
+        };
         let (introducer, link) = match arriving.via.as_deref() {
-            Some("inbox") => (Introducer::Inbox, None),
-            Some("self") => (Introducer::Own, None),
+            Some(via) if is_keyword(via, "inbox") => (Introducer::Inbox, None),
+            Some(via) if is_keyword(via, "self") => (Introducer::Own, None),
             via => {
                 let lease = self.connections.get(via.unwrap_or(&arriving.origin)).ok_or("not-connected")?;
                 (Introducer::Slot(lease.slot()), Some(&**lease.link()))
             }
         };
-        let witness = &self.people.signer(&self.me);
+        let witness = &self.signers.signer(&self.me);
         let admitting = self.streams.admit(&verified, Arrival { introducer, link, witness });
         Ok(Box::pin(async move { admitted(admitting.await) }))
     }
 
-    /// The recording does not say what the mail's digest was, but the record does.
+    /// The log omits the mail's digest, so it is read from the stored record.
     fn taken(&self, stream: &StreamKey, sequence: Sequence) -> Answering {
         let name = record_name(&storage_key(Table::Receiver, stream));
         let frame =
@@ -233,18 +237,18 @@ impl Streams {
     }
 
     fn stream(&mut self, origin: &str, destination: &str, class: Class) -> StreamKey {
-        let [origin, destination] = [origin, destination].map(|name| self.people.signer(name).account());
+        let [origin, destination] = [origin, destination].map(|name| self.signers.signer(name).account());
         StreamKey { network_id: NETWORK, origin, destination, class }
     }
 
-    fn record(&mut self, place: &Place) -> RecordName {
-        let stream = self.stream(&place.origin, &place.destination, place.class);
-        record_name(&storage_key(place.table, &stream))
+    fn record(&mut self, key: &RecordKey) -> RecordName {
+        let stream = self.stream(&key.origin, &key.destination, key.class);
+        record_name(&storage_key(key.table, &stream))
     }
 
-    /// Puts something else in the place of a record, or nothing.
-    fn change(&mut self, place: &Place, how: fn(Vec<u8>) -> Option<Vec<u8>>) -> Answering {
-        let path = record_path(&root(), self.record(place));
+    /// Replaces or deletes a stored record.
+    fn change(&mut self, key: &RecordKey, how: fn(Vec<u8>) -> Option<Vec<u8>>) -> Answering {
+        let path = record_path(&root(), self.record(key));
         let Some(record) = self.machine.content(&path) else { return Answer::refused("no-record").at_once() };
         self.machine.put(&path, how(record.to_vec()).map(Into::into));
         Answer::done().at_once()
@@ -266,9 +270,9 @@ fn admitted(result: Result<VerdictKind, AdmitError>) -> Answer {
     }
 }
 
-/// The limits of streams, by the names that scenario files use. What is not said is as a real node has it.
+/// The limits, named as in scenario files. The defaults are those of a real node.
 #[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(default)]
 pub struct Limits {
     stream_capacity: Option<usize>,
     store_budget_bytes: Option<u64>,
@@ -288,10 +292,10 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// As the engine of this account takes them.
+    /// Builds the engine's configuration.
     ///
     /// # Errors
-    /// Says which limit lets nothing pass.
+    /// Fails if a quota would admit nothing.
     fn config(&self, account: Did) -> Result<StreamsConfig, String> {
         let mut config = StreamsConfig { crypto: CRYPTO, ..StreamsConfig::new(NETWORK, account) };
         config.capacity = self.stream_capacity.unwrap_or(config.capacity);
@@ -310,28 +314,28 @@ impl Limits {
             Some(0) => None,
             _ => Some(QuotaConfig::new([quota; 4]).map_err(|error| error.to_string())?),
         };
-        let usual = self.successors.map_or(config.slots, SlotLimits::for_successors);
+        let defaults = self.successors.map_or(config.slots, SlotLimits::for_successors);
         config.slots = SlotLimits {
-            slots: self.slots.filter(|slots| *slots > 0).unwrap_or(usual.slots),
-            floor: self.slot_floor.unwrap_or(usual.floor),
-            pool: self.slot_pool.unwrap_or(usual.pool),
-            inbox: self.inbox_share.unwrap_or(usual.inbox),
-            self_share: self.self_share.unwrap_or(usual.self_share),
+            slots: self.slots.filter(|slots| *slots > 0).unwrap_or(defaults.slots),
+            floor: self.slot_floor.unwrap_or(defaults.floor),
+            pool: self.slot_pool.unwrap_or(defaults.pool),
+            inbox: self.inbox_share.unwrap_or(defaults.inbox),
+            self_share: self.self_share.unwrap_or(defaults.self_share),
         };
         Ok(config)
     }
 }
 
-/// The overlay of every recording.
+/// The network of every log.
 const NETWORK: NetworkId = NetworkId(1);
-/// No signature was recorded, so none is worth the time of a real one.
+/// Logs contain no signatures, so a fast substitute suffices.
 const CRYPTO: Crypto = Crypto::KeyedHash;
 
-/// Accounts by the names that a recording gives them, and what they would have signed: everybody who was named so far.
+/// A signer for each name that has appeared in the log.
 #[derive(Default)]
-struct People(BTreeMap<String, Arc<Signer>>);
+struct Signers(BTreeMap<String, Arc<Signer>>);
 
-impl People {
+impl Signers {
     /// The signer of this name.
     fn signer(&mut self, name: &str) -> Arc<Signer> {
         if let Some(signer) = self.0.get(name) {
@@ -346,10 +350,10 @@ impl People {
         signer
     }
 
-    /// What arrives, as its origin signed and handed it over. `prefix` is how its data begins, where that says whose it is.
+    /// Builds the signed payload. `prefix` identifies its namespace, if it has one.
     ///
     /// # Errors
-    /// Says why nobody could have signed it, in kebab case.
+    /// Returns the reason, in kebab case, if the transaction cannot be signed.
     fn sends(&mut self, arriving: &Arriving, prefix: Option<&[u8]>) -> Result<Payload, &'static str> {
         let from = self.signer(&arriving.origin);
         let kind = [MessageKind::plain(arriving.class) as u8];

@@ -1,140 +1,135 @@
-//! What a line of a recording says: the part that is the same for every protection.
+//! Parses a record: the fields and actions that all protections share, then those of one protection.
 
-use super::Judge;
+use super::fields::Fields;
+use super::{Judge, keywords};
 use groundhog_engine::host::memory::MemoryMachine;
-use serde::de::value::MapDeserializer;
-use serde::de::{Deserializer, MapAccess, Visitor};
-use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::Value;
-use std::borrow::Cow;
-use std::fmt;
+use serde::de::{DeserializeSeed, EnumAccess, Error as _, IntoDeserializer, VariantAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::{Error, Value};
 
-/// One line.
+/// The name of the node, unless `config` sets one.
+pub const DEFAULT_NAME: &str = "me";
+
+const SHARED_ACTIONS: [&str; 3] = ["config", "restart", "power-loss"];
+
+/// A parsed record.
 pub struct Line<J: Judge> {
     /// The node's wall clock.
     pub at_ms: u64,
-    /// Whom it came from, where it says so.
+    /// The sender, if the action has one.
     pub origin: Option<String>,
-    /// What happened.
-    pub act: Act<J>,
+    /// The verdict of the real node.
+    pub observed: Option<String>,
+    pub action: Action<J>,
 }
 
-/// What happened.
-pub enum Act<J: Judge> {
-    /// The limits and the name of the node are said.
+/// The event that a record describes.
+pub enum Action<J: Judge> {
+    /// Sets the node's limits and name.
     Config(J::Config, String),
-    /// The process ends in this way, and begins anew.
+    /// Crashes the node with this function, and restarts it.
     Restart(fn(&MemoryMachine)),
-    /// Something that only the protection knows.
-    Own(J::Line),
+    /// An action of the protection.
+    Protection(J::Line),
 }
 
-/// What a node is called unless its recording says so.
-pub const NAME: &str = "me";
-
-/// Reads a line.
-///
-/// # Errors
-/// Says what is wrong with it.
-pub fn read<J: Judge>(line: &[u8]) -> Result<Line<J>, String> {
-    let mut fields: Fields<'_> = serde_json::from_slice(line)
-        .map_err(|error| format!("the line is no JSON object: {}", told(&error)))?;
-    let at_ms = fields.take("at_ms").ok_or("missing field `at_ms`, the node's wall clock")?;
-    if fields.get("at_ms").is_some() {
-        return Err("`at_ms` stands there twice".to_owned());
-    }
-    let at_ms = at_ms.as_u64().ok_or("`at_ms` is no whole number of milliseconds")?;
-    let origin =
-        fields.get(J::ORIGIN).map(|origin| origin.as_str().map_or_else(|| origin.to_string(), str::to_owned));
-    let act = match fields.get("do").and_then(Value::as_str) {
-        Some("config") => {
-            fields.take("do");
-            let name = fields.take("name").unwrap_or_else(|| NAME.into());
-            let name = name.as_str().ok_or("`name` is no text")?.to_owned();
-            Act::Config(fields.parsed()?, name)
-        }
-        Some("restart") if fields.0.len() == 1 => Act::Restart(MemoryMachine::crash),
-        Some("power-loss") if fields.0.len() == 1 => Act::Restart(MemoryMachine::lose_power),
-        Some("restart" | "power-loss") => return Err("only `at_ms` and `do` belong here".to_owned()),
-        _ => Act::Own(fields.parsed()?),
+/// Parses a record. Its extra fields remain in `fields`.
+pub fn parse<J: Judge>(fields: &mut Fields<'_>) -> Result<Line<J>, Error> {
+    let action: String = fields.take("do")?.ok_or_else(|| Error::missing_field("do"))?;
+    let at_ms = fields.take("at_ms")?;
+    let at_ms = at_ms.ok_or_else(|| Error::custom("missing field `at_ms`, the node's wall clock"))?;
+    let observed = match fields.take("observed")? {
+        None => None,
+        Some(Value::String(verdict)) => Some(verdict),
+        Some(Value::Bool(true)) => Some("accept".to_owned()),
+        Some(Value::Bool(false)) => Some("reject".to_owned()),
+        Some(_) => return Err(Error::custom("`observed`: expected a verdict, true or false")),
     };
-    Ok(Line { at_ms, origin, act })
-}
-
-/// Whether a line that cannot be read may have been to say the limits.
-pub fn may_be_config(line: &[u8]) -> bool {
-    let act = serde_json::from_slice::<Value>(line).map(|line| line["do"].as_str().map(str::to_lowercase));
-    act.map_or(true, |act| act.as_deref() == Some("config"))
-}
-
-/// The fields of a line, in their order. There are so few that a map of them costs more than all else here.
-struct Fields<'a>(Vec<(Cow<'a, str>, Value)>);
-
-impl Fields<'_> {
-    fn get(&self, name: &str) -> Option<&Value> {
-        self.0.iter().find(|(other, _)| other == name).map(|(_, value)| value)
-    }
-
-    fn take(&mut self, name: &str) -> Option<Value> {
-        let place = self.0.iter().position(|(other, _)| other == name)?;
-        Some(self.0.remove(place).1)
-    }
-
-    fn parsed<T: DeserializeOwned>(&self) -> Result<T, String> {
-        self.read_without(None).map_err(|error| {
-            let error = told(&error);
-            let act = self.get("do").and_then(Value::as_str).unwrap_or_default();
-            if error.starts_with(&format!("unknown variant `{act}`")) {
-                return format!("{error}; or `config`, `restart`, `power-loss`, which every protection has");
-            }
-            self.at_fault::<T>(&error).map_or_else(|| error.clone(), |name| format!("`{name}`: {error}"))
-        })
-    }
-
-    fn read_without<T: DeserializeOwned>(&self, name: Option<&str>) -> Result<T, serde_json::Error> {
-        let others = self.0.iter().filter(|(other, _)| Some(&**other) != name);
-        T::deserialize(MapDeserializer::new(others.map(|(name, value)| (&**name, value))))
-    }
-
-    /// The field whose value is wrong. The error does not name it; without that field there is another error.
-    fn at_fault<T: DeserializeOwned>(&self, error: &str) -> Option<&str> {
-        if !error.starts_with("invalid ") {
-            return None;
+    let restart = |crash| fields.reject_near_misses().map(|()| Action::Restart(crash));
+    let action = match keywords::find(&action, &SHARED_ACTIONS) {
+        Some("restart") => restart(MemoryMachine::crash)?,
+        Some("power-loss") => restart(MemoryMachine::lose_power)?,
+        Some("config") => {
+            let name = fields.take("name")?.unwrap_or_else(|| DEFAULT_NAME.to_owned());
+            Action::Config(J::Config::deserialize(&mut *fields)?, name)
         }
-        let without = |name: &str| self.read_without::<T>(Some(name)).err();
-        let is_at_fault = |name: &&str| without(name).is_none_or(|other| told(&other) != error);
-        self.0.iter().map(|(name, _)| &**name).filter(|name| *name != "do").find(is_at_fault)
+        _ => Action::Protection(J::Line::deserialize(ActionDeserializer { action: &action, fields })?),
+    };
+    let origin = fields.get(J::ORIGIN);
+    let origin = origin.map(|field| String::deserialize(field).unwrap_or_else(|_| field.value.to_string()));
+    Ok(Line { at_ms, origin, observed, action })
+}
+
+/// Whether a record that [`parse`] has seen is `config`, possibly misspelled.
+pub fn is_config(fields: &Fields<'_>) -> bool {
+    let action = fields.get("do").and_then(|field| field.value.as_str());
+    action.is_some_and(|action| keywords::is_near_miss(action, "config"))
+}
+
+/// Deserializes the enum variant that `do` names. `#[serde(tag)]` would hide the variant's field names and types.
+struct ActionDeserializer<'de, 'text> {
+    action: &'de str,
+    fields: &'de mut Fields<'text>,
+}
+
+impl<'de> Deserializer<'de> for ActionDeserializer<'de, '_> {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        visitor.visit_enum(self)
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        actions: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        let Some(action) = keywords::find(self.action, actions) else {
+            let expected = [actions, &SHARED_ACTIONS].concat().join("`, `");
+            let found = self.action;
+            return Err(Error::custom(format_args!(
+                "`do`: unknown action `{found:.80}`, expected one of `{expected}`"
+            )));
+        };
+        visitor.visit_enum(Self { action, ..self })
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit unit_struct
+        newtype_struct seq tuple tuple_struct map struct identifier ignored_any
     }
 }
 
-impl<'de: 'a, 'a> Deserialize<'de> for Fields<'a> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        #[derive(Deserialize)]
-        struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
+impl<'de> EnumAccess<'de> for ActionDeserializer<'de, '_> {
+    type Error = Error;
+    type Variant = Self;
 
-        struct Object;
-        impl<'de> Visitor<'de> for Object {
-            type Value = Fields<'de>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a map")
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Fields<'de>, A::Error> {
-                let mut fields = Vec::with_capacity(16);
-                while let Some((Name(name), value)) = map.next_entry()? {
-                    fields.push((name, value));
-                }
-                Ok(Fields(fields))
-            }
-        }
-        deserializer.deserialize_map(Object)
+    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self), Error> {
+        seed.deserialize(self.action.into_deserializer()).map(|variant| (variant, self))
     }
 }
 
-/// Without the place in the text where it is always line 1.
-fn told(error: &serde_json::Error) -> String {
-    let text = error.to_string();
-    let place = format!(" at line {} column {}", error.line(), error.column());
-    text.strip_suffix(&place).map_or_else(|| text.clone(), str::to_owned)
+impl<'de> VariantAccess<'de> for ActionDeserializer<'de, '_> {
+    type Error = Error;
+
+    fn unit_variant(self) -> Result<(), Error> {
+        self.fields.reject_near_misses()
+    }
+
+    fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, Error> {
+        seed.deserialize(self.fields)
+    }
+
+    fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
+        self.fields.deserialize_tuple(length, visitor)
+    }
+
+    fn struct_variant<V: Visitor<'de>>(
+        self,
+        names: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        self.fields.deserialize_struct("", names, visitor)
+    }
 }

@@ -1,4 +1,4 @@
-//! How often each verdict was given to whom.
+//! Verdict counts per sender.
 
 use super::Answer;
 use crate::support::print::text::width;
@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::iter::{once, repeat};
 
-/// Origins that are shown each by itself.
+/// The number of origins that get their own rows.
 const SHOWN: usize = 20;
 
 /// Columns that a verdict and its count need beside the origin.
@@ -21,7 +21,7 @@ type Counts = BTreeMap<&'static str, u64>;
 pub struct Summary(BTreeMap<String, Counts>);
 
 impl Summary {
-    /// One more answer, and those that became due with it, which are to nobody's line. What decides nothing is not counted.
+    /// Counts an answer, unless it is `done`. The answers in `also` have no origin.
     pub fn count(&mut self, origin: Option<String>, answer: &Answer) {
         if answer.verdict != Answer::DONE {
             let origin = origin.unwrap_or_else(|| "-".to_owned());
@@ -30,14 +30,15 @@ impl Summary {
         answer.also.iter().for_each(|also| self.count(None, also));
     }
 
-    /// As a table, a line for each verdict: whoever got most answers stands first.
-    pub fn told(self, origin: &str) -> String {
+    /// Formats one row per origin and verdict, with the busiest origin first.
+    pub fn table(self, origin: &str) -> String {
         if self.0.is_empty() {
-            return "No line asks for a verdict: nothing was judged.\n".to_owned();
+            return "No record needs a verdict.\n".to_owned();
         }
         let mut rows: Vec<(String, Counts)> = self.0.into_iter().collect();
         rows.sort_by_key(|(_, counts)| Reverse(counts.values().sum::<u64>()));
-        let (all, rest) = (sum(&rows), rows.split_off(rows.len().min(SHOWN)));
+        let all = sum(&rows);
+        let rest = rows.split_off(rows.len().min(SHOWN));
         if !rest.is_empty() {
             rows.push((format!("{} others", rest.len()), sum(&rest)));
         }

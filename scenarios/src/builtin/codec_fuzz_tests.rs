@@ -1,0 +1,152 @@
+//! Targets for the engine's wire and storage formats.
+
+use crate::support::fuzz::{check, check_text};
+use bytes::Bytes;
+use groundhog_engine::bugs::Bugs;
+use groundhog_engine::identity::delegation::{Delegation, Signer};
+use groundhog_engine::identity::signing::{Crypto, KeyPair};
+use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::receipts::{self, frame::Frame};
+use groundhog_engine::store::{frame, name};
+use groundhog_engine::streams::chunks::{Chunk, Envelope};
+use groundhog_engine::streams::evidence::ForkEvidence;
+use groundhog_engine::streams::inbox::HeldMail;
+use groundhog_engine::streams::key::Class;
+use groundhog_engine::streams::message::MessageKind;
+use groundhog_engine::streams::payload::Payload;
+use groundhog_engine::streams::references::{ReceivedReferences, SentReferences};
+use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
+use groundhog_engine::streams::verify::Verifier;
+use groundhog_engine::units::{MonotonicNs, Sequence, WallMs};
+use groundhog_engine::{guard, streams};
+use std::fs;
+use std::path::Path;
+
+const NETWORK: NetworkId = NetworkId(1);
+const CRYPTO: Crypto = Crypto::KeyedHash;
+const NOW: WallMs = WallMs(1_000);
+
+fn signer() -> Signer {
+    let key = KeyPair::from_seed(&[1; 32]);
+    let validity = (WallMs(0), WallMs(u64::MAX));
+    let delegation =
+        Delegation::sign(&KeyPair::from_seed(&[2; 32]), *key.public(), validity, NETWORK, CRYPTO);
+    Signer::new(key, delegation)
+}
+
+fn payload(signer: &Signer, data: &[u8]) -> Option<Payload> {
+    let draft = Draft {
+        destination: signer.account(),
+        id: TransactionId([3; 16]),
+        sequence: Sequence(300),
+        reply_via: None,
+        data,
+        issued: NOW,
+        lifetime_ms: 60_000,
+    };
+    Some(Payload::sign(Transaction::sign(&draft, signer, NETWORK, CRYPTO).ok()?, signer, NETWORK, CRYPTO))
+}
+
+/// No mutation of a signed message verifies as a different transaction.
+#[test]
+fn fuzz_signed_messages() {
+    let signer = signer();
+    let original = payload(&signer, &[MessageKind::plain(Class::Application) as u8, 7]).unwrap();
+    let samples = [
+        original.encoded().clone(),
+        SentReferences::new(4).frame(&original, MonotonicNs(0)),
+        HeldMail::sign(original.clone(), NOW, &signer, NETWORK, CRYPTO).encoded().clone(),
+        ForkEvidence::sign([4; 32], original.transaction.clone(), NOW, &signer, NETWORK, CRYPTO).encode(),
+    ];
+    check(&samples, |bytes| {
+        let bytes = Bytes::copy_from_slice(bytes);
+        if let Ok(evidence) = ForkEvidence::decode(&bytes) {
+            assert_eq!(evidence.encode(), bytes);
+            return true;
+        }
+        let (from_link, _) = ReceivedReferences::new(4, Bugs::NONE).receive(bytes.clone(), MonotonicNs(0));
+        let Ok(payload) = from_link.or_else(|_| HeldMail::decode(bytes).map(|mail| mail.payload)) else {
+            return false;
+        };
+        if let Ok(verified) = Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload, NOW) {
+            assert_eq!(verified.transaction().signed_hash(), original.transaction.signed_hash());
+        }
+        true
+    });
+}
+
+#[test]
+fn fuzz_chunks() {
+    let signer = signer();
+    let sample = Chunk { position: 200, total: 300, data: Bytes::from_static(b"part of a message") };
+    check(&[sample.encode()], |bytes| {
+        let Some(payload) = payload(&signer, bytes) else { return false };
+        let verified = Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload, NOW).unwrap();
+        Envelope::of(&verified).inspect(|envelope| assert_eq!(envelope.chunk.encode(), bytes)).is_ok()
+    });
+}
+
+#[test]
+fn fuzz_receipt_frames() {
+    let id = receipts::MessageId(std::array::from_fn(|_| 0x80));
+    let message = receipts::Message { kind: receipts::Kind::Ordinary, id, body: "hello".into() };
+    check(
+        &[Frame::Message { message, attempt: 1 }.encode(), Frame::Receipt { id, attempt: 2 }.encode()],
+        |bytes| {
+            let frame = Frame::decode(&Bytes::copy_from_slice(bytes));
+            // postcard accepts padded varints, so the value round-trips but the bytes may not.
+            frame.inspect(|frame| assert_eq!(Frame::decode(&frame.encode()).as_ref(), Ok(frame))).is_ok()
+        },
+    );
+}
+
+/// The record files of a released node.
+fn record_files() -> Vec<Bytes> {
+    let node = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/90409bd/node");
+    let entries =
+        ["guard", "transaction-replay"].into_iter().flat_map(|store| fs::read_dir(node.join(store)).unwrap());
+    let files = entries.map(|entry| Bytes::from(fs::read(entry.unwrap().path()).unwrap()));
+    let mut files: Vec<Bytes> = files.filter(|file| frame::decode(file).is_ok()).collect();
+    files.sort();
+    files
+}
+
+/// The checksum rejects every damaged file, so the values are also mutated without their frames.
+#[test]
+fn fuzz_store_records() {
+    let files = record_files();
+    let values = files.iter().map(|file| frame::decode(file).unwrap().record.value);
+    let samples: Vec<Bytes> = values.chain(files.clone()).collect();
+    check(&samples, |bytes| {
+        let bytes = Bytes::copy_from_slice(bytes);
+        let is_file = frame::decode(&bytes).is_ok();
+        assert_eq!(is_file, files.contains(&bytes));
+        assert!(frame::prefix_key(&bytes).is_some() || !is_file);
+        let accepted = [
+            is_file,
+            streams::record::decode(&bytes).is_ok(),
+            guard::record::decode(&bytes, guard::record::SEMANTICS, Bugs::NONE).is_some(),
+            guard::record::decode_own(&bytes, guard::record::SEMANTICS).is_some(),
+        ];
+        accepted.contains(&true)
+    });
+}
+
+#[test]
+fn fuzz_store_names() {
+    let files = record_files();
+    let mut keys = files.iter().filter_map(|file| frame::prefix_key(file));
+    let key = keys.find(|key| streams::record::parse_storage_key(key).is_some()).unwrap();
+    let record = "ae515e0474d95205185eff6f197d2aa6175f591a";
+    check_text(&[key, &Did([0xab; 20]).to_string(), record, &format!("{record}.p")], |text| {
+        let key = streams::record::parse_storage_key(text);
+        if let Some((table, stream)) = &key {
+            assert_eq!(
+                streams::record::parse_storage_key(&streams::record::storage_key(*table, stream)),
+                key
+            );
+        }
+        let did = Did::parse(text).inspect(|did| assert_eq!(Did::parse(&did.to_string()), Some(*did)));
+        name::FileName::parse(text) != name::FileName::parse("unrelated") || key.is_some() || did.is_some()
+    });
+}

@@ -1,0 +1,68 @@
+//! The engine's answer to a record.
+
+use super::{Answering, keywords};
+use futures_util::future::ready;
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+/// The verdicts that agree with an observed `accept`, besides those with `dispatch`.
+const ACCEPTING: [&str; 8] =
+    ["accept", "acknowledged", Answer::DONE, "issued", "recorded", "reserved", "sent", "taken"];
+
+/// A verdict and its details.
+#[derive(Clone, Debug, Serialize)]
+pub struct Answer {
+    /// The position of the record. Absent from the answers in `also`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub line: Option<u64>,
+    /// In kebab case.
+    pub verdict: &'static str,
+    #[serde(flatten)]
+    pub details: Map<String, Value>,
+    /// Retries and timeouts that became due since the previous record.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub also: Vec<Answer>,
+}
+
+impl Answer {
+    /// The verdict for a record that needs no decision.
+    pub const DONE: &'static str = "done";
+
+    /// The verdict if the node crashed, or the log ended, before the engine answered.
+    pub const UNANSWERED: &'static str = "unanswered";
+
+    pub fn new(verdict: &'static str) -> Self {
+        Self { line: None, verdict, details: Map::new(), also: Vec::new() }
+    }
+
+    pub fn done() -> Self {
+        Self::new(Self::DONE)
+    }
+
+    pub fn refused(reason: &'static str) -> Self {
+        Self::new("refused").with("reason", reason)
+    }
+
+    /// Wraps this answer in a future that is ready immediately.
+    pub fn at_once(self) -> Answering {
+        Box::pin(ready(self))
+    }
+
+    /// Adds a detail.
+    #[must_use]
+    pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.details.insert(name.to_owned(), value.into());
+        self
+    }
+
+    pub fn reason(&self) -> Option<&str> {
+        self.details.get("reason")?.as_str()
+    }
+
+    /// Whether `observed` is this verdict, its reason, or its outcome as `accept` or `reject`.
+    pub fn agrees_with(&self, observed: &str) -> bool {
+        let dispatches = self.details.get("dispatch").and_then(Value::as_bool) == Some(true);
+        let outcome = if dispatches || ACCEPTING.contains(&self.verdict) { "accept" } else { "reject" };
+        [self.verdict, outcome].into_iter().chain(self.reason()).any(|word| keywords::is_same(observed, word))
+    }
+}

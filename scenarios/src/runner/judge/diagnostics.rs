@@ -1,0 +1,180 @@
+//! The notes, warnings and errors about a log. Each kind is reported once, after the answers.
+
+use super::Answer;
+use super::fields::Fields;
+use groundhog_reports::{Exit, count, counted};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The number of extra fields, and of disagreements, that are listed individually.
+const MAX_LISTED: usize = 20;
+
+/// Counts a problem, and keeps the position and details of its first occurrence.
+#[derive(Default)]
+pub struct Occurrences<T> {
+    count: u64,
+    first: Option<(u64, T)>,
+}
+
+impl<T> Occurrences<T> {
+    pub fn add(&mut self, line: u64, details: T) {
+        self.count += 1;
+        self.first.get_or_insert((line, details));
+    }
+}
+
+#[derive(Default)]
+pub struct Diagnostics {
+    /// What positions count: `line` or `record`.
+    pub position_noun: &'static str,
+    pub records: u64,
+    pub titles: u64,
+    pub malformed: Occurrences<String>,
+    /// In milliseconds.
+    pub backward_steps: Occurrences<u64>,
+    /// Where and why reading stopped early.
+    pub fatal: Option<(u64, String)>,
+    extra_fields: BTreeSet<String>,
+    rounded_fields: BTreeSet<&'static str>,
+    /// For each field, the first position at which it seems to have another unit, and that unit.
+    suspected_units: BTreeMap<&'static str, (u64, &'static str)>,
+    compared: u64,
+    not_compared: u64,
+    disagreements: u64,
+    listed_disagreements: Vec<(u64, String)>,
+}
+
+impl Diagnostics {
+    pub fn check_timestamps(&mut self, line: u64, fields: &Fields<'_>) {
+        for field in fields.used() {
+            if let Some(unit) = field.suspected_unit() {
+                self.suspected_units.entry(field.name).or_insert((line, unit));
+            }
+            if field.is_rounded() {
+                self.rounded_fields.insert(field.name);
+            }
+        }
+    }
+
+    pub fn note_extra_fields(&mut self, fields: &Fields<'_>) {
+        for name in fields.extra() {
+            if self.extra_fields.len() <= MAX_LISTED && !self.extra_fields.contains(name) {
+                self.extra_fields.insert(name.to_owned());
+            }
+        }
+    }
+
+    /// Returns whether the real node's verdict agrees with the engine's, or `None` if the engine gave none.
+    pub fn compare(&mut self, line: u64, observed: &str, answer: &Answer) -> Option<bool> {
+        if answer.verdict == Answer::UNANSWERED {
+            self.not_compared += 1;
+            return None;
+        }
+        self.compared += 1;
+        if answer.agrees_with(observed) {
+            return Some(true);
+        }
+        self.disagreements += 1;
+        if self.listed_disagreements.len() < MAX_LISTED {
+            let reason = answer.reason().map(|reason| format!(" ({reason})")).unwrap_or_default();
+            let text = format!("observed {}, expected `{}`{reason}", quoted(observed), answer.verdict);
+            self.listed_disagreements.push((line, text));
+        }
+        Some(false)
+    }
+
+    pub fn exit(&self) -> Exit {
+        if self.disagreements > 0 {
+            Exit::Broken
+        } else if self.errors().is_empty() {
+            Exit::Passed
+        } else {
+            Exit::Wrong
+        }
+    }
+
+    /// The text for standard error.
+    pub fn report(&self) -> String {
+        let mut report = String::new();
+        for (level, messages) in
+            [("note", self.notes()), ("warning", self.warnings()), ("error", self.errors())]
+        {
+            report.extend(messages.iter().map(|message| format!("{level}: {message}\n")));
+        }
+        report
+    }
+
+    fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if self.titles > 0 {
+            notes.push(format!("skipped {}", counted(self.titles, "title line")));
+        }
+        if !self.extra_fields.is_empty() {
+            let names: Vec<String> =
+                self.extra_fields.iter().take(MAX_LISTED).map(|name| quoted(name)).collect();
+            let more = if self.extra_fields.len() > MAX_LISTED { " and others" } else { "" };
+            notes.push(format!("ignored extra fields: {}{more} (--strict rejects them)", names.join(", ")));
+        }
+        for field in &self.rounded_fields {
+            notes.push(format!("rounded `{field}` down to whole numbers"));
+        }
+        if self.compared > 0 && self.disagreements == 0 {
+            notes.push(format!("compared {}: no disagreements", counted(self.compared, "observed verdict")));
+        }
+        notes
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let noun = self.position_noun;
+        let mut warnings = Vec::new();
+        if let Some((line, step_ms)) = self.backward_steps.first {
+            warnings.push(format!(
+                "time runs backwards at {}, first at {noun} {line} by {} ms. This is judged as a clock step. \
+                 If the log is out of order, sort it by `at_ms`.",
+                counted(self.backward_steps.count, noun),
+                count(step_ms),
+            ));
+        }
+        for (field, (line, unit)) in &self.suspected_units {
+            let expected = if field.ends_with("_ms") { "milliseconds" } else { "seconds" };
+            warnings.push(format!(
+                "{noun} {line}: `{field}` looks like Unix time in {unit}, but is read as {expected}"
+            ));
+        }
+        if self.not_compared > 0 {
+            let verdicts = counted(self.not_compared, "observed verdict");
+            warnings.push(format!("could not compare {verdicts}: the engine stopped before it answered"));
+        }
+        warnings
+    }
+
+    fn errors(&self) -> Vec<String> {
+        let noun = self.position_noun;
+        let mut errors = Vec::new();
+        if let Some((line, cause)) = &self.malformed.first {
+            let malformed = count(self.malformed.count);
+            let records = counted(self.records, noun);
+            errors.push(format!(
+                "{malformed} of {records} cannot be judged. The first is {noun} {line}: {cause}"
+            ));
+        }
+        if let Some((line, cause)) = &self.fatal {
+            errors.push(format!("stopped at {noun} {line}: {cause}"));
+        } else if self.records == 0 {
+            errors.push("the log contains no JSON records".to_owned());
+        }
+        if self.disagreements > 0 {
+            let compared = counted(self.compared, "observed verdict");
+            let mut error = format!("the engine disagrees with {} of {compared}", count(self.disagreements));
+            error.extend(
+                self.listed_disagreements.iter().map(|(line, text)| format!("\n  {noun} {line}: {text}")),
+            );
+            errors.push(error);
+        }
+        errors
+    }
+}
+
+/// Text from the log, shortened and on one line.
+fn quoted(text: &str) -> String {
+    format!("`{:.80}`", text.escape_debug().to_string())
+}

@@ -1,0 +1,158 @@
+//! Converts the value of a field to the required type, accepting the forms that logging libraries write.
+
+use super::keywords;
+use crate::support::quantity::{Number, QuantityError, Unit};
+use serde::de::{Deserializer, Error as _, IntoDeserializer, Visitor};
+use serde_json::{Error, Value};
+
+/// Fields that hold a time since the Unix epoch, with their unit in milliseconds.
+const TIMESTAMPS: [(&str, i64); 3] = [("at_ms", 1), ("stamp_ms", 1), ("expires_at", 1_000)];
+
+/// Parsing a larger JSON float may change its integer part.
+const MAX_EXACT_FLOAT: f64 = 1e15;
+
+/// Keeps a whole timestamp that was parsed to the float just below it from being rounded down.
+const FLOAT_TOLERANCE: f64 = 0.0005;
+
+/// A deserializer for one field.
+#[derive(Clone, Copy)]
+pub struct FieldValue<'a> {
+    /// The canonical name, which specifies the unit.
+    pub name: &'static str,
+    pub value: &'a Value,
+}
+
+impl FieldValue<'_> {
+    /// If this is a numeric timestamp that would be a date from 2001 to 2096 in another unit, names that unit.
+    pub fn suspected_unit(self) -> Option<&'static str> {
+        const PLAUSIBLE_SECONDS: std::ops::Range<i128> = 1_000_000_000..4_000_000_000;
+        const UNITS: [(&str, i128); 4] = [
+            ("seconds", 1),
+            ("milliseconds", 1_000),
+            ("microseconds", 1_000_000),
+            ("nanoseconds", 1_000_000_000),
+        ];
+        let expected_per_second = i128::from(1_000 / self.timestamp_unit_ms()?);
+        let value = self.integer().ok()?;
+        let (unit, per_second) =
+            UNITS.into_iter().find(|(_, per_second)| PLAUSIBLE_SECONDS.contains(&(value / per_second)))?;
+        (per_second != expected_per_second).then_some(unit)
+    }
+
+    /// Whether this is a numeric timestamp that is rounded down to its unit.
+    pub fn is_rounded(self) -> bool {
+        self.timestamp_unit_ms().is_some()
+            && self.float().is_some_and(|float| (float - float.round()).abs() > FLOAT_TOLERANCE)
+    }
+
+    fn timestamp_unit_ms(self) -> Option<i64> {
+        TIMESTAMPS.iter().find(|(name, _)| *name == self.name).map(|(_, unit_ms)| *unit_ms)
+    }
+
+    fn float(self) -> Option<f64> {
+        match self.value.as_str().map(Number::split) {
+            Some(Ok((number, ""))) => Some(number.to_f64()),
+            _ => self.value.as_f64(),
+        }
+    }
+
+    fn integer(self) -> Result<i128, Error> {
+        let Value::String(text) = self.value else {
+            let exact = self.value.as_number().and_then(serde_json::Number::as_i128);
+            return exact.map_or_else(|| self.integer_from_float(), Ok);
+        };
+        let unit_ms = self.timestamp_unit_ms();
+        let unit = unit_ms.map_or_else(|| Unit::of(self.name), |ms| Unit::Time(i128::from(ms) * 1_000_000));
+        match (unit.parse(text), unit_ms) {
+            (Ok(number), _) => Ok(number),
+            (Err(error), None) => Err(self.error(error)),
+            (Err(QuantityError::TooPrecise), Some(_)) => self.integer_from_float(),
+            (Err(_), Some(unit_ms)) => match text.trim().parse::<jiff::Timestamp>() {
+                Ok(time) => Ok(time.as_millisecond().div_euclid(unit_ms).into()),
+                Err(_) => Err(self.error(
+                    "expected a number or an RFC 3339 time with an offset, such as 2026-01-31T12:00:00Z",
+                )),
+            },
+        }
+    }
+
+    fn integer_from_float(self) -> Result<i128, Error> {
+        match self.float() {
+            Some(float) if float.abs() >= MAX_EXACT_FLOAT => {
+                Err(self.error("this number may have lost digits; write it as a string"))
+            }
+            Some(float) if self.timestamp_unit_ms().is_some() => {
+                Ok((float + FLOAT_TOLERANCE).floor() as i128)
+            }
+            Some(float) if float.fract() == 0.0 => Ok(float as i128),
+            _ => Err(self.error("expected a whole number")),
+        }
+    }
+
+    fn error(self, cause: impl std::fmt::Display) -> Error {
+        Error::custom(format_args!("invalid value {:.80}: {cause}", self.value.to_string()))
+    }
+}
+
+macro_rules! forward_to_i64 {
+    ($($method:ident)*) => {$(
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+            self.deserialize_i64(visitor)
+        }
+    )*};
+}
+
+impl<'de> Deserializer<'de> for FieldValue<'de> {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.value.deserialize_any(visitor)
+    }
+
+    fn deserialize_i64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let number = serde_json::Number::from_i128(self.integer()?);
+        number.ok_or_else(|| self.error("out of range"))?.deserialize_any(visitor)
+    }
+
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if self.value.is_number() {
+            return visitor.visit_string(self.integer()?.to_string());
+        }
+        self.deserialize_any(visitor)
+    }
+
+    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let text = self.value.as_str().map_or_else(|| self.value.to_string(), str::to_ascii_lowercase);
+        match text.trim() {
+            "true" | "yes" | "1" => visitor.visit_bool(true),
+            "false" | "no" | "0" => visitor.visit_bool(false),
+            _ => Err(self.error("expected true or false")),
+        }
+    }
+
+    /// Fields that are `null` were dropped earlier.
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        visitor.visit_some(self)
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        variants: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        match self.value.as_str().and_then(|word| keywords::find(word, variants)) {
+            Some(variant) => visitor.visit_enum(variant.into_deserializer()),
+            None => self.value.deserialize_enum(name, variants, visitor),
+        }
+    }
+
+    forward_to_i64! {
+        deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_i8 deserialize_i16 deserialize_i32
+    }
+
+    serde::forward_to_deserialize_any! {
+        f32 f64 char str bytes byte_buf unit unit_struct newtype_struct seq tuple tuple_struct map struct identifier
+        ignored_any
+    }
+}

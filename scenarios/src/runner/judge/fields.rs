@@ -1,0 +1,149 @@
+//! Deserializes the fields of a record, and tracks which of them were used.
+//!
+//! The target types supply the known field names through serde, so there is no second list to maintain.
+
+use super::field_value::FieldValue;
+use super::keywords;
+use serde::de::{DeserializeOwned, DeserializeSeed, Error as _, IntoDeserializer, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::{Error, Value};
+use std::borrow::Cow;
+use std::fmt;
+
+/// Unrelated names resemble fields this short by chance: `pid` and `id`, `lat_ms` and `at_ms`.
+const SHORT_NAME: usize = 5;
+
+/// The fields of a record. They are so few that a list is faster than a map.
+pub struct Fields<'a> {
+    unused: Vec<(Cow<'a, str>, Value)>,
+    /// Every name that was looked up, with its value unless that is absent or `null`.
+    known: Vec<(&'static str, Option<Value>)>,
+}
+
+impl Fields<'_> {
+    /// Removes a field. Returns `None` if it is absent or `null`.
+    pub fn take<T: DeserializeOwned>(&mut self, name: &'static str) -> Result<Option<T>, Error> {
+        self.claim(name)?;
+        self.get(name).map(|field| T::deserialize(field).map_err(|error| in_field(name, &error))).transpose()
+    }
+
+    fn claim(&mut self, name: &'static str) -> Result<(), Error> {
+        let mut matching = self.unused.extract_if(.., |(other, _)| keywords::is_same(other, name));
+        let value = matching.next().map(|(_, value)| value);
+        if matching.next().is_some() {
+            return Err(Error::duplicate_field(name));
+        }
+        self.known.push((name, value.filter(|value| !value.is_null())));
+        Ok(())
+    }
+
+    /// A field that has been used.
+    pub fn get(&self, name: &str) -> Option<FieldValue<'_>> {
+        self.used().find(|field| field.name == name)
+    }
+
+    pub fn used(&self) -> impl Iterator<Item = FieldValue<'_>> {
+        self.known.iter().filter_map(|(name, value)| Some(FieldValue { name, value: value.as_ref()? }))
+    }
+
+    /// The names of the fields that have not been used.
+    pub fn extra(&self) -> impl Iterator<Item = &str> {
+        self.unused.iter().map(|(name, _)| &**name)
+    }
+
+    /// Fails if an extra field is probably a misspelling of a known one.
+    pub fn reject_near_misses(&self) -> Result<(), Error> {
+        let candidates = self.known.iter().filter(|(name, value)| value.is_none() || name.len() > SHORT_NAME);
+        for (known, _) in candidates {
+            if let Some(extra) = self.extra().find(|extra| keywords::is_near_miss(extra, known)) {
+                return Err(Error::custom(format_args!("unknown field `{extra}`; did you mean `{known}`?")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if there is an extra field.
+    pub fn reject_extra(&self) -> Result<(), Error> {
+        let Some(extra) = self.extra().next() else { return Ok(()) };
+        let known: Vec<&str> = self.known.iter().map(|(name, _)| *name).collect();
+        Err(Error::custom(format_args!(
+            "unknown field `{extra:.80}`, expected one of `{}`",
+            known.join("`, `")
+        )))
+    }
+}
+
+fn in_field(name: &str, error: &Error) -> Error {
+    Error::custom(format_args!("`{name}`: {error}"))
+}
+
+impl<'de> Deserialize<'de> for Fields<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
+
+        struct ObjectVisitor;
+        impl<'de> Visitor<'de> for ObjectVisitor {
+            type Value = Fields<'de>;
+
+            fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+                formatter.write_str("an object")
+            }
+
+            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Fields<'de>, A::Error> {
+                const TYPICAL_FIELDS: usize = 16;
+                let mut unused = Vec::with_capacity(TYPICAL_FIELDS);
+                while let Some((Name(name), value)) = map.next_entry()? {
+                    unused.push((name, value));
+                }
+                Ok(Fields { unused, known: Vec::with_capacity(TYPICAL_FIELDS) })
+            }
+        }
+        deserializer.deserialize_map(ObjectVisitor)
+    }
+}
+
+impl<'de> Deserializer<'de> for &'de mut Fields<'_> {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_struct("", &[], visitor)
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        names: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        let already_used = self.used().count();
+        names.iter().try_for_each(|name| self.claim(name))?;
+        self.reject_near_misses()?;
+        visitor.visit_map(StructAccess { fields: self.used().skip(already_used), current: None })
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit unit_struct
+        newtype_struct seq tuple tuple_struct map enum identifier ignored_any
+    }
+}
+
+/// Feeds fields to a struct, and adds the field's name to each error.
+struct StructAccess<'de, I> {
+    fields: I,
+    current: Option<FieldValue<'de>>,
+}
+
+impl<'de, I: Iterator<Item = FieldValue<'de>>> MapAccess<'de> for StructAccess<'de, I> {
+    type Error = Error;
+
+    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
+        self.current = self.fields.next();
+        self.current.map(|field| seed.deserialize(field.name.into_deserializer())).transpose()
+    }
+
+    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {
+        let field = self.current.expect("serde reads the key first");
+        seed.deserialize(field).map_err(|error| in_field(field.name, &error))
+    }
+}

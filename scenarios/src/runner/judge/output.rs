@@ -1,0 +1,85 @@
+//! Writes answers in the order of their records, or counts them for the summary.
+
+use super::Answer;
+use super::diagnostics::Diagnostics;
+use super::summary::Summary;
+use std::collections::VecDeque;
+use tokio::sync::oneshot::{Receiver, error::TryRecvError};
+
+const BUFFER_BYTES: usize = 1 << 16;
+
+/// A record whose answer has not been written yet.
+pub struct Pending {
+    pub line: u64,
+    pub origin: Option<String>,
+    pub observed: Option<String>,
+    /// How far the record's time is before that of the previous record.
+    pub stepped_back_ms: u64,
+    pub answer: Receiver<Answer>,
+}
+
+pub struct AnswerWriter<'a> {
+    pub pending: VecDeque<Pending>,
+    summary: Option<Summary>,
+    buffer: String,
+    write: &'a mut dyn FnMut(&str),
+}
+
+impl<'a> AnswerWriter<'a> {
+    pub fn new(is_summary: bool, write: &'a mut dyn FnMut(&str)) -> Self {
+        Self {
+            pending: VecDeque::new(),
+            summary: is_summary.then(Summary::default),
+            buffer: String::new(),
+            write,
+        }
+    }
+
+    /// Processes answers up to the first that is not available yet.
+    pub fn drain(&mut self, diagnostics: &mut Diagnostics) {
+        while let Some((record, mut answer)) = self.pop_answered() {
+            if record.stepped_back_ms > 0 {
+                answer = answer.with("clock_stepped_back_ms", record.stepped_back_ms);
+                diagnostics.backward_steps.add(record.line, record.stepped_back_ms);
+            }
+            if let Some(observed) = record.observed {
+                let agrees = diagnostics.compare(record.line, &observed, &answer);
+                answer = answer.with("observed", observed).with("agrees", agrees);
+            }
+            if let Some(summary) = &mut self.summary {
+                summary.count(record.origin, &answer);
+                continue;
+            }
+            answer.line = Some(record.line);
+            self.buffer += &serde_json::to_string(&answer).expect("all keys are strings");
+            self.buffer.push('\n');
+            if self.buffer.len() >= BUFFER_BYTES {
+                self.flush();
+            }
+        }
+    }
+
+    fn pop_answered(&mut self) -> Option<(Pending, Answer)> {
+        let answer = match self.pending.front_mut()?.answer.try_recv() {
+            Ok(answer) => answer,
+            Err(TryRecvError::Empty) => return None,
+            Err(TryRecvError::Closed) => Answer::new(Answer::UNANSWERED),
+        };
+        Some((self.pending.pop_front()?, answer))
+    }
+
+    pub fn flush(&mut self) {
+        if !self.buffer.is_empty() {
+            (self.write)(&self.buffer);
+            self.buffer.clear();
+        }
+    }
+
+    /// Writes the remaining answers, or the summary with `origin_field` as its first heading.
+    pub fn finish(mut self, origin_field: &str) {
+        self.flush();
+        if let Some(summary) = self.summary {
+            (self.write)(&summary.table(origin_field));
+        }
+    }
+}

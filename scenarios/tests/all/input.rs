@@ -1,0 +1,92 @@
+//! File encodings, units and size limits, through the command.
+
+use crate::common::{assert_exit, groundhog, groundhog_in, json, out};
+use flate2::{Compression, write::GzEncoder};
+use std::fs;
+use std::io::Write;
+use std::path::Path;
+
+fn read(file: &str) -> String {
+    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap()
+}
+
+fn compressed_utf16(text: &str) -> Vec<u8> {
+    let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(&bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
+#[test]
+fn each_kind_of_file_can_be_compressed_utf16_with_an_upper_case_extension() {
+    for (call, stem, extension, text) in [
+        ("plan FILE", "a", "toml", read("catalogue/registry-full.toml")),
+        ("plan FILE", "a", "json", read("plans/restart-outage.json")),
+        ("plan registry-full --profile FILE", "a", "toml", read("profiles/nfs.toml")),
+        ("corpus list --corpus .", "a", "json", read("corpus/partial-undo.json")),
+        ("compare . .", "a", "json", read("baselines/registry-full.json")),
+        ("compare . .", "summary", "json", read("tests/released/90409bd/run/summary.json")),
+        ("history FILE", "a", "jsonl", read("tests/released/90409bd/history.jsonl")),
+        ("judge guard FILE", "a", "jsonl", r#"{"at_ms": 0, "do": "restart"}"#.to_owned()),
+    ] {
+        let run = |name: String, bytes: &[u8]| {
+            let folder = tempfile::tempdir().unwrap();
+            fs::write(folder.path().join(&name), bytes).unwrap();
+            let call = call.replace("FILE", &name);
+            let output = groundhog_in(folder.path(), &call.split(' ').collect::<Vec<_>>());
+            assert!(output.status.success(), "{call}: {output:?}");
+            out(&output).replace(&name, "FILE")
+        };
+        let encoded = run(format!("{stem}.{}.gz", extension.to_uppercase()), &compressed_utf16(&text));
+        assert_eq!(encoded, run(format!("{stem}.{extension}"), text.as_bytes()), "{call}");
+    }
+}
+
+#[test]
+fn a_value_with_a_unit_gives_the_same_plan_as_the_plain_number() {
+    for (flag, with_unit, plain) in [
+        ("--seed=", "0x2a", "42"),
+        ("--seed=", "1_000", "1000"),
+        ("--set=links.latency_us=", "10ms", "10000"),
+        ("--set=links.latency_us=", "{ min = 1e3, max = '2ms' }", "{ min = 1000, max = 2000 }"),
+        ("--set=links.loss_per_mille=", "10%", "100"),
+        ("--set=machines.disk_capacity_bytes=", "2G", "2147483648"),
+        ("--set=traffic.rate_per_s=", "0.0055k/s", "5.5"),
+    ] {
+        let plan = |value| json(&groundhog(&["plan", "steady-guard", &format!("{flag}{value}")]));
+        assert_eq!(plan(with_unit), plan(plain), "{flag}{with_unit}");
+    }
+}
+
+#[test]
+fn units_and_ranges_are_checked() {
+    for (flag, cause) in [
+        ("--seeds=10ms", "the unit `ms` does not apply"),
+        ("--seed=-1", "-1 is out of range"),
+        ("--jobs=2k", "2000 is not in"),
+        ("--max-memory=2T", "2097152 is not in"),
+        ("--set=nodes=10%", "the unit `%` does not apply"),
+        ("--set=links.latency_us=1ns", "rounded"),
+        ("--set=links.loss_per_mille=101%", "which is 1010"),
+    ] {
+        assert_exit(&groundhog(&["run", "steady-guard", flag]), 2, cause);
+    }
+}
+
+#[test]
+fn oversized_messages_and_counts_are_rejected_by_name() {
+    let folder = tempfile::tempdir().unwrap();
+    for file in ["plans/restart-outage.json", "plans/group-commit.json"] {
+        for field in ["count", "bytes"] {
+            let mut plan: serde_json::Value = read(file).parse().unwrap();
+            plan["actions"][0][field] = u32::MAX.into();
+            fs::write(folder.path().join("plan.json"), plan.to_string()).unwrap();
+            assert_exit(
+                &groundhog_in(folder.path(), &["plan", "plan.json"]),
+                2,
+                &format!("action 0: `{field}`"),
+            );
+        }
+    }
+}
