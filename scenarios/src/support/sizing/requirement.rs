@@ -58,7 +58,7 @@ impl Requirement {
             ));
         };
         let threshold = number * size as f64;
-        if threshold < 0.0 || threshold.is_infinite() {
+        if threshold.is_sign_negative() || threshold.is_infinite() {
             return Err(no_number());
         }
         // Zero is the same in every unit.
@@ -133,7 +133,18 @@ mod tests {
     #[test]
     fn malformed_expressions_are_rejected() {
         for text in [
-            "", "p99", "<1", "p99<", "p99<<1", "p99=<1", "a!=1", "a<-1", "a<NaN", "a<1.2.3", "a<1µ",
+            "",
+            "p99",
+            "<1",
+            "p99<",
+            "p99<<1",
+            "p99=<1",
+            "a!=1",
+            "a<-1",
+            "a<-1e-999",
+            "a<NaN",
+            "a<1.2.3",
+            "a<1µ",
             "a<1,000",
         ] {
             assert!(Requirement::parse(text).is_err(), "{text}");
