@@ -124,7 +124,7 @@ pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Optio
 }
 
 fn note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
-    let life = world.nodes[node.index()].life;
+    let life = world.life(node);
     world.see(&Seen::Noted { message: packet.id(), node, life, copy: packet.copy, what });
 }
 
@@ -158,7 +158,7 @@ pub(super) fn act(world: &mut World, index: u32, ordinal: u32, alter: &dyn Fn(&B
             }
         }
         Step::Restore(_) if ordinal == 0 => {
-            let copy = Box::new(world.disks[node.index()].clone());
+            let copy = Box::new(world.disk(node).clone());
             world.kept_mut::<Transport>().snapshots.insert(action.id, copy);
             world.act_again(SimTime::from_us(action.at_us), index, 1);
         }
@@ -220,7 +220,7 @@ pub(super) fn send(world: &mut World, from: NodeId, message: &Message, bytes: By
         *place = Some((Arc::clone(&sent), bytes.clone()));
     }
     if !send_frame(world, (from, to), (Some(message.id), message.copy), [number, 0], sent, bytes) {
-        let cause = world.network.disconnection_cause(from, to);
+        let cause = world.network().disconnection_cause(from, to);
         world.record(&Event::NotSent { message: message.id, node: from, cause });
     }
 }
@@ -242,7 +242,7 @@ pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, to
     }
     note(world, node, packet, RETRY_REQUESTED);
     let Sent { message, by: sender, number, .. } = *packet.sent;
-    if !world.is_ready(sender) || world.nodes[sender.index()].life != packet.from_life {
+    if !world.is_ready(sender) || world.life(sender) != packet.from_life {
         return world.record(&Event::NotSent {
             message: message.id,
             node: sender,
@@ -260,7 +260,7 @@ pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, to
         retry,
         bytes,
     ) {
-        let cause = world.network.disconnection_cause(sender, node);
+        let cause = world.network().disconnection_cause(sender, node);
         world.record(&Event::NotSent { message: message.id, node: sender, cause });
     }
 }
@@ -278,7 +278,7 @@ pub(super) fn received(world: &mut World, frame: Frame, duplicate: bool) {
     let Ok(sent) = carried.downcast::<Sent>() else {
         return inbox(world, to).told.push(Told { from, bytes });
     };
-    let from_life = world.nodes[from.index()].life;
+    let from_life = world.life(from);
     let kept = world.kept_mut::<Transport>();
     let (_, highest) = kept.passed.entry((sent.by, to)).or_default();
     let is_original = copy == sent.message.first_copy && !duplicate;

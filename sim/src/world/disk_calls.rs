@@ -102,7 +102,7 @@ impl World {
     }
 
     /// The answers to what a death of the plan at this node asks.
-    pub(crate) fn survival(&self, index: usize, node: NodeId) -> Survival {
+    pub(super) fn survival(&self, index: usize, node: NodeId) -> Survival {
         let Fault { id, kind, .. } = &self.plan.faults[index];
         let survivors = if let FaultKind::Crash { survivors, .. } = kind { survivors.clone() } else { None };
         let drawn = Survival::drawn(self.plan.seed, node, self.nodes[node.index()].life);

@@ -233,7 +233,7 @@ impl World {
     }
 
     /// The life ends; `survival` says what is left of it.
-    pub(crate) fn end_life(&mut self, death: Death, down_us: u64, mut survival: Survival) {
+    pub(super) fn end_life(&mut self, death: Death, down_us: u64, mut survival: Survival) {
         let (node, life, fault) = (survival.node, survival.life, survival.fault);
         let state = self.node(node);
         assert!(state.status != Status::Down && state.life == life, "only a life can end");

@@ -120,9 +120,9 @@ pub struct World {
     ready: Arc<ReadyTasks>,
     executor: executor::Handle,
     pub(crate) timeline: Timeline,
-    pub(crate) nodes: Vec<NodeState>,
-    pub(crate) disks: Vec<Disk>,
-    pub(crate) network: Network,
+    nodes: Vec<NodeState>,
+    disks: Vec<Disk>,
+    network: Network,
     /// What receivers hold that are stalled behind their transport, by channel; whether each is a duplicate.
     held_back: BTreeMap<(Direction, u8), Vec<(Frame, bool)>>,
     faults: ActiveFaults,
@@ -130,7 +130,7 @@ pub struct World {
     meter: Option<Meter>,
     pacer: Pacer,
     /// How often a clock was adjusted, which invalidates predictions of wall time.
-    pub(crate) clock_changes: u64,
+    clock_changes: u64,
     disk_answers: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
     disk_queues: BTreeMap<NodeId, DiskQueues>,
     timers: Slots<Timer, ()>,
@@ -144,9 +144,9 @@ pub struct World {
     last_arrival_due: SimTime,
     ended: bool,
     /// The task that is being polled, or else what was due last; kept only where somebody looks on who asks for it.
-    pub(crate) doer: Doer,
-    pub(crate) planted: Option<Arc<Planted>>,
-    pub(crate) store_root: DiskPath,
+    doer: Doer,
+    planted: Option<Arc<Planted>>,
+    store_root: DiskPath,
     /// What the simulator said when it panicked.
     pub(crate) failure: Option<String>,
     prober: Option<Box<Prober>>,
@@ -345,7 +345,7 @@ impl World {
         self.timeline.now()
     }
 
-    pub(crate) fn node(&mut self, node: NodeId) -> &mut NodeState {
+    fn node(&mut self, node: NodeId) -> &mut NodeState {
         &mut self.nodes[node.index()]
     }
 

@@ -198,7 +198,7 @@ impl World {
     }
 
     /// The disk of a life has changed without an operation of it.
-    pub(crate) fn disk_changed_unasked(&mut self) {
+    pub(super) fn disk_changed_unasked(&mut self) {
         if let Some(prober) = &mut self.prober {
             prober.last = None;
         }
