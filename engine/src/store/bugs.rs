@@ -1,6 +1,6 @@
 //! The injected bugs of the store and of the group commit above it, whichever protection uses them.
 
-crate::bugs::list! { SHARED "docs/disk.md";
+crate::bugs::list! { SHARED "docs/streams.md";
     NoFlushBeforeRename "no-flush-before-rename" "A temporary file is renamed into place before its content is flushed to disk.";
     NoDirectoryFlush "no-directory-flush" "A batch is reported as durable although the directory was not flushed.";
     AncestorsNotFlushed "ancestors-not-flushed" "When a store is opened, its own directory is flushed, but not the directories above it.";

@@ -37,21 +37,21 @@ const DISK: [(&str, DiskProfile); 2] = [("strict", DiskProfile::Strict), ("order
 /// Keys that belong to no section, each with what it means, and its values.
 pub fn head() -> [(&'static str, &'static str, String); 10] {
     let range = |range: RangeInclusive<i64>| format!("{} to {}", range.start(), range.end());
-    let one_of = |ids: &[&str]| format!("{}; usually {}", ids.join(", "), ids[0]);
+    let one_of = |ids: &[&str]| format!("{}; default {}", ids.join(", "), ids[0]);
     let protections: Vec<&str> = protection::all().iter().map(|one| one.id()).collect();
     [
-        ("format", "The format of the file.", FORMAT.to_string()),
-        ("name", "What the scenario is called in results.", "a text".to_owned()),
-        ("about", "What the scenario is for, in one sentence.", "a text; usually none".to_owned()),
+        ("format", "The version of the file format.", FORMAT.to_string()),
+        ("name", "The scenario's name in results.", "text".to_owned()),
+        ("about", "A one-sentence description.", "text, optional".to_owned()),
         (
             "detects",
-            "Injected bugs that seeds of this scenario show. The self-test looks for them here.",
-            "a list of injected bugs; usually none".to_owned(),
+            "Injected bugs for which the self-test uses this scenario.",
+            "a list of injected bugs, optional".to_owned(),
         ),
         ("protection", "The replay protection that the nodes run.", one_of(&protections)),
         (
             "nodes",
-            "How many nodes there are. The counts of the file are for this number: with another one by --set they grow or shrink in proportion.",
+            "Number of nodes. Changing it with --set scales the file's counts in proportion.",
             range(NODES),
         ),
         (
@@ -61,7 +61,7 @@ pub fn head() -> [(&'static str, &'static str, String); 10] {
         ),
         (
             "disk",
-            "What a power failure leaves of what was not flushed: any part of it, or what a disk with ordered writes may leave, as ext4 with data=ordered.",
+            "Which unflushed changes can survive a power failure: any subset (strict), or those that ext4 with data=ordered permits.",
             one_of(&DISK.map(|(id, _)| id)),
         ),
         (
@@ -71,8 +71,8 @@ pub fn head() -> [(&'static str, &'static str, String); 10] {
         ),
         (
             "seeds_per_thousand",
-            "How many of 1,000 seeds the scenario gets where several are run together.",
-            range(SEEDS) + ", usually 1000",
+            "The scenario's share of the seeds, per 1,000, if several scenarios run together.",
+            range(SEEDS) + ", default 1000",
         ),
     ]
 }
