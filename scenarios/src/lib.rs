@@ -1,16 +1,53 @@
-//! The command `groundhog`, whole, for its own `main` and for whoever brings a protection of their own.
+//! The `groundhog` command as a library, for testing your own replay protection.
 //!
-//! A stranger's command is this:
+//! Implement [`Program`](groundhog_sim::program::Program), write a scenario, and pass both to [`main_with`]. Your binary
+//! then has `run`, `replay`, `shrink`, `sweep`, `nightly`, `size` and the other subcommands.
 //!
-//! ```no_run
+//! ```standalone_crate
 //! use groundhog_scenarios::{Own, main_with};
+//! use groundhog_sim::program::{prelude::*, protected};
 //!
-//! # fn protections() -> Vec<groundhog_sim::protection::Protected> { Vec::new() }
+//! /// Remembers packets in memory, so a crash lets replays through.
+//! struct Cache;
+//!
+//! impl Program for Cache {
+//!     const ID: &'static str = "cache";
+//!
+//!     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+//!         Box::pin(async move {
+//!             let mut seen = BTreeSet::new();
+//!             peer.ready();
+//!             loop {
+//!                 match peer.next().await {
+//!                     Work::Send(message) => peer.send(&message, message.id.to_string().into()),
+//!                     Work::Packet(packet) if seen.insert(packet.bytes.clone()) => peer.act(packet),
+//!                     Work::Packet(packet) => peer.refuse(packet, "replay"),
+//!                 }
+//!             }
+//!         })
+//!     }
+//! }
+//!
+//! const STORM: &str = r#"
+//! format = 1
+//! name = "storm"
+//! nodes = 3
+//!
+//! [crashes]
+//! at_time = 4
+//! "#;
+//!
 //! fn main() -> std::process::ExitCode {
-//!     let scenarios = &[("storm", "format = 1 ...")];
-//!     main_with(Own { protections: protections(), scenarios, corpus: &[] })
+//!     main_with(Own { protections: vec![protected(Cache)], scenarios: &[("storm", STORM)], corpus: &[] })
 //! }
 //! ```
+//!
+//! `cargo run -- run storm --seeds 20` finds the replay, shrinks it and prints a command that reproduces it.
+//!
+//! # Features
+//!
+//! `builtin` (default) provides the four built-in protections, `judge`, `store` and the benchmarks of streams. To build
+//! without them, set `default-features = false` for both this crate and `groundhog-sim`.
 
 #[cfg(feature = "builtin")]
 mod builtin;
@@ -25,15 +62,18 @@ use groundhog_sim::protection;
 use std::process::ExitCode;
 use support::registration::BROUGHT;
 
-/// The command with Groundhog's own protections, scenarios and regression cases.
+/// Runs the command line with the built-in protections, scenarios and regression cases.
 #[cfg(feature = "builtin")]
 pub fn main() -> ExitCode {
     cli::main()
 }
 
-/// The command with a protection of somebody's own, and its scenarios, instead of Groundhog's.
+/// Runs the command line with the caller's protections and scenarios instead of the built-in ones.
+///
+/// # Panics
+/// If it is called twice in one process.
 pub fn main_with(own: Own) -> ExitCode {
     protection::bring(own.protections.clone());
-    BROUGHT.set(own).expect("a command has one owner");
+    BROUGHT.set(own).expect("main_with is called only once");
     cli::main()
 }
