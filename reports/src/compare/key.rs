@@ -36,7 +36,7 @@ impl<'a> MetricKey<'a> {
         Some(invariant.join(" "))
     }
 
-    /// The label of the percentile, if this is a corrected latency.
+    /// The label of the percentile, or `max`, if this is a corrected latency.
     pub fn percentile(&self) -> Option<&'static str> {
         match self.0[..] {
             [.., class, field] if class != UNCORRECTED => percentile_label(field),
@@ -65,5 +65,5 @@ impl<'a> MetricKey<'a> {
 
 fn percentile_label(field: &str) -> Option<&'static str> {
     let name = field.strip_suffix("_ns")?;
-    LADDER.iter().map(|step| step.label).find(|label| label.replace('.', "_") == name)
+    LADDER.iter().map(|step| step.label).chain(["max"]).find(|label| label.replace('.', "_") == name)
 }

@@ -17,7 +17,11 @@ fn a_setting_that_makes_a_plan_impossible_is_named_by_every_command() {
     let folder = tempfile::tempdir().expect("a folder");
     let crashes = ["crash-mid-batch", "--set", "crashes.at_time=1000000"];
     for command in ["run", "plan", "sweep"] {
-        refused(folder.path(), &[&[command], &crashes[..]].concat(), "--set crashes.at_time=1000000 gives");
+        refused(
+            folder.path(),
+            &[&[command], &crashes[..]].concat(),
+            "--set crashes.at_time=1000000 produces",
+        );
     }
     refused(
         folder.path(),
