@@ -264,7 +264,7 @@ fn what_lies_in_a_records_place_or_under_another_name_is_told() {
     assert_eq!(output.status.code(), Some(1), "{text}");
     assert!(text.contains("BAD       unreadable: wrong file type"), "{text}");
     assert!(text.contains("BAD       missing"), "{text}");
-    assert!(text.contains(&format!("1 with unrecognised file names, such as \"{upper}\"")), "{text}");
+    assert!(text.contains(&format!("1 with unknown names, such as \"{upper}\"")), "{text}");
     assert_eq!(store.json("check")["foreign"], serde_json::json!([upper]));
     // What is to be pasted stands on one line, however long the directory's name is.
     let fits = |line: &str| line.chars().count() <= 80 || line.starts_with("  repeat");

@@ -85,7 +85,7 @@ fn check(look: &Look) -> Result<Exit> {
     }
     text::out(&told(bad(), &inspection));
     let first = foreign.first().map_or("", String::as_str);
-    let other_names = format!("with unrecognised file names, such as {first:?}; the store ignores them");
+    let other_names = format!("with unknown names, such as {first:?}; the store ignores them");
     for (number, what) in [
         (unmarked, "without a presence marker; opening the store creates it"),
         (temporaries, "left over from an interrupted write; opening the store removes them"),
