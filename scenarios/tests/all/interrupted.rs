@@ -182,7 +182,7 @@ fn a_ramp_and_a_bench_that_are_interrupted_end_with_3_and_the_block() {
 fn interrupted_examinations_are_neither_held_nor_failed() {
     for (arguments, word) in [
         (&["corpus"][..], "INCOMPLETE   "),
-        (&["self-test", "--no-shrink"], "INCOMPLETE   0 of 0 examined injected bugs"),
+        (&["self-test", "--no-shrink"], "INCOMPLETE   0 of 0 tested injected bugs"),
     ] {
         let output = ended(arguments, Path::new(env!("CARGO_MANIFEST_DIR")), INTERRUPT);
         let text = out(&output);
