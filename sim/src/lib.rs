@@ -75,6 +75,9 @@ pub mod draw;
 pub mod executor;
 #[doc(hidden)]
 pub mod explore;
+#[cfg(feature = "external")]
+#[doc(hidden)]
+pub mod external;
 pub mod figures;
 pub mod invariants;
 #[doc(hidden)]

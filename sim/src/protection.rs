@@ -46,6 +46,13 @@ pub trait Protection: Send + Sync + 'static {
     /// Its scenario keys, plan fields, invariants and bugs.
     fn vocabulary(&self) -> &Vocabulary;
 
+    /// Whether its nodes are real processes. Their runs are slow, and the bytes that they write may differ between runs.
+    /// Shrinking therefore tries fewer schedules, and sweeps sample disk images.
+    #[doc(hidden)]
+    fn is_external(&self) -> bool {
+        false
+    }
+
     /// Adapts a scenario for one seed, before the plan is generated.
     fn scenario(&self, scenario: &Scenario, _seed: u64) -> Scenario {
         scenario.clone()
@@ -289,3 +296,6 @@ impl Serialize for Protected {
         serializer.serialize_str(self.id())
     }
 }
+
+/// The id of the protection that runs an external program.
+pub(crate) const EXTERNAL_ID: &str = "exec";

@@ -29,8 +29,8 @@ pub enum RunError {
     /// The run's thread could not be started.
     #[error("no thread could be started for the run: {0}")]
     Thread(String),
-    /// The simulator itself failed: a defect of Groundhog, never of the engine.
-    #[error("the simulator failed: {0}")]
+    /// The simulator has a defect, or an external program cannot be simulated.
+    #[error("the run was aborted: {0}")]
     Simulator(String),
 }
 
@@ -105,8 +105,10 @@ fn simulate(
             return Err(RunError::Simulator(failure));
         }
         let seen = shared.with(|world| (world.outcome(cut), world.probed()));
+        // The protection's final checks can still abort the run.
+        let failure = shared.with(|world| world.failure.take());
         crate::world::bury(&shared).await;
-        Ok(seen)
+        failure.map_or(Ok(seen), |failure| Err(RunError::Simulator(failure)))
     };
     let ran = match logs {
         Logs::Ignored => runtime.block_on(driver),

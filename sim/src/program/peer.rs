@@ -31,7 +31,7 @@ pub const CHALLENGE: &str = "challenge";
 ///
 /// A crash drops all tasks of the node, and the messages and packets that they held count as lost.
 #[derive(Clone)]
-pub struct Peer(pub(super) Node);
+pub struct Peer(pub(crate) Node);
 
 impl Peer {
     /// The id of this node. Ids start at 0.

@@ -54,6 +54,12 @@ impl Protection for Unknown {
     fn received(&self, _: &mut World, _: Frame, _: bool) {}
 
     fn check(&self, _: &Plan) -> Result<(), PlanError> {
+        if self.0 == crate::protection::EXTERNAL_ID {
+            return Err(PlanError::wrong(
+                "plan",
+                "it tests an external program; add `-- COMMAND` to the command line",
+            ));
+        }
         let known: Vec<String> = all().iter().map(|known| format!("{:?}", known.id())).collect();
         let what = format!("this build has no protection called {:?}, only {}", self.0, known.join(" and "));
         Err(PlanError::wrong("plan", what))

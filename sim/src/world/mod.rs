@@ -345,6 +345,12 @@ impl World {
         self.timeline.now()
     }
 
+    /// Ends the run without an outcome. The first cause is reported.
+    pub(crate) fn abort(&mut self, cause: String) {
+        self.failure.get_or_insert(cause);
+        self.ended = true;
+    }
+
     fn node(&mut self, node: NodeId) -> &mut NodeState {
         &mut self.nodes[node.index()]
     }

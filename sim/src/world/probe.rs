@@ -252,7 +252,12 @@ impl World {
             return ends.clone();
         }
         let unread: Unread<'_> = &|path| deleted_unread(&self.store_root, path);
-        let ends = self.disks[life.node.index()].crash_states(&requests, unread, life.most_images);
+        let disk = &self.disks[life.node.index()];
+        let ends = if self.protection().is_external() {
+            disk.sampled_crash_states(&requests, unread, life.most_images)
+        } else {
+            disk.crash_states(&requests, unread, life.most_images)
+        };
         prober.last = Some((numbers, ends.clone()));
         ends
     }

@@ -178,10 +178,7 @@ impl Polled {
         let panic = caught();
         if self.shared.is_broken() {
             // The simulator itself panicked while the task ran: the run ends, and says so.
-            self.shared.with(|world| {
-                world.failure.get_or_insert(panic.to_string());
-                world.ended = true;
-            });
+            self.shared.with(|world| world.abort(panic.to_string()));
         } else {
             self.shared.with(|world| world.panicked(self.node, self.life, self.task, &panic));
         }

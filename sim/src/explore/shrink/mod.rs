@@ -253,7 +253,9 @@ fn whole(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<Seen, 
 /// then under all of them.
 fn reduce(search: &mut Search<'_>) -> Result<(), Over> {
     cut::roughly(search)?;
-    for breadth in [1, SCHEDULE_SEEDS] {
+    // An external program has one task per node, so other schedules rarely justify their cost.
+    let breadths: &[usize] = if search.best.protection.is_external() { &[1] } else { &[1, SCHEDULE_SEEDS] };
+    for &breadth in breadths {
         search.breadth = breadth;
         loop {
             let before = search.steps;

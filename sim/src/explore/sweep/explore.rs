@@ -207,6 +207,12 @@ impl Explorer<'_> {
             let SweptDeath { survivors, state, .. } = death;
             DeathSeen { fault, of: survivors.of, state: *state }
         });
+        if self.plan.protection.is_external() {
+            // Its files may contain random bytes, so states cannot be compared between runs.
+            return foreseen
+                .map(|crash| (crash.fault, crash.of))
+                .eq(seen.iter().map(|crash| (crash.fault, crash.of)));
+        }
         foreseen.eq(seen.iter().copied())
     }
 

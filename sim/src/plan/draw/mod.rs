@@ -56,7 +56,7 @@ pub struct Draft {
     pub more: Vec<NodeId>,
     /// What is done; ids are given in the end, in order of time.
     pub actions: Vec<Action>,
-    faults: Vec<Fault>,
+    pub(crate) faults: Vec<Fault>,
     levels: Levels,
     /// Whether `crashes.down_us` has been applied to anything.
     pub(crate) uses_down_time: bool,

@@ -24,6 +24,7 @@ mod names;
 mod operations;
 mod platter;
 mod request;
+mod sampled;
 mod state;
 #[cfg(test)]
 mod tests;

@@ -1,0 +1,33 @@
+//! Runs a real program, in any language, as every node of a simulation. This is the engine of `groundhog exec`.
+//!
+//! At each boot, the node's simulated disk is written to a real directory and the program starts there under strace. For each
+//! request, the trace is read up to the program's answer. The traced file operations are then applied to the simulated disk, and
+//! only after that does the answer take effect. A simulated crash in between discards the remaining operations and the answer,
+//! so the real process never has to be stopped inside a system call.
+//!
+//! If the program hangs, violates the protocol or keeps state that cannot be observed, the run ends with a
+//! [`RunError`](crate::run::RunError) that gives the cause.
+
+mod command;
+mod diagnosis;
+mod directory;
+mod event;
+mod invariants;
+mod mappings;
+mod mirror;
+mod node;
+mod pipe;
+mod process;
+mod protection;
+mod protocol;
+mod replays;
+mod sessions;
+mod settings;
+mod trace;
+mod workspace;
+
+pub use command::{ExternalProgram, SetupError};
+pub use diagnosis::{Diagnosis, diagnose};
+pub use invariants::NOT_TESTED_WITHOUT_TRACE;
+pub use protection::protection;
+pub use workspace::shut_down;

@@ -1,0 +1,115 @@
+//! Reads several pipes with a timeout and without threads, which a simulation forbids.
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::time::{ClockId, clock_gettime};
+use std::io::{self, PipeReader, PipeWriter, Read};
+use std::time::Duration;
+
+/// The longest single wait.
+const TICK: Duration = Duration::from_millis(20);
+
+/// The default capacity of a pipe on Linux.
+const CHUNK_BYTES: usize = 65_536;
+
+/// Bytes that are consumed line by line.
+#[derive(Default)]
+pub struct Lines {
+    bytes: Vec<u8>,
+    /// The index of the first byte that has not been consumed.
+    start: usize,
+    /// The number of bytes from `start` that are known to contain no newline.
+    searched: usize,
+}
+
+impl Lines {
+    pub fn extend(&mut self, bytes: &[u8]) {
+        self.bytes.drain(..std::mem::take(&mut self.start));
+        self.bytes.extend_from_slice(bytes);
+    }
+
+    pub fn pending(&self) -> &[u8] {
+        &self.bytes[self.start..]
+    }
+
+    /// Discards all but the last `count` bytes.
+    pub fn keep_last(&mut self, count: usize) {
+        self.start += self.pending().len().saturating_sub(count);
+        self.searched = 0;
+    }
+
+    /// The next complete line, without its newline.
+    pub fn next_line(&mut self) -> Option<&[u8]> {
+        let Some(index) = self.pending()[self.searched..].iter().position(|byte| *byte == b'\n') else {
+            self.searched = self.pending().len();
+            return None;
+        };
+        let line = self.start..self.start + std::mem::take(&mut self.searched) + index;
+        self.start = line.end + 1;
+        Some(&self.bytes[line])
+    }
+}
+
+/// The reading end of a pipe, and what has been read from it.
+pub struct Pipe {
+    /// `None` after the end of the input.
+    reader: Option<PipeReader>,
+    pub lines: Lines,
+}
+
+impl Pipe {
+    pub fn new() -> io::Result<(Self, PipeWriter)> {
+        let (reader, writer) = io::pipe()?;
+        Ok((Self { reader: Some(reader), lines: Lines::default() }, writer))
+    }
+
+    fn read(&mut self) -> io::Result<()> {
+        let Some(reader) = &mut self.reader else { return Ok(()) };
+        let mut chunk = [0; CHUNK_BYTES];
+        match reader.read(&mut chunk)? {
+            0 => self.reader = None,
+            count => self.lines.extend(&chunk[..count]),
+        }
+        Ok(())
+    }
+}
+
+/// A limit on real time. `Instant` is simulated during a run, so this asks the kernel. On platforms where that call is
+/// simulated too, the time spent waiting still counts.
+pub struct Deadline {
+    end: Duration,
+    wait_left: Duration,
+}
+
+impl Deadline {
+    pub fn after(limit: Duration) -> Self {
+        Self { end: real_time().saturating_add(limit), wait_left: limit }
+    }
+
+    pub fn has_passed(&self) -> bool {
+        self.wait_left.is_zero() || real_time() >= self.end
+    }
+}
+
+fn real_time() -> Duration {
+    clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
+}
+
+/// Waits briefly, then reads once from each pipe that is ready. Returns whether any was.
+pub fn read_ready(pipes: [&mut Pipe; 3], deadline: &mut Deadline) -> io::Result<bool> {
+    let open: Vec<&mut Pipe> = pipes.into_iter().filter(|pipe| pipe.reader.is_some()).collect();
+    let mut polled: Vec<PollFd<'_>> =
+        open.iter().flat_map(|pipe| &pipe.reader).map(|reader| PollFd::new(reader, PollFlags::IN)).collect();
+    let wait = deadline.wait_left.min(TICK);
+    let timeout = Timespec::try_from(wait).map_err(io::Error::other)?;
+    if rustix::io::retry_on_intr(|| poll(&mut polled, Some(&timeout)))? == 0 {
+        deadline.wait_left -= wait;
+        return Ok(false);
+    }
+    let ready: Vec<bool> = polled.iter().map(|polled| !polled.revents().is_empty()).collect();
+    for (pipe, is_ready) in open.into_iter().zip(ready) {
+        if is_ready {
+            pipe.read()?;
+        }
+    }
+    Ok(true)
+}

@@ -1,0 +1,69 @@
+//! The state of each node that outlasts its boots. Every run has its own thread, so the state is thread-local.
+
+use super::ExternalProgram;
+use super::directory::Directory;
+use super::process::{Process, Response};
+use super::protocol::Request;
+use super::workspace::NodeDirectory;
+use crate::units::NodeId;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+thread_local! {
+    static SESSIONS: RefCell<BTreeMap<NodeId, Session>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+#[derive(Default)]
+pub struct Session {
+    process: Option<Process>,
+    /// The same at every boot, in case the program stores absolute paths.
+    home: Option<NodeDirectory>,
+    /// The last packet number that the simulator assigned for a program that does not number its own.
+    pub last_number: u64,
+    /// The number of disk operations at the last answer that took effect.
+    pub answered_operations: u64,
+    /// The disk operations that represent writes through a mapping.
+    pub mapped_operations: BTreeSet<u64>,
+    /// The last lost operation that has been reported.
+    pub reported_loss: u64,
+}
+
+pub fn with<T>(node: NodeId, action: impl FnOnce(&mut Session) -> T) -> T {
+    SESSIONS.with_borrow_mut(|sessions| action(sessions.entry(node).or_default()))
+}
+
+/// Removes the sessions of this run. Dropping them kills their processes and removes their directories.
+pub fn take_all() -> impl Iterator<Item = Session> {
+    SESSIONS.take().into_values()
+}
+
+impl Session {
+    pub fn start(&mut self, contents: &Directory) -> io::Result<()> {
+        let program = ExternalProgram::installed().ok_or_else(|| io::Error::other("no command was given"))?;
+        let home = self.home.take().map_or_else(NodeDirectory::new, Ok)?;
+        self.process = Some(Process::start(program, self.home.insert(home), contents)?);
+        Ok(())
+    }
+
+    pub fn ask(&mut self, request: &Request<'_>) -> Result<Response, String> {
+        self.process.as_mut().ok_or("the program is not running")?.ask(request)
+    }
+
+    pub fn stderr(&mut self) -> Vec<String> {
+        self.process.as_mut().map(Process::stderr).unwrap_or_default()
+    }
+
+    /// Appends the end of standard error to the reason for aborting a run.
+    pub fn explain(&mut self, cause: String) -> String {
+        self.stderr().iter().fold(cause, |text, line| format!("{text}\nstderr: {line}"))
+    }
+
+    /// Checks that no change to the directory went unobserved, and kills the process.
+    pub fn stop(&mut self) -> Result<(), String> {
+        let verified =
+            self.process.as_mut().map_or(Ok(()), Process::verify).map_err(|cause| self.explain(cause));
+        self.process = None;
+        verified
+    }
+}

@@ -1,0 +1,115 @@
+//! The scenario keys of an external program, and the settings that cannot work with one.
+
+use super::ExternalProgram;
+use crate::plan::check::ensure;
+use crate::plan::draw::clocks::TOLERANCE_MS;
+use crate::plan::{Death, DiskFault, FaultKind, Plan, PlanError, Scenario, When};
+use crate::program::Act;
+use serde::Deserialize;
+
+crate::section! {
+    /// The external program.
+    EXEC Exec exec {
+        /// Number of each sender's latest packets that are replayed to a node after it restarts from a timed crash, and again when the faults end.
+        recent_replays = 4, 0..=1_000;
+        /// Largest difference between two clocks that the program must tolerate, in milliseconds.
+        clock_tolerance_ms = 5_000, TOLERANCE_MS;
+        /// A number that the program receives in its `open` request, such as a window size for `groundhog size` to vary.
+        parameter = 0, 0..=(1 << 53) - 1;
+    }
+}
+
+#[derive(Deserialize)]
+pub struct Config {
+    pub parameter: u64,
+}
+
+/// Each node needs two processes and five descriptors, in every parallel run.
+const MAX_NODES: usize = 32;
+
+const NO_ERRORS: &str =
+    "disk errors cannot be injected into an external program, which has already seen each call succeed";
+const NO_CASE_FOLDING: &str = "an external program sees the case sensitivity of the real file system";
+const NEEDS_TRACE: &str = "--no-trace supports only process crashes between requests";
+
+/// Keys that must be 0, each group with its reason.
+const UNSUPPORTED: &[(&[&str], &str)] = &[
+    (
+        &[
+            "disks.errors",
+            "disks.failed_directory_flushes",
+            "disks.failed_flushes",
+            "disks.failing_batches",
+            "disks.lost_markers",
+            "disks.no_space",
+            "disks.read_only",
+            "disks.stuck",
+            "machines.disk_capacity_bytes",
+            "machines.evict_failed_pages",
+        ],
+        NO_ERRORS,
+    ),
+    (&["machines.disk_ignores_case_per_mille"], NO_CASE_FOLDING),
+    (&["crashes.in_commit"], "an external program reports no commit steps; use crashes.at_operation"),
+    (
+        &["load.altered_per_mille"],
+        "the packets of an external program have no field that an attacker can alter",
+    ),
+];
+
+/// Keys that must be 0 without tracing, because the simulated disk is not used.
+const TRACED_ONLY: &[&str] = &[
+    "crashes.at_operation",
+    "crashes.power_per_mille",
+    "disks.misdirected",
+    "disks.slow",
+    "disks.write_backs",
+    "machines.garbage_appends",
+    "stores.bit_rot",
+    "stores.lying_flushes",
+    "stores.put_backs",
+];
+
+pub fn is_traced() -> bool {
+    ExternalProgram::installed().is_none_or(|program| program.is_traced)
+}
+
+pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    let mut enabled = scenario.protection.vocabulary().keys().filter(|key| scenario.draw(key).bounds().1 > 0);
+    enabled.find_map(|key| {
+        let reason = match UNSUPPORTED.iter().find(|(paths, _)| paths.contains(&key.path)) {
+            Some((_, reason)) => reason,
+            None if !is_traced() && TRACED_ONLY.contains(&key.path) => NEEDS_TRACE,
+            None => return None,
+        };
+        Some((key.path, format!("must be 0: {reason}")))
+    })
+}
+
+/// The same restrictions for a plan, which may have been edited.
+pub fn check(plan: &Plan) -> Result<(), PlanError> {
+    use DiskFault::{FlippedBit, LyingFlush, MisdirectedWrite, Slow, Stuck, WriteBack};
+    ensure(
+        plan.nodes.len() <= MAX_NODES,
+        "nodes",
+        format_args!("an external program can have at most {MAX_NODES}"),
+    )?;
+    ensure(plan.profile.disk_capacity_bytes == 0, "disk_capacity_bytes", NO_ERRORS)?;
+    ensure(!plan.profile.disk_ignores_case, "disk_ignores_case", NO_CASE_FOLDING)?;
+    for fault in &plan.faults {
+        let subject = format_args!("fault {}", fault.id.0);
+        if let FaultKind::Disk { fault, .. } = fault.kind {
+            let succeeds = matches!(
+                fault,
+                FlippedBit | LyingFlush | MisdirectedWrite | Slow { .. } | Stuck { fails: false } | WriteBack
+            );
+            ensure(succeeds, subject, NO_ERRORS)?;
+        }
+        let uses_disk =
+            matches!(fault.kind, FaultKind::Disk { .. } | FaultKind::Crash { death: Death::Power, .. })
+                || matches!(fault.at, When::Operation { .. });
+        ensure(is_traced() || !uses_disk, subject, NEEDS_TRACE)?;
+    }
+    let restores_disk = || plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Act::PutBack(_))));
+    ensure(is_traced() || !restores_disk(), "put-back", NEEDS_TRACE)
+}

@@ -1,0 +1,130 @@
+//! The kernel state that the trace leaves implicit: each thread's working directory, descriptors and file offsets.
+
+use super::parse::Call;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+use std::rc::Rc;
+
+/// An open file description, which duplicated and inherited descriptors share.
+pub struct OpenFile {
+    pub offset: Cell<u64>,
+    pub appends: Cell<bool>,
+    /// Whether it was opened with `O_SYNC` or `O_DSYNC`.
+    pub is_synchronous: bool,
+}
+
+/// One thread. Clones share their state.
+#[derive(Clone)]
+pub struct Task {
+    directory: Rc<RefCell<PathBuf>>,
+    /// Only the descriptors of files on the node's disk.
+    descriptors: Rc<RefCell<BTreeMap<u64, Rc<OpenFile>>>>,
+}
+
+impl Task {
+    pub fn file(&self, descriptor: u64) -> Option<Rc<OpenFile>> {
+        self.descriptors.borrow().get(&descriptor).cloned()
+    }
+
+    pub fn set_file(&self, descriptor: u64, file: Option<Rc<OpenFile>>) {
+        let mut descriptors = self.descriptors.borrow_mut();
+        match file {
+            Some(file) => descriptors.insert(descriptor, file),
+            None => descriptors.remove(&descriptor),
+        };
+    }
+
+    /// The absolute path in the argument at `index`.
+    pub fn path(&self, call: &Call<'_>, index: usize) -> Result<PathBuf, String> {
+        Ok(normalize(&self.directory.borrow().join(call.argument(index).path()?)))
+    }
+
+    /// The absolute path given by the directory descriptor at `index` and the argument after it.
+    pub fn path_at(&self, call: &Call<'_>, index: usize) -> Result<PathBuf, String> {
+        match call.argument(index).target() {
+            Some(directory) => Ok(normalize(&directory.join(call.argument(index + 1).path()?))),
+            None => self.path(call, index + 1),
+        }
+    }
+
+    /// Applies a successful call.
+    fn update(&self, call: &Call<'_>, result: u64) -> Result<(), String> {
+        let file = call.argument(0).number().ok().and_then(|descriptor| self.file(descriptor));
+        match (call.name, file) {
+            ("dup" | "dup2" | "dup3", file) => self.set_file(result, file),
+            ("fcntl", file) if call.argument(1).0.starts_with("F_DUPFD") => self.set_file(result, file),
+            ("fcntl", Some(file)) if call.has_flag("F_SETFL") => file.appends.set(call.has_flag("O_APPEND")),
+            ("read" | "readv", Some(file)) => file.offset.update(|offset| offset.saturating_add(result)),
+            ("lseek", Some(file)) => file.offset.set(result),
+            ("close_range", _) if !call.has_flag("CLOSE_RANGE_CLOEXEC") => {
+                let closed = call.argument(0).number()?..=call.argument(1).number().unwrap_or(u64::MAX);
+                self.descriptors.borrow_mut().retain(|descriptor, _| !closed.contains(descriptor));
+            }
+            ("chdir", _) => _ = self.directory.replace(self.path(call, 0)?),
+            ("fchdir", _) => _ = self.directory.replace(call.argument(0).target().unwrap_or_default()),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn child(&self, call: &Call<'_>) -> Self {
+        fn inherit<T: Clone>(state: &Rc<T>, is_shared: bool) -> Rc<T> {
+            if is_shared { Rc::clone(state) } else { Rc::new(T::clone(state)) }
+        }
+        Self {
+            directory: inherit(&self.directory, call.has_flag("CLONE_FS")),
+            descriptors: inherit(&self.descriptors, call.has_flag("CLONE_FILES")),
+        }
+    }
+}
+
+/// Removes `.` and `..` without consulting the file system, which may have changed since the call.
+fn normalize(path: &Path) -> PathBuf {
+    let mut normal = PathBuf::new();
+    for component in path.components() {
+        match component {
+            Component::ParentDir => _ = normal.pop(),
+            other => normal.push(other),
+        }
+    }
+    normal
+}
+
+/// All threads of the program and of its descendants.
+pub struct Tasks {
+    first: Task,
+    by_thread: BTreeMap<u32, Task>,
+    /// Children by the thread that is creating them. A child can appear in the trace before its parent's call returns.
+    starting: BTreeMap<u32, Task>,
+}
+
+impl Tasks {
+    pub fn new(directory: PathBuf) -> Self {
+        let first = Task { directory: Rc::new(directory.into()), descriptors: Rc::default() };
+        Self { first, by_thread: BTreeMap::new(), starting: BTreeMap::new() }
+    }
+
+    /// Applies a call and returns the task that made it.
+    pub fn follow(&mut self, call: &Call<'_>) -> Result<Task, String> {
+        let new = || self.starting.values().next().unwrap_or(&self.first).clone();
+        let task = self.by_thread.entry(call.thread).or_insert_with(new).clone();
+        let result = call.result.and_then(|result| result.number().ok());
+        if matches!(call.name, "clone" | "clone3" | "fork" | "vfork") {
+            let child = self.starting.remove(&call.thread).unwrap_or_else(|| task.child(call));
+            if call.result.is_none() {
+                self.starting.insert(call.thread, child);
+            } else if let Some(thread) = result {
+                self.by_thread.insert(thread as u32, child);
+            }
+        } else if call.name == "close" {
+            // Another thread can reuse the number before the end of this call is reported.
+            if call.begins {
+                task.set_file(call.argument(0).number()?, None);
+            }
+        } else if let Some(result) = result {
+            task.update(call, result)?;
+        }
+        Ok(task)
+    }
+}

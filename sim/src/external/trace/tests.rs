@@ -1,0 +1,185 @@
+//! Tests the parser and the recorder on traces written by hand and generated from a seed.
+
+use super::{AllowedPaths, Recorder};
+use crate::external::directory::{Directory, Operation};
+use crate::external::pipe::Lines;
+use crate::external::protocol::{Answer, Verdict};
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::Index;
+use proptest::test_runner::RngSeed;
+
+fn recorder() -> Recorder {
+    Recorder::new("/d".into(), Directory::default(), "pipe:[1]".into(), AllowedPaths(vec!["/logs".into()]))
+}
+
+fn hex(bytes: impl AsRef<[u8]>) -> String {
+    bytes.as_ref().iter().map(|byte| format!("\\x{byte:02x}")).collect()
+}
+
+/// Encodes the text between backticks as strace does.
+fn encoded(line: &str) -> String {
+    let parts = line.trim().split('`').enumerate();
+    parts.map(|(index, part)| if index % 2 == 1 { hex(part) } else { part.to_owned() }).collect()
+}
+
+const OPEN: &str = r#"1 openat(AT_FDCWD<`/d`>, "`a`", O_RDWR|O_CREAT, 0666) = 3<`/d/a`>"#;
+
+/// The operations and answers in a trace that follows [`OPEN`].
+fn recorded(trace: &str) -> Result<Vec<String>, String> {
+    let mut recorder = recorder();
+    recorder.record(&encoded(OPEN))?;
+    recorder.take_operations()?;
+    let mut steps = Vec::new();
+    for line in trace.lines() {
+        if !recorder.record(&encoded(line))?.is_empty() {
+            steps.extend(recorder.take_operations()?.iter().map(Operation::to_string));
+            steps.push("answer".to_owned());
+        }
+    }
+    steps.extend(recorder.take_operations()?.iter().map(Operation::to_string));
+    Ok(steps)
+}
+
+const DESCRIPTORS: &str = r#"1 write(3<`/d/a`>, "`abcdef`", 6) = 4
+    1 dup2(3<`/d/a`>, 1<`pipe:[1]`>) = 1<`/d/a`>
+    1 lseek(1<`/d/a`>, 0, SEEK_SET) = 0
+    1 read(0x3, 0x7f00, 0x1)    = 0x1
+    1 vfork( <unfinished ...>
+    2 close(0x3) = 0
+    2 write(1<`/d/a`>, "`x`", 1) = 1
+    1 <... vfork resumed>)      = 2
+    1 pwritev2(3<`/d/a`>, [{iov_base="`y`", iov_len=1}], 1, -1, RWF_DSYNC) = 1
+    1 fcntl(3<`/d/a`>, F_SETFL, O_RDONLY|O_APPEND) = 0
+    1 pwrite64(3<`/d/a`>, "`z`", 1, 0) = 1
+    2 mkdir("`sub/`", 0777) = 0
+    2 chdir("`sub`") = 0
+    2 rename("`../a`", "`./b`") = 0
+    1 unlink("`a`") = -1 ENOENT (No such file or directory)
+    1 unlink("`sub/b`") = 0
+    1 write(3<`/d/sub/b`>(deleted), "`z`", 1) = 1"#;
+
+#[test]
+fn offsets_and_directories_follow_dup_and_fork() {
+    let expected = [
+        "write a (4 B at 0)",
+        "write a (1 B at 1)",
+        "write a (1 B at 2, O_DSYNC)",
+        "write a (1 B at 4)",
+        "mkdir sub",
+        "rename a to sub/b",
+        "unlink sub/b",
+    ];
+    assert_eq!(recorded(DESCRIPTORS).unwrap(), expected);
+}
+
+#[test]
+fn an_answer_that_begins_during_an_fsync_precedes_it() {
+    let trace = r#"2 fsync(3<`/d/a`> <unfinished ...>
+        1 write(1<`pipe:[1]`>, "`ok`", 2 <unfinished ...>
+        2 <... fsync resumed>) = 0 (INJECTED)
+        1 <... write resumed>) = 2"#;
+    assert_eq!(recorded(trace).unwrap(), ["answer", "fsync a"]);
+}
+
+#[test]
+fn an_fsync_does_not_cover_a_write_that_ends_after_it_began() {
+    let trace = r#"1 write(3<`/d/a`>, "`x`", 1) = 1
+        1 write(3<`/d/a`>, "`y`", 1 <unfinished ...>
+        2 fdatasync(3<`/d/a`> <unfinished ...>
+        1 <... write resumed>) = 1
+        2 <... fdatasync resumed>) = 0 (INJECTED)"#;
+    assert_eq!(recorded(trace).unwrap(), ["write a (1 B at 0)", "fdatasync a", "write a (1 B at 1)"]);
+}
+
+#[test]
+fn calls_that_cannot_be_simulated_are_named() {
+    for (line, cause) in [
+        (r#"1 link("`a`", "`b`") = 0"#, "uses link (b)"),
+        (r#"1 rename("`/logs/x`", "`a`") = 0"#, "a rename into"),
+        (r#"1 creat("`/logs2`", 0666) = 4<`/logs2`>"#, "writes to /logs2"),
+        (r#"1 write(3<`/d/a`>, "`x`"..., 20000000) = 20000000"#, "the limit is 16 MiB"),
+        ("1 ftruncate(3<`/d/a`>, 99999999999) = 0", "at most 64 MiB"),
+        ("1 fallocate(3<`/d/a`>, FALLOC_FL_KEEP_SIZE|FALLOC_FL_PUNCH_HOLE, 0, 1) = 0", "PUNCH_HOLE"),
+        (
+            r#"1 connect(4, {sin_addr=inet_addr("`192.0.2.1`")}, 16) = -1 EINPROGRESS (In progress)"#,
+            "192.0.2.1",
+        ),
+    ] {
+        let error = recorded(line).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+    assert_eq!(recorded(r#"1 creat("`/logs/x`", 0666) = 4<`/logs/x`>"#), Ok(Vec::new()));
+}
+
+/// Replaces some bytes of `text` with other bytes of it, which tends to keep it almost valid.
+fn mutated(text: &str, edits: &[(Index, Index)]) -> String {
+    let mut bytes = text.as_bytes().to_vec();
+    for (target, source) in edits {
+        *target.get_mut(&mut bytes) = *source.get(text.as_bytes());
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn writes_are_recovered_from_any_interleaving_and_chunking(
+        name in "f[ -.0-~é\n]{0,12}",
+        writes in vec((0..3_usize, vec(vec(any::<u8>(), 1..20), 1..4), 0..5_000_u64, any::<bool>()), 1..20),
+        chunk_bytes in 1..400_usize,
+    ) {
+        let file = format!("3<{}>", hex(format!("/d/{name}")));
+        let mut trace = format!("9     creat(\"{}\", 0666) = {file}\n", hex(&name));
+        let mut expected = vec![Operation::Create(name.clone())];
+        let mut unfinished: [Option<(usize, Operation)>; 3] = Default::default();
+        for (thread, parts, offset, is_interrupted) in writes {
+            if let Some((length, write)) = unfinished[thread].take() {
+                trace += &format!("{thread} <... pwritev resumed>)    = {length}\n");
+                expected.push(write);
+            }
+            let vector: Vec<_> = parts.iter().map(|part| format!("{{iov_base=\"{}\", iov_len={}}}", hex(part), part.len())).collect();
+            trace += &format!("{thread} pwritev({file}, [{}], {}, {offset}", vector.join(", "), parts.len());
+            let bytes = bytes::Bytes::from(parts.concat());
+            let length = bytes.len();
+            let write = Operation::Write { path: name.clone(), offset, bytes, is_synchronous: false, is_mapped: false };
+            if is_interrupted {
+                trace += " <unfinished ...>\n";
+                unfinished[thread] = Some((length, write));
+            } else {
+                trace += &format!(") = {length}\n");
+                expected.push(write);
+            }
+        }
+        let mut recorder = recorder();
+        let mut lines = Lines::default();
+        for chunk in trace.as_bytes().chunks(chunk_bytes) {
+            lines.extend(chunk);
+            while let Some(line) = lines.next_line() {
+                prop_assert_eq!(recorder.record(str::from_utf8(line).unwrap()), Ok(Vec::new()));
+            }
+        }
+        prop_assert_eq!(recorder.take_operations(), Ok(expected));
+    }
+
+    #[test]
+    fn fuzz_exec_trace(edits in vec(any::<(Index, Index)>(), 1..6)) {
+        if let Err(error) = recorded(&mutated(DESCRIPTORS, &edits)) {
+            prop_assert!((10..400).contains(&error.len()), "{}", error);
+        }
+    }
+
+    #[test]
+    fn fuzz_exec_protocol(edits in vec(any::<(Index, Index)>(), 1..6)) {
+        let line = mutated(r#"{"verdict":"challenge","token":9007199254740991,"reason":["é\u0000",-1e9]}"#, &edits);
+        match Verdict::parse(line.as_bytes()) {
+            Ok(verdict) => prop_assert!(matches!(verdict, Verdict::Challenge { token } if token.0 < 1 << 53), "{}", line),
+            Err(error) => prop_assert!(error.starts_with("malformed answer")),
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Owns all child processes and temporary directories, so that any thread can remove them before this process exits.
+
+use rustix::io::Errno;
+use rustix::process::{Pid, Signal, WaitOptions, kill_process_group, waitpgid};
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use tempfile::TempDir;
+
+struct Workspace {
+    root: TempDir,
+    directories: u64,
+    groups: Vec<Pid>,
+}
+
+/// `None` before [`open`] and after [`shut_down`].
+static WORKSPACE: Mutex<Option<Workspace>> = Mutex::new(None);
+
+fn lock() -> MutexGuard<'static, Option<Workspace>> {
+    WORKSPACE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn with<T>(action: impl FnOnce(&mut Workspace) -> io::Result<T>) -> io::Result<T> {
+    action(lock().as_mut().ok_or_else(|| io::Error::other("Groundhog is shutting down"))?)
+}
+
+/// Must be called outside a simulation, whose entropy would give every process the same directory name.
+pub(super) fn open() -> io::Result<()> {
+    // Killing strace orphans the program. Adopt it, because the first process of a container often reaps nothing.
+    #[cfg(target_os = "linux")]
+    rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
+    // The trace reports paths with symbolic links resolved.
+    let root = TempDir::with_prefix_in("groundhog-exec-", std::env::temp_dir().canonicalize()?)?;
+    *lock() = Some(Workspace { root, directories: 0, groups: Vec::new() });
+    Ok(())
+}
+
+/// Kills every external program and removes the temporary directories. Call this before the process exits.
+pub fn shut_down() {
+    let mut guard = lock();
+    if let Some(workspace) = guard.take() {
+        workspace.groups.iter().copied().for_each(kill_and_reap);
+    }
+}
+
+fn kill_and_reap(group: Pid) {
+    // This fails only if the group has already ended.
+    let _ = kill_process_group(group, Signal::KILL);
+    while matches!(waitpgid(group, WaitOptions::empty()), Ok(_) | Err(Errno::INTR)) {}
+}
+
+/// The real directory of one node in one run. Dropping it removes the directory.
+pub(super) struct NodeDirectory(PathBuf);
+
+impl NodeDirectory {
+    pub fn new() -> io::Result<Self> {
+        with(|workspace| {
+            workspace.directories += 1;
+            // The width is fixed because a program that logs its path must write the same length in every run.
+            let path = workspace.root.path().join(format!("{:012}", workspace.directories));
+            std::fs::create_dir(&path)?;
+            Ok(Self(path))
+        })
+    }
+
+    pub fn join(&self, name: &str) -> PathBuf {
+        self.0.join(name)
+    }
+
+    /// Removes the subdirectory `name`, if it exists, and calls `create` with its path.
+    pub fn replace(&self, name: &str, create: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+        let path = self.join(name);
+        if path.exists() {
+            std::fs::remove_dir_all(&path)?;
+        }
+        // The lock keeps new files from appearing during a shutdown.
+        with(|_| create(&path))
+    }
+}
+
+impl Drop for NodeDirectory {
+    fn drop(&mut self) {
+        // The shutdown tries again.
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+/// A child process and its descendants. Dropping it kills them and waits until they are gone.
+pub(super) struct ProcessGroup(pub Child);
+
+impl ProcessGroup {
+    pub fn spawn(mut command: Command) -> io::Result<Self> {
+        with(|workspace| {
+            let child = command.process_group(0).spawn()?;
+            workspace.groups.push(Pid::from_child(&child));
+            Ok(Self(child))
+        })
+    }
+}
+
+impl Drop for ProcessGroup {
+    fn drop(&mut self) {
+        let group = Pid::from_child(&self.0);
+        kill_and_reap(group);
+        if let Some(workspace) = lock().as_mut() {
+            workspace.groups.retain(|other| *other != group);
+        }
+    }
+}
