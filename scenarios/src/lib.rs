@@ -65,7 +65,7 @@ use support::registration::BROUGHT;
 /// Runs the command line with the built-in protections, scenarios and regression cases.
 #[cfg(feature = "builtin")]
 pub fn main() -> ExitCode {
-    cli::main()
+    start(None)
 }
 
 /// Runs the command line with the caller's protections and scenarios instead of the built-in ones.
@@ -73,7 +73,15 @@ pub fn main() -> ExitCode {
 /// # Panics
 /// If it is called twice in one process.
 pub fn main_with(own: Own) -> ExitCode {
-    protection::bring(own.protections.clone());
-    BROUGHT.set(own).expect("main_with is called only once");
-    cli::main()
+    start(Some(own))
+}
+
+fn start(own: Option<Own>) -> ExitCode {
+    if let Some(own) = cli::exec::registration().or(own) {
+        protection::bring(own.protections.clone());
+        BROUGHT.set(own).expect("main_with is called only once");
+    }
+    let code = cli::main();
+    groundhog_sim::external::shut_down();
+    code
 }

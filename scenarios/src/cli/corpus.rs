@@ -2,9 +2,10 @@
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus, RegressionCase};
-use crate::runner::exit::{answered, print_failures};
+use crate::runner::exit::{answered, at_once, print_failures};
 use crate::runner::options::Jobs;
 use crate::support::Result;
+use crate::support::external::{self, with_program};
 use crate::support::invocation::{command, this_call};
 use crate::support::print::text;
 use crate::support::registration::BROUGHT;
@@ -124,7 +125,7 @@ fn add(arguments: &Add) -> Result<Exit> {
     if plan.actions.is_empty() {
         return Err(format!("{} has no action, so it would check nothing", arguments.plan).into());
     }
-    let invariant = invariant(&plan, arguments)?;
+    let invariant = at_once(&this_call(), || invariant(&plan, arguments))??;
     let name = arguments.name.as_deref().map_or_else(|| corpus::name_of(&plan, &invariant), file_stem);
     let added = jiff::Timestamp::now().strftime("%Y-%m-%d").to_string();
     let regression = Some(Regression { added, reason: arguments.reason.clone() });
@@ -137,12 +138,12 @@ fn add(arguments: &Add) -> Result<Exit> {
     };
     let runs = if here.is_some_and(|here| path.starts_with(here)) {
         "automatically after the next build, or now with"
-    } else if BROUGHT.get().is_some() {
+    } else if BROUGHT.get().is_some() && !external::is_active() {
         "automatically once `Own.corpus` lists it, or now with"
     } else {
         "with"
     };
-    let run = command(["corpus", "run", &name, "--corpus", &folder.display().to_string()]);
+    let run = with_program(command(["corpus", "run", &name, "--corpus", &folder.display().to_string()]));
     let item = |label, words: String| labelled(label, &words, 10, text::width());
     let expects = item("expects", format!("{invariant} must {must}, under {SCHEDULE_SEEDS} schedule seeds"));
     let runs = item("runs", runs.to_owned());

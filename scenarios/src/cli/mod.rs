@@ -5,6 +5,7 @@ mod bench;
 mod calibrate;
 mod compare;
 mod corpus;
+pub mod exec;
 mod explain;
 mod history;
 #[cfg(feature = "builtin")]
@@ -28,7 +29,8 @@ use crate::builtin::streams::bench::admissions;
 use crate::builtin::streams::store;
 use crate::compat::command_line;
 use crate::runner::campaign::check;
-use crate::runner::exit::answered;
+use crate::runner::diagnosis;
+use crate::runner::exit::{answered, print_failures};
 use crate::runner::options;
 use crate::support::catalogue::CATALOGUE;
 use crate::support::durations::time;
@@ -39,6 +41,7 @@ use bench::Bench;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::Shell;
 use groundhog_reports::Exit;
+use groundhog_sim::run::RunError;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::LazyLock;
@@ -72,6 +75,8 @@ struct Cli {
 enum Command {
     /// Run scenarios or a plan and check every invariant.
     Run(run::Arguments),
+    /// Test a program in any language, with its real storage.
+    Exec(exec::Arguments),
     /// Replay a plan and print its timeline.
     Replay(replay::Arguments),
     /// Shrink a failing plan to a minimal case.
@@ -137,7 +142,7 @@ enum Command {
 /// Parses the arguments of this process. Exits if they are invalid or ask for help.
 fn parse_arguments() -> clap::ArgMatches {
     // Report a negative number as an invalid value, not as an unknown option.
-    let cli = Cli::command().mut_subcommands(|command| command.allow_negative_numbers(true));
+    let cli = exec::extend(Cli::command()).mut_subcommands(|command| command.allow_negative_numbers(true));
     let cli = numeric_flags::with_units(cli);
     command_line::parse(cli.term_width(text::width().min(100)), time)
 }
@@ -154,12 +159,13 @@ pub fn main() -> ExitCode {
         crate::runner::shrinking::set_time_limit(limit);
     }
     let command = Cli::from_arg_matches(&called).unwrap_or_else(|error| error.exit()).command;
-    if let Err(error) = options::apply_environment() {
+    if let Err(error) = options::apply_environment().and_then(|()| exec::install(&called)) {
         text::err(format_args!("error: {error}\n"));
         return Exit::Wrong.code().into();
     }
     let done = std::panic::catch_unwind(|| match command {
         Some(Command::Run(arguments)) => run::main(&arguments),
+        Some(Command::Exec(arguments)) => exec::main(&arguments),
         Some(Command::Replay(arguments)) => replay::main(&arguments),
         Some(Command::Corpus(arguments)) => corpus::main(&arguments),
         Some(Command::Shrink(arguments)) => shrink::main(&arguments),
@@ -194,6 +200,9 @@ pub fn main() -> ExitCode {
     });
     let exit = match done {
         Ok(Ok(exit)) => text::ending(exit),
+        Ok(Err(ref error)) if let Some(error @ RunError::Simulator(_)) = error.downcast_ref() => {
+            print_failures(&[diagnosis::aborted(error)], !invocation::given(&["json"]).is_empty())
+        }
         Ok(Err(error)) => {
             text::err(format_args!("error: {error}\n"));
             Exit::Wrong

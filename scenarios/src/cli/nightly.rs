@@ -21,6 +21,7 @@ use crate::runner::self_test::{Case, Terms};
 use crate::support::Result;
 use crate::support::catalogue::{CATALOGUE, scenario_of};
 use crate::support::durations::{YEAR, time};
+use crate::support::external::with_program;
 use crate::support::invocation::{command, given};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
@@ -93,8 +94,10 @@ fn shard(text: &str) -> Result<Shard, String> {
 /// The command that runs one seed of a night again.
 pub fn repeat(target: &Target, seed: u64, bugs: &[Bug]) -> String {
     let bugs: Vec<&str> = bugs.iter().flat_map(|bug| ["--bug", bug.id()]).collect();
-    command(["run", &target.spelled, "--seed", &seed.to_string(), "--swarm"].iter().chain(&bugs))
-        + &given(&["max-memory", "watchdog"])
+    with_program(
+        command(["run", &target.spelled, "--seed", &seed.to_string(), "--swarm"].iter().chain(&bugs))
+            + &given(&["max-memory", "watchdog"]),
+    )
 }
 
 /// Rejects an injected bug that none of the scenarios can have.
@@ -228,7 +231,9 @@ fn whole(arguments: &Arguments, night: &Night) -> String {
     let ms = arguments.time.as_millis();
     let time = if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") };
     if arguments.list.is_some() {
-        return command(["nightly", "--for", &time]) + &given(&["list", "corpus", "random-runs"]);
+        return with_program(
+            command(["nightly", "--for", &time]) + &given(&["list", "corpus", "random-runs"]),
+        );
     }
     let (option, value) = night.seeds.map_or(("--for", time), |seeds| ("--seeds", seeds.to_string()));
     let from = night.first_seed.to_string();
@@ -237,7 +242,7 @@ fn whole(arguments: &Arguments, night: &Night) -> String {
     // An empty history does not affect the weights.
     let is_weighed = night::shares(&arguments.scenarios).is_ok_and(|shares| shares != night.shares);
     let options: &[&str] = if is_weighed { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
-    whole + &given(options) + &given(&["random-runs"])
+    with_program(whole + &given(options) + &given(&["random-runs"]))
 }
 
 /// One seed in this many is checked for determinism.
@@ -399,7 +404,11 @@ impl Worker<'_> {
             shrink();
         }
         let mut next_round = Instant::now();
-        while runs.peek().is_some() && Instant::now() < end && !self.monitor.is_stopped() {
+        while runs.peek().is_some()
+            && Instant::now() < end
+            && !results.tally().has_aborted_program()
+            && !self.monitor.is_stopped()
+        {
             if self.random_runs_requested().is_none() && Instant::now() >= next_round {
                 let now = Instant::now();
                 let round = end.saturating_duration_since(now).min(ROUND);

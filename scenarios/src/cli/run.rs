@@ -13,6 +13,7 @@ use crate::runner::shrinking::Budget;
 use crate::support::Result;
 use crate::support::catalogue::{SEEDS, scenario_of};
 use crate::support::durations::{YEAR, time};
+use crate::support::external::with_program;
 use crate::support::invocation::{command, given};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
@@ -126,10 +127,10 @@ impl Arguments {
     /// The command that runs one seed of one target again, with every option that changes what comes of it.
     pub fn repeat(&self, target: &Target, seed: u64) -> String {
         if self.drawing.bug.is_empty() && is_small(target) {
-            return command(["replay", &target.spelled]);
+            return with_program(command(["replay", &target.spelled]));
         }
         let options = given(&OF_A_SEED.split(' ').collect::<Vec<_>>());
-        command(["run", &target.spelled]) + &target.seed_option(seed) + &options
+        with_program(command(["run", &target.spelled]) + &target.seed_option(seed) + &options)
     }
 }
 

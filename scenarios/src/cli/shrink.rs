@@ -1,11 +1,13 @@
 //! `groundhog shrink`: reduces a failing plan to a minimal case.
 
 use crate::runner::campaign::signals;
+use crate::runner::diagnosis;
 use crate::runner::exit::{Unwritten, print_failures};
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::results::failures::of_violation;
 use crate::runner::shrinking::{self, Budget, Small, folder_of};
 use crate::support::durations::time;
+use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
 use crate::support::simulate::{self, Manner};
@@ -60,7 +62,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     signals::listen()?;
     let stopped = |cut: &Cut| {
         let saw = format!("the run was stopped early ({cut:?}), so its violations are unknown");
-        let failure = Failure::new(Exit::Incomplete, path, saw).repeat(command(["run", path]));
+        let failure = Failure::new(Exit::Incomplete, path, saw).repeat(with_program(command(["run", path])));
         Ok(print_failures(&[failure], *json))
     };
     let outcome = simulate::simulate(&plan, &Manner { max_polls: *max_polls, ..Manner::default() })?;
@@ -80,7 +82,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         Err(ShrinkError::Run(error)) => return Err(error.into()),
         // The invariant was broken a moment ago.
         Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
-            let failure = shrinking::flaky(&error).repeat(command(["run", path, "--check"]));
+            let failure = shrinking::flaky(&error).repeat(with_program(command(["run", path, "--check"])));
             return Ok(print_failures(&[failure], *json));
         }
     };
@@ -91,8 +93,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     } else {
         tell(&small, written.as_deref().unwrap_or("not written"));
     }
-    let repeat = command(["replay", written.as_deref().unwrap_or(path)]);
+    let repeat = with_program(command(["replay", written.as_deref().unwrap_or(path)]));
     let mut failures = vec![of_violation(&small.shrunk.violation, repeat)];
+    failures[0].details.extend(diagnosis::details(&small.shrunk.plan, invariant, Some(folder)));
     unwritten.tell(&mut failures);
     Ok(print_failures(&failures, *json))
 }

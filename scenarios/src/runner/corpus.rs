@@ -5,7 +5,9 @@
 
 use crate::compat::side_files::parse_plan;
 use crate::runner::campaign::pool;
+use crate::runner::diagnosis;
 use crate::support::Result;
+use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::registration::{BROUGHT, own_folder};
 use crate::support::simulate::{self, Manner};
@@ -174,7 +176,7 @@ pub fn examine_all(corpus: &Corpus, jobs: usize, manner: &Manner, progress: impl
 fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failure>)> {
     let RegressionCase { name, plan, shows, folder, .. } = case;
     let folder = folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
-    let repeat = command(["corpus", "run", name].map(str::to_owned).into_iter().chain(folder));
+    let repeat = with_program(command(["corpus", "run", name].map(str::to_owned).into_iter().chain(folder)));
     let failed = |exit, what: &str, saw: String| Some(Failure::new(exit, what, saw).repeat(&repeat));
     let (mut runs, is_stopped) = (0, || manner.stop.load(Ordering::Relaxed));
     // Under one schedule seed after the other, until the invariant breaks.
@@ -189,7 +191,7 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
                 Ok(outcome) => outcome,
                 Err(error) => {
                     let saw = format!("regression case {name}: {error}");
-                    return failed(Exit::Incomplete, "groundhog itself", saw);
+                    return failed(Exit::Incomplete, diagnosis::abort_subject(), saw);
                 }
             };
             let broken = outcome.violations.iter().find(|violation| violation.invariant == shows);

@@ -3,6 +3,7 @@
 pub mod calibration;
 pub mod campaign;
 pub mod corpus;
+pub mod diagnosis;
 pub mod exit;
 pub mod incidents;
 #[cfg(feature = "builtin")]

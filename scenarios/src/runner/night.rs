@@ -2,6 +2,7 @@
 
 use crate::runner::campaign::series;
 use crate::support::catalogue::{CATALOGUE, plans};
+use crate::support::external;
 use crate::support::invocation::command;
 use crate::support::target::{self, Target, unknown};
 use groundhog_reports::history;
@@ -65,6 +66,14 @@ pub fn weighed(mut shares: Vec<(String, u64)>, nights: &[history::Night]) -> Vec
 /// The default seeds per thousand of the named scenarios, or of all.
 pub fn shares(names: &[String]) -> Result<Vec<(String, u64)>, String> {
     let mut all = target::find("all", &[])?;
+    // The author of an external program cannot add scenarios to the catalogue.
+    if external::is_active() && !names.is_empty() {
+        let named = names.iter().map(|name| target::find(name, &[])).collect::<Result<Vec<_>, _>>()?.concat();
+        return Ok(named
+            .iter()
+            .map(|target| (target.spelled.clone(), target.seeds_per_thousand()))
+            .collect());
+    }
     let known = || CATALOGUE.iter().map(|entry| entry.name);
     if let Some(name) = names.iter().find(|name| plans().iter().any(|plan| plan.name == **name)) {
         let run = command(["run", name]);

@@ -12,6 +12,7 @@ mod consumers;
 mod corpus;
 mod determinism;
 mod examination;
+mod exec;
 mod explained;
 mod golden;
 mod imports;

@@ -6,10 +6,12 @@ mod printer;
 pub use filter::plan_node;
 
 use crate::cli::run::failures_of_one;
+use crate::runner::diagnosis;
 use crate::runner::exit::{at_once, print_failures};
 use crate::runner::options::Polls;
 use crate::runner::timeline;
 use crate::support::durations::seconds;
+use crate::support::external::with_program;
 use crate::support::invocation::{command, given};
 use crate::support::print::text::{self, wrapped};
 use crate::support::quantity::Unit;
@@ -88,7 +90,7 @@ impl Arguments {
         const OTHERS: [&str; 9] =
             ["node", "around", "within", "last", "all", "invariant", "columns", "json", "max-polls"];
         let streams = streams.iter().map(|stream| format!(" --stream '{stream}'"));
-        command(["replay", &self.plan]) + &given(&OTHERS) + &streams.collect::<String>()
+        with_program(command(["replay", &self.plan]) + &given(&OTHERS) + &streams.collect::<String>())
     }
 }
 
@@ -102,7 +104,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             true => print_diagram(&plan, &manner, filter, until),
             false => print_listing(arguments, &plan, &manner, filter, until),
         };
-        outcome.map(|outcome| failures_of_one(&plan, &outcome, &again))
+        let mut failures = failures_of_one(&plan, &outcome?, &again);
+        for failure in failures.iter_mut().filter(|failure| failure.exit == Exit::Broken) {
+            failure.details.extend(diagnosis::details(&plan, &failure.what, None));
+        }
+        Result::<_>::Ok(failures)
     });
     Ok(print_failures(&shown??, arguments.json))
 }

@@ -6,6 +6,7 @@ use crate::runner::campaign::Campaign;
 use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::campaign::tally::{Lane, Tally};
 use crate::runner::results::failures;
+use crate::support::external::with_program;
 use crate::support::invocation::{command, given, quote, this_call};
 use crate::support::print::progress::Progress;
 use crate::support::scenario_file::Setting;
@@ -181,7 +182,7 @@ fn run_command(name: &str, settings: &[Setting]) -> String {
     for setting in settings {
         line += &format!(" --set {}", quote(&assignment(setting)));
     }
-    line
+    with_program(line)
 }
 
 /// Why a search ended without an answer.

@@ -11,6 +11,7 @@ use crate::runner::exit::taken;
 use crate::runner::options::{Drawing, Jobs};
 use crate::support::Result;
 use crate::support::durations::seconds;
+use crate::support::external;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::Invariants;
 use crate::support::target::{Target, unusable};
@@ -300,6 +301,7 @@ pub struct Part {
 fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> String {
     let mut hash = Sha256::new_with_prefix(b"groundhog sweep\0");
     hash.update(plan.to_json());
+    hash.update(format!("{:?}", external::arguments()));
     hash.update(format!("{settings:?} {:?} {}", arguments.invariants, arguments.down_us));
     // Another build may behave differently. Fall back to the version if the executable cannot be found.
     let program = crate::runner::campaign::executable::path().and_then(fs::metadata);

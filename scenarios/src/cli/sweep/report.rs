@@ -2,9 +2,11 @@
 
 use super::{Known, Sweep};
 use crate::runner::campaign::monitor::{GiveUp, Reason};
+use crate::runner::diagnosis;
 use crate::runner::exit::{Unwritten, print_failures};
 use crate::runner::results::failures::{Smallest, also_broke, saw};
 use crate::runner::shrinking::shrink;
+use crate::support::external::with_program;
 use crate::support::invocation::{command, given, this_call};
 use crate::support::print::text;
 use groundhog_reports::{Exit, Failure, count, counted, exit, labelled, real, write_files};
@@ -81,9 +83,11 @@ impl Sweep<'_> {
     fn failures(&self, known: &Known, reason: Option<&Reason>, points: Vec<Failure>) -> Vec<Failure> {
         let Known { survey, tally, .. } = known;
         // The command that runs the swept plan itself.
-        let run = command(["run", &self.arguments.target])
-            + &self.target.seed_option(self.plan.seed)
-            + &given(&["set", "bug", "swarm", "invariants"]);
+        let run = with_program(
+            command(["run", &self.arguments.target])
+                + &self.target.seed_option(self.plan.seed)
+                + &given(&["set", "bug", "swarm", "invariants"]),
+        );
         let mut failures = Vec::new();
         // What breaks before anything crashes: one run, so one failure.
         let found = |id: &str| survey.broken.iter().find(|violation| violation.invariant == id);
@@ -98,11 +102,12 @@ impl Sweep<'_> {
             failures.push(Failure::new(Exit::Incomplete, what, saw).repeat(repeat));
         };
         let again = this_call();
-        for (what, broken) in [("groundhog itself", &tally.failed), ("polls", &tally.cut)] {
+        for (what, broken) in [(diagnosis::abort_subject(), &tally.failed), ("polls", &tally.cut)] {
             broken.iter().for_each(|broken| incomplete(what, first_of(broken), &again));
         }
         let beyond: u64 = tally.levels.iter().map(|level| level.beyond).sum();
-        if beyond > 0 {
+        // The images of an external program are sampled by design, which the summary states.
+        if beyond > 0 && !self.plan.protection.is_external() {
             let most = count(self.settings.most_images as u64);
             let saw = format!("{} crashes have more than {most} possible disk images", count(beyond));
             incomplete("images", saw, &again);
@@ -112,7 +117,7 @@ impl Sweep<'_> {
                 incomplete("the plan itself", format!("the run was stopped early: {cut:?}"), &run);
             }
             (Some(stopped @ (Stopped::Run(_) | Stopped::NoNode(_))), _) => {
-                incomplete("groundhog itself", stopped.to_string(), &run);
+                incomplete(diagnosis::abort_subject(), stopped.to_string(), &run);
             }
             (Some(Stopped::Interrupted) | None, Some(reason)) => {
                 let done = format!("{} of {} points", count(known.points), count(survey.points()));
@@ -141,9 +146,13 @@ impl Sweep<'_> {
         let plan = Plan { shows: Some(invariant.to_owned()), ..struck };
         let file = (format!("sweep-{}.json", point.number), plan.to_json());
         let written = unwritten.take(write_files(folder, &[file]));
-        let replay = |written: Vec<PathBuf>| command(["replay", &written[0].display().to_string()]);
+        let replay =
+            |written: Vec<PathBuf>| with_program(command(["replay", &written[0].display().to_string()]));
         let repeat = written.map_or_else(this_call, replay);
-        let failure = Failure::new(Exit::Broken, invariant, first_of(point.broken)).repeat(&repeat);
+        let mut failure = Failure::new(Exit::Broken, invariant, first_of(point.broken)).repeat(&repeat);
+        if !self.monitor.is_stopped() {
+            failure.details = diagnosis::details(&plan, invariant, Some(folder));
+        }
         let Some(give_up) = give_up.filter(|_| point.number <= MOST_CUT_DOWN) else {
             return vec![also_broke(failure, &point.also)];
         };

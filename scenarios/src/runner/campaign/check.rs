@@ -4,6 +4,7 @@
 //! pair of runs in lockstep. The child exits with its parent.
 
 use super::monitor::LOOK_EVERY;
+use crate::support::external;
 use crate::support::print::text::id;
 use crate::support::simulate::{self, Invariants, Manner};
 use crate::support::{Result, target};
@@ -141,10 +142,10 @@ pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Resul
         Err(error) => Some(of_outcome(&whose(plan), error.to_string())),
     };
     if !said_all {
-        process.kill()?;
+        // Closing its input ends the process. Unlike a kill, this lets it clean up after an external program.
+        drop(input);
     }
     let status = process.wait()?;
-    drop(input);
     if said_all && !status.success() {
         return Err(answered(&status, "it may not support this plan"));
     }
@@ -159,6 +160,7 @@ fn started(program: &Path, plan: &Plan, manner: &Manner, events: bool) -> io::Re
     command.args(manner.plant.iter().flat_map(|plant| ["--plant", plant.id()]));
     // In lockstep nothing drains standard error, so a pipe could fill up.
     command.args(events.then_some("--events"));
+    command.args(external::arguments());
     command.stderr(if events { Stdio::null() } else { Stdio::piped() });
     // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
@@ -181,6 +183,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Exit when the parent closes standard input, even if the run hangs.
     let listen = || {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
+        groundhog_sim::external::shut_down();
         std::process::exit(Exit::Incomplete.code().into());
     };
     std::thread::Builder::new().name("groundhog-asked".to_owned()).spawn(listen)?;

@@ -8,6 +8,8 @@ pub mod series;
 pub mod signals;
 pub mod tally;
 
+use crate::runner::diagnosis;
+use crate::support::external;
 use crate::support::simulate::{self, Manner};
 use crate::support::target::Target;
 use groundhog_engine::bugs::Bug;
@@ -67,6 +69,7 @@ fn panic_failure(scenario: &str, seed: u64, panic: &(dyn Any + Send)) -> Failure
 fn claim_portable_check() -> bool {
     static CLAIMED: AtomicBool = AtomicBool::new(false);
     if executor::INTERCEPTS_STD
+        || external::is_active()
         || crate::support::registration::BROUGHT.get().is_none()
         || CLAIMED.swap(true, Ordering::Relaxed)
     {
@@ -115,19 +118,25 @@ impl Campaign {
         let work = |worker, &(seed, target): &(u64, usize)| {
             catch_unwind(AssertUnwindSafe(|| run_seed(worker, seed, target)))
         };
-        pool::run(self.jobs, runs.take_while(|_| !is_stopped()), work, |(seed, target), result| {
-            let mut tally = tally.lock().expect("the tally's holders do not panic");
-            match result {
-                Ok(Some((plan, ended))) => tally.add(target, plan, ended),
-                Ok(None) => tally.lanes[target].postpone(seed),
-                Err(panic) => {
-                    let failure = panic_failure(self.targets[target].scenario(), seed, &*panic);
-                    tally.lanes[target].fail(seed, failure);
+        let is_aborted = || tally.lock().is_ok_and(|tally| tally.has_aborted_program());
+        pool::run(
+            self.jobs,
+            runs.take_while(|_| !is_stopped() && !is_aborted()),
+            work,
+            |(seed, target), result| {
+                let mut tally = tally.lock().expect("the tally's holders do not panic");
+                match result {
+                    Ok(Some((plan, ended))) => tally.add(target, plan, ended),
+                    Ok(None) => tally.lanes[target].postpone(seed),
+                    Err(panic) => {
+                        let failure = panic_failure(self.targets[target].scenario(), seed, &*panic);
+                        tally.lanes[target].fail(seed, failure);
+                    }
                 }
-            }
-            drop(tally);
-            progress();
-        });
+                drop(tally);
+                progress();
+            },
+        );
         cut_short.into_inner()
     }
 
@@ -145,8 +154,9 @@ impl Campaign {
                 let saw = format!("the plan of seed {} cannot be run: {why}; change the settings", plan.seed);
                 failed(Exit::Wrong, &plan.scenario, saw)
             }
-            error => failed(Exit::Incomplete, "groundhog itself", error.to_string()),
+            error => Box::new(diagnosis::aborted(&error)),
         })?;
+        diagnosis::check_first_run_repeats(plan, &outcome, &self.manner);
         // Offset by the target, because all targets of a nightly run start with the same seed.
         let number = plan.seed.wrapping_add(target as u64);
         let is_checked =

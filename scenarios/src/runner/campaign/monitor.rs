@@ -41,7 +41,9 @@ pub fn watched<T>(
         scope.spawn(|| {
             if is_stuck(is_over, grace, &tells, signals::requests) {
                 let _last = LAST_WORD.lock();
-                std::process::exit(give_up().code().into());
+                let exit = give_up();
+                groundhog_sim::external::shut_down();
+                std::process::exit(exit.code().into());
             }
         });
         // Dropping this ends the watcher, even if `work` panics.

@@ -1,6 +1,7 @@
 //! Accumulates the results of a campaign in bounded memory.
 
 use super::Ended;
+use crate::support::external;
 use groundhog_reports::{Failure, Totals};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
@@ -76,6 +77,11 @@ impl Tally {
     /// Runs that were made.
     pub fn runs(&self) -> u64 {
         self.lanes.iter().map(|lane| lane.totals.seeds).sum()
+    }
+
+    /// Whether a run of an external program was aborted. No more seeds start then, because a hang costs one timeout per seed.
+    pub fn has_aborted_program(&self) -> bool {
+        external::is_active() && self.lanes.iter().any(|lane| lane.failed.is_some())
     }
 
     /// The number of failed runs, excluding those that were only stopped.

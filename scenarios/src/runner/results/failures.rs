@@ -3,6 +3,7 @@
 use crate::runner::campaign::tally::Lane;
 use crate::runner::corpus::folder_here;
 use crate::runner::shrinking::{self, Small};
+use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
 use groundhog_reports::{CutTotal, Exit, Failure, ScenarioFacts, Story, Totals, count, counted};
@@ -130,9 +131,9 @@ impl Smallest {
                     if is_new {
                         let add = command(["corpus", "add", &path, "--reason", "WHAT IT SHOWS"]);
                         let corpus = if folder_here().is_none() { " --corpus corpus" } else { "" };
-                        failure.keep = Some(add + corpus);
+                        failure.keep = Some(with_program(add + corpus));
                     }
-                    failure.repeat = Some(command(["replay", &path]));
+                    failure.repeat = Some(with_program(command(["replay", &path])));
                 }
                 failure
             }

@@ -17,6 +17,7 @@ use crate::runner::campaign::monitor::{GiveUp, Monitor, Reason};
 use crate::runner::campaign::signals;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::corpus::{self, Account};
+use crate::runner::diagnosis::{self, Details};
 use crate::runner::exit::{Unwritten, now, print_failures};
 use crate::runner::random_settings::RandomTally;
 use crate::runner::shrinking::{Budget, TEXT_COLUMNS, shrink};
@@ -26,7 +27,7 @@ use crate::support::file_names::stem_among;
 use crate::support::invocation::this_call;
 use crate::support::print::{github, text};
 use crate::support::simulate::{Invariants, Manner, gather};
-use crate::support::target::{Source, Target};
+use crate::support::target::{self, Source, Target};
 use causes::Cause;
 use failures::Smallest;
 use groundhog_engine::bugs::Bug;
@@ -111,6 +112,8 @@ pub struct More {
     /// What kept those parts from passing.
     failures: Vec<Failure>,
     smallest: SmallestCases,
+    /// What an external program lost, by target, seed and invariant.
+    diagnoses: BTreeMap<(usize, u64, &'static str), Details>,
     random: RandomTally,
     /// After how many seeds each injected bug was detected.
     detected_after: BTreeMap<String, u64>,
@@ -392,6 +395,7 @@ impl<'a> Results<'a> {
 
     /// Reruns the first failing seed of each cause with tracing, and writes its report.
     pub fn write_failing(&self, manner: &Manner, monitor: &Monitor) {
+        self.causes().iter().take_while(|_| !monitor.is_stopped()).for_each(|cause| self.diagnose(cause));
         let only = self.tally().only.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = only {
             let is_written = self.out.is_some() || self.writes() && self.tally().failed() > 0;
@@ -417,6 +421,21 @@ impl<'a> Results<'a> {
             });
             self.more().unwritten.take(written);
         }
+    }
+
+    /// Explains a failure of an external program, from its minimal case if there is one.
+    fn diagnose(&self, cause: &Cause) {
+        if !self.targets[cause.target].protection().is_external() {
+            return;
+        }
+        let plan = self.plan(cause);
+        let folder = if self.writes() { self.folder(&plan).ok() } else { None };
+        let minimal = match self.more().smallest(cause) {
+            Some(Smallest::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
+            _ => None,
+        };
+        let details = diagnosis::details(&minimal.unwrap_or(plan), cause.invariant, folder.as_deref());
+        self.more().diagnoses.insert((cause.target, cause.seed, cause.invariant), details);
     }
 
     /// Writes the report of one run.

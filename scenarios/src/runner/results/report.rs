@@ -48,6 +48,9 @@ impl Results<'_> {
         // With an injected bug on nothing new was found.
         let is_new = self.bugs.is_empty() && self.shows().is_none();
         let mut failure = failures::of_violation(&cause.violation, repeat);
+        if let Some(details) = more.diagnoses.get(&(cause.target, cause.seed, cause.invariant)) {
+            failure.details.extend_from_slice(details);
+        }
         if let Some(smallest) = more.smallest(cause) {
             failure = smallest.told(failure, is_new);
         }

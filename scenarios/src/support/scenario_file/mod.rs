@@ -116,6 +116,8 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
     question::Question::read(&reader)?;
     let nodes = reader.needed("nodes", whole(NODES))?;
     let crypto = |value: &Value<'_>| choice(value, |value| one_name(value, &CRYPTO));
+    // Many databases never fsync their directory, which is safe on common file systems.
+    let default_disk = if protection.is_external() { DiskProfile::Ordered } else { DISK[0].1 };
     let disk = |value: &Value<'_>| choice(value, |value| one_name(value, &DISK));
     let mut scenario = Scenario {
         name: reader.needed("name", string)?,
@@ -123,7 +125,7 @@ pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Sc
         nodes: nodes as u32,
         counts_for: counts_for.unwrap_or(nodes) as u32,
         crypto: reader.read("crypto", crypto)?.unwrap_or_else(|| vec![(CRYPTO[0].1, 1)]),
-        disk: reader.read("disk", disk)?.unwrap_or_else(|| vec![(DISK[0].1, 1)]),
+        disk: reader.read("disk", disk)?.unwrap_or_else(|| vec![(default_disk, 1)]),
         seeds_per_thousand: reader
             .read("seeds_per_thousand", quantity(SEEDS, Unit::PER_MILLE))?
             .unwrap_or(*SEEDS.end()) as u32,

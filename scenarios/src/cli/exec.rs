@@ -1,0 +1,171 @@
+//! `groundhog exec`, and the `-- COMMAND` with which other commands test an external program.
+
+use super::run;
+use crate::support::durations::time;
+use crate::support::print::text;
+use crate::support::registration::Own;
+use crate::support::{Result, external};
+use clap::builder::ArgPredicate;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
+use groundhog_reports::Exit;
+use groundhog_sim::external::{ExternalProgram, NOT_TESTED_WITHOUT_TRACE, SetupError, protection};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// The commands other than `exec` that accept `-- COMMAND`.
+const ACCEPTING: &[&str] = &[
+    "run",
+    "replay",
+    "shrink",
+    "sweep",
+    "corpus",
+    "nightly",
+    "merge",
+    "size",
+    "plan",
+    "list",
+    "explain",
+    "say-checkpoints",
+];
+
+/// The built-in scenarios with and without tracing. The first of each is the default.
+const TRACED: &[(&str, &str)] = &[
+    ("exec", include_str!("../../exec/exec.toml")),
+    ("exec-sweep", include_str!("../../exec/exec-sweep.toml")),
+];
+const UNTRACED: &[(&str, &str)] =
+    &[("exec-process-crashes", include_str!("../../exec/exec-process-crashes.toml"))];
+
+/// The runs of an external program are short, so one seed proves little.
+const DEFAULT_SEEDS: &str = "20";
+
+#[derive(Args)]
+#[group(skip)]
+#[command(
+    after_help = "replay, shrink, sweep, corpus, nightly, merge and size also accept `-- COMMAND` and its options.",
+    mut_arg("target", |target| target
+        .long("scenario")
+        .value_name("FILE")
+        .help("Scenario file (.toml) or built-in scenario")
+        .required(false)
+        .default_value(TRACED[0].0)
+        .default_value_if("no_trace", "true", UNTRACED[0].0)),
+    mut_arg("seeds", |seeds| seeds
+        .help("Number of seeds to run")
+        .default_value(DEFAULT_SEEDS)
+        .default_value_if("seed", ArgPredicate::IsPresent, None)
+        .default_value_if("for_time", ArgPredicate::IsPresent, None)),
+    mut_arg("for_time", |time| time.help("Run seeds for this long, such as 90s, 10m or 1h")),
+    mut_arg("bug", |bug| bug.hide(true)),
+    mut_arg("corpus", |corpus| corpus.hide(true)),
+)]
+pub struct Arguments {
+    #[command(flatten)]
+    run: run::Arguments,
+    #[command(flatten)]
+    _program: ProgramOptions,
+}
+
+#[derive(Args)]
+#[command(next_help_heading = "External program")]
+struct ProgramOptions {
+    /// Let the program write to this path outside its working directory, such as a log; repeatable
+    #[arg(long, value_name = "PATH")]
+    allow: Vec<PathBuf>,
+    /// Real time that the program may take for one answer [default: 10s]
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    answer_timeout: Option<Duration>,
+    /// Run without strace. This tests only process crashes between requests
+    #[arg(long)]
+    no_trace: bool,
+    /// The program and its arguments. It answers JSON lines and keeps its state in its working directory
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    program: Vec<OsString>,
+}
+
+impl ProgramOptions {
+    fn to_arguments(&self) -> Vec<OsString> {
+        let mut words: Vec<OsString> =
+            self.allow.iter().flat_map(|path| ["--allow".into(), path.into()]).collect();
+        if let Some(timeout) = self.answer_timeout {
+            words.push(format!("--answer-timeout={}ms", timeout.as_millis().max(1)).into());
+        }
+        if self.no_trace {
+            words.push("--no-trace".into());
+        }
+        words.push("--".into());
+        words.extend_from_slice(&self.program);
+        words
+    }
+}
+
+/// Whether the command line names an external program. The parser needs to know, because it validates invariant ids.
+///
+/// `--` can also precede ordinary positional arguments, so outside `exec` it counts only before an executable.
+fn is_requested() -> bool {
+    let mut words = std::env::args_os().skip(1);
+    let subcommand = words.next().unwrap_or_default();
+    let is_program = |word: OsString| {
+        let extension = Path::new(&word).extension().unwrap_or_default().to_ascii_lowercase();
+        extension != "json" && extension != "toml" && ExternalProgram::new(&word, &[]).is_ok()
+    };
+    let accepts = ACCEPTING.iter().any(|name| subcommand == *name);
+    subcommand == "exec" || (accepts && words.skip_while(|word| word != "--").nth(1).is_some_and(is_program))
+}
+
+/// The protection and scenarios that replace the usual ones if the command line names an external program.
+pub fn registration() -> Option<Own> {
+    let no_trace = std::env::args_os().take_while(|word| word != "--").any(|word| word == "--no-trace");
+    let scenarios = if no_trace { UNTRACED } else { TRACED };
+    is_requested().then(|| Own { protections: vec![protection()], scenarios, corpus: &[] })
+}
+
+/// Adds `-- COMMAND` and its options to the other commands, if the command line uses it.
+pub fn extend(cli: Command) -> Command {
+    fn add(command: Command) -> Command {
+        ProgramOptions::augment_args(command).subcommand_negates_reqs(true).mut_subcommands(add)
+    }
+    if !is_requested() {
+        return cli;
+    }
+    cli.mut_subcommands(
+        |command| if ACCEPTING.contains(&command.get_name()) { add(command) } else { command },
+    )
+    // Real processes are too slow for every disk image of a database page, or for random numbers of nodes and packets.
+    .mut_subcommand("sweep", |sweep| {
+        sweep
+            .mut_arg("depth", |depth| depth.default_value("0"))
+            .mut_arg("most_images", |images| images.default_value("4").hide(false))
+    })
+    .mut_subcommand("nightly", |nightly| nightly.mut_arg("random_runs", |runs| runs.default_value("0")))
+}
+
+/// Prepares the external program, if the command line names one.
+pub fn install(mut matches: &ArgMatches) -> Result<()> {
+    if !is_requested() {
+        return Ok(());
+    }
+    while let Some((_, inner)) = matches.subcommand() {
+        matches = inner;
+    }
+    let options = ProgramOptions::from_arg_matches(matches)?;
+    external::record(options.to_arguments());
+    let mut program = ExternalProgram::new(&options.program[0], &options.program[1..])?;
+    program.allowed = options.allow;
+    program.answer_timeout = options.answer_timeout.unwrap_or(program.answer_timeout);
+    program.is_traced = !options.no_trace;
+    if options.no_trace {
+        text::err(format_args!("note: {NOT_TESTED_WITHOUT_TRACE}\n"));
+    }
+    program.install().map_err(|error| match error {
+        SetupError::Tracing(cause) => {
+            format!("{cause}\n--no-trace runs without strace, but tests only process crashes").into()
+        }
+        other => other.into(),
+    })
+}
+
+pub fn main(arguments: &Arguments) -> Result<Exit> {
+    run::main(&arguments.run)
+}

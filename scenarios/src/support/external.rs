@@ -1,0 +1,26 @@
+//! The external program of this invocation. It comes only from the command line, never from a plan or a scenario.
+
+use super::invocation::quote;
+use std::ffi::OsString;
+use std::sync::OnceLock;
+
+static ARGUMENTS: OnceLock<Vec<OsString>> = OnceLock::new();
+
+/// Stores the program's options, `--` and its command.
+pub fn record(arguments: Vec<OsString>) {
+    ARGUMENTS.get_or_init(|| arguments);
+}
+
+/// The final arguments of any command that is to test the same program. Empty if there is none.
+pub fn arguments() -> &'static [OsString] {
+    ARGUMENTS.get().map_or(&[], Vec::as_slice)
+}
+
+pub fn is_active() -> bool {
+    ARGUMENTS.get().is_some()
+}
+
+/// Completes a command that is printed to be pasted into a shell.
+pub fn with_program(command: String) -> String {
+    arguments().iter().fold(command, |command, word| command + " " + &quote(&word.to_string_lossy()))
+}

@@ -1,0 +1,48 @@
+//! The other commands with `-- COMMAND`, and stated guarantees.
+
+use super::Project;
+use crate::common::{assert_exit, fingerprint, json, pasted_in};
+
+const LOSS: &str = "its directory was not fsynced before the answer";
+
+#[test]
+#[ignore = "needs strace"]
+fn a_failure_is_shrunk_replayed_and_kept() {
+    let project = Project::new();
+    let summary = json(&project.run("exec --seed 0 --json -- sh markers.sh nosync"));
+    let failure = &summary["failures"][0];
+    assert!(failure["details"]["lost"].as_str().unwrap().contains(LOSS), "{failure}");
+    assert!(project.path(failure["details"]["after_crash"].as_str().unwrap()).is_dir());
+    let paste = |field: &str| pasted_in(&project.path(""), failure[field].as_str().unwrap());
+    assert_exit(&paste("repeat"), 1, "program/acted-once");
+    assert_eq!(fingerprint(&paste("repeat")), fingerprint(&paste("repeat")));
+    assert_exit(&paste("keep"), 0, "-- sh markers.sh nosync");
+    project.expect("shrink out/exec-0/acted-once.json -- sh markers.sh nosync", 1, LOSS);
+    project.expect("corpus run --corpus corpus -- sh markers.sh nosync", 1, "program/acted-once");
+    project.expect("corpus --corpus corpus -- sh markers.sh sync", 0, "PASSED");
+    project.expect("nightly --seeds 2 --from 0 --corpus corpus -- sh markers.sh sync", 0, "PASSED");
+    project.expect("replay out/exec-0/acted-once.json -- true", 3, "INCOMPLETE");
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_sweep_finds_a_missing_fsync() {
+    let project = Project::new();
+    project.expect("sweep exec-sweep --no-shrink -- sh markers.sh nosync", 1, LOSS);
+    project.expect("sweep exec-sweep -- sh markers.sh sync", 0, "PASSED");
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_group_guarantee_needs_packets_bound_to_their_receiver() {
+    let project = Project::new();
+    let scenario = "format = 1\nname = 'group'\nnodes = 3\n[load]\nbursts = 3\nmessages = 2\n[guarantee]\nscope = 'group'\n";
+    std::fs::write(project.path("group.toml"), scenario).unwrap();
+    project.expect(
+        "exec --scenario group.toml --seeds 2 --no-shrink -- sh markers.sh sync",
+        1,
+        "program/acted-once",
+    );
+    project.expect("exec --scenario group.toml --seeds 2 -- sh markers.sh bind", 0, "PASSED");
+    project.expect("nightly group.toml --seeds 1 --from 0 -- sh markers.sh bind", 0, "PASSED");
+}

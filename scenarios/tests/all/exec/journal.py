@@ -1,0 +1,68 @@
+"""Appends packet ids to a file. The first argument selects a variation or a defect."""
+
+import json
+import mmap
+import os
+import sys
+import time
+from pathlib import Path
+
+mode = sys.argv[1]
+flags = os.O_RDWR | os.O_CREAT | os.O_APPEND
+journal = os.open("journal", flags | (os.O_DSYNC if mode == "dsync" else 0))
+os.fsync(os.open(".", os.O_RDONLY))
+seen = set(Path("journal").read_bytes().split(b"\n"))
+
+
+def misbehave() -> None:
+    print("handling a packet", file=sys.stderr, flush=True)
+    if mode == "hang":
+        if os.fork() == 0:
+            os.setsid()
+        Path(sys.argv[2]).touch()
+        time.sleep(600)
+    elif mode == "exit":
+        sys.exit("out of cheese")
+    elif mode == "chatter":
+        print("hello")
+    elif mode == "twice":
+        print('{"verdict":"refuse"}')
+    elif mode == "oversized":
+        print("x" * 100_000)
+    elif mode == "log":
+        Path(sys.argv[2]).write_text("a packet arrived")
+    elif mode == "link":
+        os.link("journal", "backup")
+    elif mode == "random":
+        Path("noise").write_bytes(bytes(1 + os.urandom(1)[0]))
+    elif mode == "mmap":
+        with mmap.mmap(journal, 1) as mapping:
+            mapping[0] = 1
+            mapping.flush()
+    elif mode == "untraced" and not Path("socket").exists():
+        import socket
+
+        socket.socket(socket.AF_UNIX).bind("socket")
+
+
+def answer(request: dict[str, object]) -> dict[str, object]:
+    if request["do"] == "open":
+        return {"ready": True, "sends": mode == "reuse"}
+    if request["do"] == "send":
+        return {"number": next(numbers)}
+    packet = f"{request['id']};".encode()
+    if packet in seen:
+        return {"verdict": "refuse"}
+    seen.add(packet)
+    os.write(journal, b"\n" + packet + b"\n")
+    if mode not in ("dsync", "late"):
+        os.fdatasync(journal)
+    misbehave()
+    return {"verdict": "accept"}
+
+
+numbers = iter(range(2**32))
+for line in sys.stdin:
+    print(json.dumps(answer(json.loads(line))), flush=True)
+    if mode == "late":
+        os.fsync(journal)

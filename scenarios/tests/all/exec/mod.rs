@@ -1,0 +1,77 @@
+//! `groundhog exec` with real programs.
+
+mod commands;
+mod examples;
+mod misbehaviour;
+
+use crate::common::{self, assert_exit};
+use std::path::PathBuf;
+use std::process::{Command, Output};
+use std::sync::LazyLock;
+use tempfile::TempDir;
+
+/// The interpreter itself, because a version manager's wrapper script would take most of each test's time.
+static PYTHON: LazyLock<String> = LazyLock::new(|| {
+    let output = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output();
+    common::out(&output.expect("this test needs python3")).trim().to_owned()
+});
+
+const PROGRAMS: [(&str, &str); 4] = [
+    ("nonces.py", include_str!("../../../own/exec/nonces.py")),
+    ("files.js", include_str!("../../../own/exec/files.js")),
+    ("journal.py", include_str!("journal.py")),
+    ("markers.sh", include_str!("markers.sh")),
+];
+
+/// A working directory that contains the programs and has its own `TMPDIR`.
+struct Project(TempDir);
+
+impl Project {
+    fn new() -> Self {
+        let project = Self(TempDir::new().unwrap());
+        std::fs::create_dir(project.path("tmp")).unwrap();
+        for (name, source) in PROGRAMS {
+            std::fs::write(project.path(name), source).unwrap();
+        }
+        project
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let words = line.split(' ').flat_map(|word| match word {
+            "python3" => vec![PYTHON.as_str(), "-S"],
+            // The default timeout would make the tests depend on the machine's speed.
+            "--" if !line.contains("--answer-timeout") => vec!["--answer-timeout=2m", word],
+            _ => vec![word],
+        });
+        let mut command = common::command(&words.collect::<Vec<_>>());
+        command.current_dir(self.0.path()).env("TMPDIR", self.path("tmp")).env("COLUMNS", "200");
+        command
+    }
+
+    fn run(&self, line: &str) -> Output {
+        let output = self.command(line).output().unwrap();
+        self.assert_clean();
+        output
+    }
+
+    #[track_caller]
+    fn expect(&self, line: &str, code: i32, expected: &str) -> String {
+        let text = assert_exit(&self.run(line), code, "");
+        let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(unwrapped.contains(expected), "no `{expected}` in: {text}");
+        text
+    }
+
+    /// Asserts that no temporary directory is left, and no process that was started in one.
+    fn assert_clean(&self) {
+        assert_eq!(self.path("tmp").read_dir().unwrap().count(), 0);
+        for process in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
+            let directory = process.path().join("cwd").read_link().unwrap_or_default();
+            assert!(!directory.starts_with(self.path("tmp")), "{process:?} is still running");
+        }
+    }
+}
