@@ -5,6 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf, absolute};
+use std::process::Command;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -64,6 +65,7 @@ impl ExternalProgram {
         if self.is_traced {
             trace::check_available().map_err(SetupError::Tracing)?;
         }
+        self.executable = resolve_shim(&self.executable).unwrap_or(self.executable);
         // The trace resolves symbolic links in descriptors but not in path arguments, so both forms are needed.
         let typed: Vec<PathBuf> = self.allowed.iter().flat_map(absolute).collect();
         self.allowed = typed.iter().filter_map(|path| resolve_links(path)).collect();
@@ -76,6 +78,20 @@ impl ExternalProgram {
     pub fn installed() -> Option<&'static Self> {
         INSTALLED.get()
     }
+}
+
+/// Asks a version manager which executable its shim selects here. In the node's directory the shim could select another version,
+/// and under strace it takes several times as long as the interpreter to start.
+fn resolve_shim(shim: &Path) -> Option<PathBuf> {
+    let root = shim.parent().filter(|directory| directory.ends_with("shims"))?.parent()?;
+    let name = root.file_name()?.to_str()?.trim_start_matches('.');
+    if !["pyenv", "rbenv", "nodenv"].contains(&name) {
+        return None;
+    }
+    let manager =
+        find_executable(root.join("bin").join(name).as_ref()).or_else(|| find_executable(name.as_ref()))?;
+    let output = Command::new(manager).arg("which").arg(shim.file_name()?).output().ok()?;
+    find_executable(str::from_utf8(&output.stdout).ok()?.trim_end().as_ref())
 }
 
 /// Like `canonicalize`, for a path whose last components may not exist yet.

@@ -7,14 +7,7 @@ mod misbehaviour;
 use crate::common::{self, assert_exit};
 use std::path::PathBuf;
 use std::process::{Command, Output};
-use std::sync::LazyLock;
 use tempfile::TempDir;
-
-/// The interpreter itself, because a version manager's wrapper script would take most of each test's time.
-static PYTHON: LazyLock<String> = LazyLock::new(|| {
-    let output = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output();
-    common::out(&output.expect("this test needs python3")).trim().to_owned()
-});
 
 const PROGRAMS: [(&str, &str); 4] = [
     ("nonces.py", include_str!("../../../own/exec/nonces.py")),
@@ -42,7 +35,8 @@ impl Project {
 
     fn command(&self, line: &str) -> Command {
         let words = line.split(' ').flat_map(|word| match word {
-            "python3" => vec![PYTHON.as_str(), "-S"],
+            // Skipping site packages shortens each start.
+            "python3" => vec![word, "-S"],
             // The default timeout would make the tests depend on the machine's speed.
             "--" if !line.contains("--answer-timeout") => vec!["--answer-timeout=2m", word],
             _ => vec![word],
