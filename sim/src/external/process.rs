@@ -3,7 +3,7 @@
 use super::ExternalProgram;
 use super::directory::{Directory, Operation};
 use super::pipe::{self, Deadline, Lines, Pipe};
-use super::protocol::{MAX_ANSWER_BYTES, Request, excerpt};
+use super::protocol::{MAX_ANSWER_BYTES, Request, excerpt, extra_output};
 use super::trace::{self, AllowedPaths, Recorder};
 use super::workspace::{NodeDirectory, ProcessGroup};
 use std::io::{self, PipeWriter, Write};
@@ -168,7 +168,7 @@ impl Process {
     fn check_no_extra_output(&self) -> Result<(), String> {
         match self.answers.pending() {
             [] => Ok(()),
-            extra => Err(format!("the program wrote more than one line for a request: {}", excerpt(extra))),
+            extra => Err(extra_output(extra)),
         }
     }
 

@@ -115,6 +115,10 @@ impl TryFrom<u64> for Number {
     }
 }
 
+pub fn extra_output(output: &[u8]) -> String {
+    format!("the program wrote more than one line for a request: {}", excerpt(output))
+}
+
 /// The start of some output, quoted for an error message.
 pub fn excerpt(output: &[u8]) -> String {
     format!("`{:.80}`", String::from_utf8_lossy(output).trim_end())

@@ -8,6 +8,7 @@ use super::tasks::{OpenFile, Task, Tasks};
 use super::{AllowedPaths, MAX_WRITE_BYTES};
 use crate::external::directory::{Directory, Operation};
 use crate::external::mappings::Mappings;
+use crate::external::protocol::extra_output;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -27,6 +28,8 @@ pub struct Recorder {
     operations: Vec<Operation>,
     /// For each thread in an fsync, the length of `operations` when the call began.
     flushing: BTreeMap<u32, usize>,
+    /// False from the end of an answer until the program next reads something. Output in between answers no request.
+    may_answer: bool,
 }
 
 impl Recorder {
@@ -41,6 +44,7 @@ impl Recorder {
             mappings: Mappings::default(),
             operations: Vec::new(),
             flushing: BTreeMap::new(),
+            may_answer: true,
         }
     }
 
@@ -72,7 +76,7 @@ impl Recorder {
         if call.begins {
             match call.name {
                 "write" | "writev" if call.argument(0).target().as_ref() == Some(&self.stdout) => {
-                    return call.argument(1).bytes();
+                    return self.output(call.argument(1).bytes()?);
                 }
                 "fsync" | "fdatasync" | "sync" | "syncfs" => {
                     self.flushing.insert(call.thread, self.operations.len());
@@ -88,6 +92,14 @@ impl Recorder {
         Ok(Vec::new())
     }
 
+    fn output(&mut self, bytes: Vec<u8>) -> Result<Vec<u8>, String> {
+        if !self.may_answer && !bytes.is_empty() {
+            return Err(extra_output(&bytes));
+        }
+        self.may_answer &= !bytes.contains(&b'\n');
+        Ok(bytes)
+    }
+
     fn succeeded(&mut self, task: &Task, call: &Call<'_>, result: Value<'_>) -> Result<(), String> {
         let path = |index| task.path(call, index);
         let path_at = |index| task.path_at(call, index);
@@ -97,6 +109,10 @@ impl Recorder {
             "open" | "creat" | "openat" | "openat2" => self.open(task, call, result),
             "write" | "writev" | "pwrite64" | "pwritev" | "pwritev2" => {
                 self.write(task, call, result.number()?)
+            }
+            "read" | "readv" => {
+                self.may_answer = true;
+                Ok(())
             }
             "truncate" => self.set_length(&path(0)?, number(1)?),
             "ftruncate" => self.set_length(&target(0), number(1)?),
