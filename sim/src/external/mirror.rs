@@ -28,7 +28,7 @@ pub fn new_losses(disk: &Disk, session: &mut Session) -> Vec<String> {
         disk.lost_operations().iter().filter(|lost| lost.number > session.reported_loss).collect();
     session.reported_loss = lost.last().map_or(session.reported_loss, |last| last.number);
     // Mappings that are never flushed usually hold a cache, so they come last.
-    lost.sort_by_key(|lost| session.mapped_operations.contains(&lost.number));
+    lost.sort_by_key(|lost| session.mapped_files.contains(relative(&lost.path)));
     let mut descriptions = Vec::new();
     for description in lost.into_iter().map(|lost| describe(lost, session)) {
         if !descriptions.contains(&description) {
@@ -42,7 +42,7 @@ fn describe(lost: &LostOperation, session: &Session) -> String {
     let path = relative(&lost.path);
     let event = if lost.number <= session.answered_operations { "answer" } else { "power failure" };
     let change = match &lost.kind {
-        LostKind::Write { .. } if session.mapped_operations.contains(&lost.number) => {
+        LostKind::Write { .. } | LostKind::SetLen { .. } if session.mapped_files.contains(path) => {
             return format!("change to the mapped file {path}, which is never flushed");
         }
         LostKind::Write { .. } => return format!("write to {path} was not fsynced before the {event}"),

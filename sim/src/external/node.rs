@@ -131,9 +131,8 @@ impl Boot {
                 .apply(operation)
                 .await
                 .map_err(|error| format!("the simulated disk rejected `{operation}`: {error}"))?;
-            if let Operation::Write { is_mapped: true, .. } = operation {
-                let number = self.peer.inspect_disk(Disk::operations);
-                self.session(|session| session.mapped_operations.insert(number));
+            if let Operation::Write { path, is_mapped: true, .. } = operation {
+                self.session(|session| session.mapped_files.insert(path.clone()));
             }
         }
         let line = response.answer.map_err(Stop::Exited)?;

@@ -23,8 +23,8 @@ pub struct Session {
     pub last_number: u64,
     /// The number of disk operations at the last answer that took effect.
     pub answered_operations: u64,
-    /// The disk operations that represent writes through a mapping.
-    pub mapped_operations: BTreeSet<u64>,
+    /// The files that were changed through a mapping.
+    pub mapped_files: BTreeSet<String>,
     /// The last lost operation that has been reported.
     pub reported_loss: u64,
 }
