@@ -56,6 +56,7 @@ mod compat;
 mod runner;
 mod support;
 
+pub use runner::sim_test::{SimTest, SimTestError};
 pub use support::registration::Own;
 
 use groundhog_sim::protection;

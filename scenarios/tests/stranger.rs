@@ -1,5 +1,8 @@
 //! The command of somebody who brings a protection of their own. This test is that command, and calls itself.
 
+#[path = "all/guarantees/designs.rs"]
+mod designs;
+
 use groundhog_scenarios::{Own, main_with};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
@@ -65,6 +68,7 @@ const SCENARIOS: &[(&str, &str)] = &[
         "chat",
         "format = 1\nname = \"chat\"\nprotection = \"chatty\"\nnodes = 2\n[load]\nmessages = 2\nreplays = 0\n",
     ),
+    ("reordering", include_str!("all/guarantees/reordering.toml")),
     ("quiet", "format = 1\nname = \"quiet\"\nabout = \"Nothing happens.\"\nnodes = 2\n"),
     ("mistyped", "format = 1\nname = \"mistyped\"\nnodes = 2\n[load]\nburst = 2\n"),
 ];
@@ -84,7 +88,7 @@ fn call(arguments: &[&str]) -> (String, Option<i32>) {
 fn main() -> ExitCode {
     if std::env::var_os(CALLED).is_some() {
         return main_with(Own {
-            protections: vec![protected(Idle), protected(Chatty)],
+            protections: vec![protected(Idle), protected(Chatty), protected(designs::Cache)],
             scenarios: SCENARIOS,
             corpus: &[],
         });
@@ -121,6 +125,14 @@ fn main() -> ExitCode {
             "The highest traffic.rate_per_s that meets goodput<=10/s is",
             "not bracket",
         ),
+        // A bound on refusals is the requirement of a search, not a violation.
+        (
+            &["size", "reordering", "--vary", "cache.window=129..1024"],
+            0,
+            "The lowest cache.window that meets refused-new<=1% is 4",
+            "FAILED",
+        ),
+        (&["run", "chat", "--check", "--set", "chatty.leaks_pid=1"], 4, "usual causes", "INCOMPLETE"),
         // Output of node code does not disturb the comparison of two processes.
         (&["run", "chat", "--check"], 0, "a second process produced identical results", "INCOMPLETE"),
         (&["run", "chat", "--check", "--set", "chatty.leaks_pid=1"], 4, "there           send", "INCOMPLETE"),
@@ -133,5 +145,15 @@ fn main() -> ExitCode {
         assert_eq!(ended, Some(code), "{arguments:?}: {printed}");
         assert!(printed.contains(says) && !printed.contains(never), "{arguments:?}: {printed}");
     }
+    replay_shows_the_logs_of_the_selected_node();
     ExitCode::SUCCESS
+}
+
+fn replay_shows_the_logs_of_the_selected_node() {
+    let plan = tempfile::NamedTempFile::with_suffix(".json").expect("a file");
+    std::fs::write(&plan, call(&["plan", "reordering", "--set", "load.messages=1"]).0)
+        .expect("it is writable");
+    let (timeline, _) = call(&["replay", &plan.path().to_string_lossy(), "--all", "--node", "1"]);
+    let logs: Vec<&str> = timeline.lines().filter(|line| line.ends_with("cache is empty")).collect();
+    assert!(logs.len() == 1 && logs[0].contains("0.000000 s n1.0"), "{timeline}");
 }

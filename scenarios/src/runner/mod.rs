@@ -15,4 +15,5 @@ pub mod results;
 pub mod scratch_directory;
 pub mod self_test;
 pub mod shrinking;
+pub mod sim_test;
 pub mod timeline;

@@ -106,14 +106,14 @@ pub fn shrink(
 }
 
 pub fn flaky(error: &ShrinkError) -> Failure {
-    check::not_the_same(match error {
+    check::with_usual_causes(check::not_the_same(match error {
         ShrinkError::Flaky(runs) => runs.to_string(),
         error => error.to_string(),
-    })
+    }))
 }
 
 /// `1 action, 2 faults, 2 nodes (from 214 actions)`.
-fn sizes(from: Size, to: Size) -> String {
+pub fn sizes(from: Size, to: Size) -> String {
     let parts = [(to.actions, "action"), (to.faults, "fault"), (to.nodes, "node")];
     let to_words = parts.map(|(number, one)| counted(number as u64, one)).join(", ");
     let from_words = format!(" (from {})", counted(from.actions as u64, "action"));

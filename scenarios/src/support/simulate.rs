@@ -65,17 +65,37 @@ impl Manner {
 /// # Errors
 /// [`RunError`].
 pub fn simulate(plan: &Plan, manner: &Manner) -> Result<Outcome, RunError> {
-    run_with(plan, manner, None)
+    run::run(plan, run_options(manner, None))
 }
 
-fn run_with(plan: &Plan, manner: &Manner, sink: Option<Sink>) -> Result<Outcome, RunError> {
+fn run_options(manner: &Manner, sink: Option<Sink>) -> RunOptions {
     let ledger = LedgerOptions { invariants: manner.invariants.selection(), sink, ..Default::default() };
     let Manner { max_polls: poll_budget, stop, reached_us, plant, .. } = manner.clone();
-    run::run(plan, RunOptions { ledger, poll_budget, stop, reached_us, plant })
+    RunOptions { ledger, poll_budget, stop, reached_us, plant }
 }
 
 /// Runs a plan and folds its events into `gatherer`.
 pub fn gather<T: Send + 'static>(
+    plan: &Plan,
+    manner: &Manner,
+    gatherer: T,
+    take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
+) -> Result<(Outcome, T), RunError> {
+    gather_from(run::run, plan, manner, gatherer, take)
+}
+
+/// Like [`gather`], and also passes the log lines of node code to `take`.
+pub fn gather_with_logs<T: Send + 'static>(
+    plan: &Plan,
+    manner: &Manner,
+    gatherer: T,
+    take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
+) -> Result<(Outcome, T), RunError> {
+    gather_from(run::run_with_logs, plan, manner, gatherer, take)
+}
+
+fn gather_from<T: Send + 'static>(
+    run: fn(&Plan, RunOptions) -> Result<Outcome, RunError>,
     plan: &Plan,
     manner: &Manner,
     gatherer: T,
@@ -88,7 +108,7 @@ pub fn gather<T: Send + 'static>(
             take(gatherer, line);
         }
     });
-    let outcome = run_with(plan, manner, Some(sink))?;
+    let outcome = run(plan, run_options(manner, Some(sink)))?;
     let gathered = gatherer.lock().expect("gathering does not panic").take();
     Ok((outcome, gathered.expect("it is taken once")))
 }

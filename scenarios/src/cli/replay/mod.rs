@@ -136,7 +136,7 @@ fn print_listing(
 ) -> Result<Outcome> {
     let words = filter.words();
     let printer = Printer::new(filter, until.clone(), arguments.last, arguments.json);
-    let (outcome, mut printer) = simulate::gather(plan, manner, printer, Printer::take)?;
+    let (outcome, mut printer) = simulate::gather_with_logs(plan, manner, printer, Printer::take)?;
     printer.finish(outcome.events, &outcome.violations);
     if arguments.json {
         text::out(&last_object(&outcome));

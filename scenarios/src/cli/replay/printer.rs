@@ -24,6 +24,8 @@ pub struct Printer {
     output: BufWriter<Stdout>,
     /// Places and texts of the last events that were wanted.
     kept: VecDeque<(u64, String)>,
+    /// Log lines since the last wanted event. They are printed with the next one, so that they do not count as events.
+    logs: String,
     over: bool,
     seen: Vec<Violation>,
     /// The numbers of matching and of printed events.
@@ -36,7 +38,21 @@ impl Printer {
     pub fn new(filter: Filter, until: Until, last: usize, json: bool) -> Self {
         let (width, colour, output) = (text::width(), text::colour(), BufWriter::new(std::io::stdout()));
         let (kept, over, seen, counts, next) = Default::default();
-        Self { filter, until, last, json, width, colour, output, kept, over, seen, counts, next }
+        Self {
+            filter,
+            until,
+            last,
+            json,
+            width,
+            colour,
+            output,
+            kept,
+            logs: String::new(),
+            over,
+            seen,
+            counts,
+            next,
+        }
     }
 
     /// Takes the next event.
@@ -45,9 +61,12 @@ impl Printer {
         if self.over {
             return;
         }
-        if self.filter.wants(line) {
+        let is_wanted = self.filter.wants(line);
+        if is_wanted && line.is_log() {
+            self.logs += &self.event(line);
+        } else if is_wanted {
             self.counts.0 += 1;
-            let text = self.event(line);
+            let text = std::mem::take(&mut self.logs) + &self.event(line);
             if self.until == Until::End {
                 self.print(line.index, &text);
             } else {
@@ -63,6 +82,8 @@ impl Printer {
         for (index, text) in std::mem::take(&mut self.kept) {
             self.print(index, &text);
         }
+        let logs = std::mem::take(&mut self.logs);
+        self.write(&logs);
         self.gap(events);
         if !self.json && !self.over {
             let is_new =

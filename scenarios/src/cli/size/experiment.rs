@@ -13,11 +13,14 @@ use crate::support::target::{self, Target};
 use clap::Args;
 use groundhog_reports::input::has_extension;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
+use groundhog_sim::program::REFUSED_NEW;
 use groundhog_sim::traffic::AMOUNT_KEYS;
 use std::path::Path;
 
 /// The only numeric key that is not in a protection's vocabulary.
 const NODES: &str = "nodes";
+
+const REFUSAL_BOUND: &str = "guarantee.max_refused_percent";
 
 /// How many times longer a confirmation runs, and by default how many times more seeds it has.
 const CONFIRMATION_FACTOR: u32 = 2;
@@ -44,6 +47,8 @@ pub struct Experiment<'a> {
     pub seeds: u64,
     pub confirm_seeds: u64,
     pub options: Options,
+    /// Whether the scenario's bound on refusals is checked as a requirement instead of an invariant.
+    lifts_refusal_bound: bool,
     drawing: &'a Drawing,
     first_seed: u64,
 }
@@ -58,11 +63,6 @@ impl<'a> Experiment<'a> {
                 "{name} has no question of its own: add --vary KEY=LO..HI and --require, such as 'p99<100ms'"
             )
         })?;
-        if vary.is_range && question.require.is_empty() {
-            return Err(
-                "a search needs --require, such as 'p99<100ms'; --vary KEY=a,b,c only measures".into()
-            );
-        }
         if !vary.is_range
             && (arguments.question.precision.is_some() || arguments.question.confirm_seeds.is_some())
         {
@@ -80,13 +80,23 @@ impl<'a> Experiment<'a> {
         enough_seeds(arguments.from, seeds.max(confirm_seeds).into())?;
 
         let (varied, values) = read_values(name, arguments, &vary, question.by.as_ref())?;
+        let refusal_bound = refusal_bound(name, arguments, &vary, question.by.as_ref())?;
+        let lifts_refusal_bound = refusal_bound.is_some();
+        let mut requirements = question.require;
+        requirements.extend(refusal_bound);
+        if vary.is_range && requirements.is_empty() {
+            return Err(
+                "a search needs --require, such as 'p99<100ms'; --vary KEY=a,b,c only measures".into()
+            );
+        }
         let precision_percent = question.precision.unwrap_or(PRECISION_PERCENT);
         Ok(Self {
             name,
             varied,
             values,
             by: question.by,
-            requirements: question.require,
+            requirements,
+            lifts_refusal_bound,
             show: question.show,
             seeds: seeds.into(),
             confirm_seeds: confirm_seeds.into(),
@@ -103,7 +113,11 @@ impl<'a> Experiment<'a> {
 
     /// The scenario with the settings of one trial.
     pub fn target(&self, settings: &[Setting]) -> Result<Target> {
-        target_with(self.name, self.drawing, settings, self.first_seed)
+        let mut settings = settings.to_vec();
+        if self.lifts_refusal_bound {
+            settings.push(Setting { key: REFUSAL_BOUND.to_owned(), value: "100".to_owned() });
+        }
+        target_with(self.name, self.drawing, &settings, self.first_seed)
     }
 
     /// The settings that lengthen the steady loads of a trial, except those whose duration the trial itself sets.
@@ -231,6 +245,31 @@ fn read_values(
         _ if !vary.is_range => Ok((varied, Values::List(values))),
         [low, high] if low < high => Ok((varied, Values::Range { low, high })),
         _ => Err(format!("--vary {}: LO must be less than HI", vary.key).into()),
+    }
+}
+
+/// The scenario's bound on refused new messages. A search has to cross it, so it must not count as a violation.
+fn refusal_bound(
+    name: &str,
+    arguments: &Arguments,
+    vary: &Axis,
+    by: Option<&Axis>,
+) -> Result<Option<Requirement>> {
+    let settings: Vec<Setting> =
+        by.into_iter().chain([vary]).flat_map(|axis| axis.settings().take(1)).collect();
+    let target = target_with(name, &arguments.drawing, &settings, arguments.from)?;
+    let scenario = scenario_of(&target);
+    let Some(key) = key_of(scenario, REFUSAL_BOUND) else { return Ok(None) };
+    let is_varied = settings.iter().any(|setting| setting.key == REFUSAL_BOUND);
+    match scenario.draw(key) {
+        Draw::Fixed(bound) if !is_varied && bound == key.default => Ok(None),
+        Draw::Fixed(bound) if !is_varied => {
+            Ok(Some(Requirement::parse(&format!("{REFUSED_NEW}<={}%", key.format(bound)))?))
+        }
+        _ => {
+            Err(format!("{REFUSAL_BOUND} is a requirement of the search, so it must be a single value")
+                .into())
+        }
     }
 }
 

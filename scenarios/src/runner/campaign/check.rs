@@ -77,7 +77,7 @@ pub fn again(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Opti
     let failure = not_the_same(format!("{whose}, intermittently"))
         .detail("first", format!("two runs diverged within {among}"))
         .detail("then", format!("{MOST_PAIRS} further pairs of runs were identical, event by event"));
-    Ok(Some(failure))
+    Ok(Some(with_usual_causes(failure)))
 }
 
 /// Waits for the child's output. Setting `stop` closes its input, which ends it.
@@ -137,7 +137,7 @@ pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Resul
         _ if manner.stop.load(Ordering::Relaxed) => None,
         Ok((_, lockstep)) => lockstep.end().map(|divergence| {
             said_all = divergence.right.is_none();
-            of_event(&whose(plan), &divergence)
+            with_usual_causes(of_event(&whose(plan), &divergence))
         }),
         Err(error) => Some(of_outcome(&whose(plan), error.to_string())),
     };
@@ -217,10 +217,18 @@ pub fn not_the_same(saw: String) -> Failure {
     Failure::new(Exit::NotDeterministic, "not deterministic", saw)
 }
 
+/// Adds a hint on what usually makes node code nondeterministic.
+pub fn with_usual_causes(failure: Failure) -> Failure {
+    let causes = "statics or other state shared between runs; HashMap or HashSet order; system clocks (use Host); OS \
+        randomness, as in rand::rng and tokio::select! (use Peer::random); threads; real files or sockets; addresses or \
+        process ids";
+    failure.detail("usual causes", causes)
+}
+
 /// Reports that only one of the runs produced an outcome.
 fn of_outcome(whose: &str, there: String) -> Failure {
     let failure = not_the_same(format!("{whose}, only one run has an outcome"));
-    failure.detail("here", "an outcome").detail("there", there)
+    with_usual_causes(failure.detail("here", "an outcome").detail("there", there))
 }
 
 /// Reports identical events with different metrics, which is a bug in the ledger.
@@ -234,7 +242,7 @@ fn of_figure(whose: &str, Unlike { name, left, right }: Unlike) -> Failure {
 type Place<'p> = &'p dyn Fn(&RecordedEvent) -> String;
 
 /// Reports the first differing event.
-fn of_event(whose: &str, Divergence { index, left, right }: &Divergence) -> Failure {
+pub fn of_event(whose: &str, Divergence { index, left, right }: &Divergence) -> Failure {
     let mut failure = not_the_same(format!("{whose}, at event {}", count(*index)));
     // To the nanosecond: less would hide where two runs part.
     let time =

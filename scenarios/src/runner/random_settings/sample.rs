@@ -5,6 +5,7 @@
 
 use crate::support::scenario_file::{Setting, conflict};
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
+use groundhog_sim::program::GUARANTEE_SECTION;
 use groundhog_sim::protection::Vocabulary;
 
 /// The most sections that one run changes, and the most keys in each.
@@ -71,6 +72,10 @@ fn keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
     let mut chosen: Vec<&'static Key> = Vec::new();
     for _ in 0..dice.between(1, MAX_SECTIONS) {
         let Some(section) = dice.pick(&vocabulary.sections) else { break };
+        // A protection need not meet a guarantee that its author did not state.
+        if section.name == GUARANTEE_SECTION.name {
+            continue;
+        }
         // `section.keys` lacks the keys of the disk model.
         let in_section = |key: &&Key| key.path.split('.').next() == Some(section.name);
         let candidates: Vec<_> = vocabulary.keys().filter(in_section).collect();

@@ -42,7 +42,8 @@ pub fn of_lane(lane: &Lane, stopped: bool, repeat: &dyn Fn(u64) -> String) -> Ve
     first.chain(cuts.map(|cut| of_cut(&cut.first, &lane.totals).repeat(repeat(cut.first_seed)))).collect()
 }
 
-fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
+/// A run that did not finish.
+pub fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
     let (what, saw, last) = match cut {
         Cut::Polls { limit, last } => ("polls", format!("more than {} polls", count(*limit)), last),
         Cut::Livelock { limit, last } => {

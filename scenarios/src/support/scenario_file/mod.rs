@@ -14,6 +14,7 @@ pub use reader::{ScenarioError, Setting, nearest};
 use super::quantity::Unit;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::plan::{Crypto, DiskProfile, MAX_NODES, Scenario};
+use groundhog_sim::protection::Protected;
 use groundhog_sim::{protection, traffic};
 use reader::{Reader, Value};
 use std::ops::RangeInclusive;
@@ -37,7 +38,7 @@ const DISK: [(&str, DiskProfile); 2] = [("strict", DiskProfile::Strict), ("order
 /// Keys that belong to no section, each with what it means, and its values.
 pub fn head() -> [(&'static str, &'static str, String); 10] {
     let range = |range: RangeInclusive<i64>| format!("{} to {}", range.start(), range.end());
-    let one_of = |ids: &[&str]| format!("{}; default {}", ids.join(", "), ids[0]);
+    let one_of = |ids: &[&str]| format!("{}; default {}", ids.join(", "), ids.first().unwrap_or(&"none"));
     let protections: Vec<&str> = protection::all().iter().map(|one| one.id()).collect();
     [
         ("format", "The version of the file format.", FORMAT.to_string()),
@@ -93,7 +94,17 @@ const SENDING: [&str; 7] = [
 /// # Errors
 /// [`ScenarioError`] at the first place that is wrong.
 pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, ScenarioError> {
-    let all: Vec<_> = protection::all().iter().map(|one| (one.id(), *one)).collect();
+    read_among(protection::all(), file, text, settings)
+}
+
+/// Like [`read`], for a scenario that uses one of the `available` protections. The first is the default.
+pub fn read_among(
+    available: &[Protected],
+    file: &str,
+    text: &str,
+    settings: &[Setting],
+) -> Result<Scenario, ScenarioError> {
+    let all: Vec<_> = available.iter().map(|one| (one.id(), *one)).collect();
     let named = Reader::new(file, text, Vec::new())?.read("protection", |value| one_name(value, &all))?;
     let protection = named.unwrap_or(all[0].1);
     let keys: Vec<_> = protection.vocabulary().keys().collect();

@@ -56,7 +56,7 @@ pub fn quantity(range: RangeInclusive<i64>, unit: Unit) -> impl Fn(&Value<'_>) -
 }
 
 /// Reads one of `names`, and returns the associated value.
-pub fn one_name<T: Copy>(value: &Value<'_>, names: &[(&'static str, T)]) -> ValueResult<T> {
+pub fn one_name<T: Copy>(value: &Value<'_>, names: &[(&str, T)]) -> ValueResult<T> {
     let ids = || names.iter().map(|(name, _)| *name);
     let expected = format!("expected one of {}", ids().collect::<Vec<_>>().join(", "));
     let Some(text) = value.get_ref().as_str() else {

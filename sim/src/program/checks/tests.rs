@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::ledger::loss::LossCause;
-use crate::plan::{Crypto, Death, DiskProfile, Scenario, generate};
+use crate::plan::{Death, Scenario, generate};
 use crate::program::event::{RETRY_REQUESTED, TAKEN};
 use crate::program::prelude::*;
 use crate::program::{CHALLENGE, protected};
@@ -48,19 +48,7 @@ impl Program for Idle {
 }
 
 fn plan(guarantee: &Value) -> Plan {
-    let scenario = Scenario {
-        name: "idle".to_owned(),
-        about: String::new(),
-        protection: protected(Idle),
-        nodes: 3,
-        counts_for: 3,
-        crypto: vec![(Crypto::KeyedHash, 1)],
-        disk: vec![(DiskProfile::Strict, 1)],
-        draws: BTreeMap::new(),
-        seeds_per_thousand: 1_000,
-        deviations: BTreeMap::new(),
-        may_rise_percent: BTreeMap::new(),
-    };
+    let scenario = Scenario::new("idle", protected(Idle), 3);
     Plan { own: Entry::of(&json!({ "guarantee": guarantee })), ..generate(&scenario, 0) }
 }
 

@@ -1,0 +1,27 @@
+//! Checks that a plan repeats. Unlike `run --check`, it stays in one process, because a test binary has no command to rerun.
+
+use super::SimTestError;
+use crate::runner::campaign::check::{not_the_same, of_event, with_usual_causes};
+use crate::support::simulate::{Manner, gather, simulate};
+use groundhog_sim::ledger::compare::{Lockstep, RecordedEvent};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+
+/// Runs `plan` again. If the result differs from `outcome`, two more runs locate the first differing event.
+pub fn check(plan: &Plan, outcome: &Outcome) -> Result<(), SimTestError> {
+    let options = Manner::default();
+    if simulate(plan, &options)?.fingerprint == outcome.fingerprint {
+        return Ok(());
+    }
+    let (_, events) =
+        gather(plan, &options, Vec::new(), |events, line| events.push(RecordedEvent::of(line)))?;
+    let (_, lockstep) = gather(plan, &options, Lockstep::beside(events.into_iter()), |lockstep, line| {
+        lockstep.event(line);
+    })?;
+    let summary = format!("two runs of seed {} differ", plan.seed);
+    let failure = match lockstep.end() {
+        Some(divergence) => of_event(&summary, &divergence),
+        None => not_the_same(format!("{summary}, but the next two were equal")),
+    };
+    Err(SimTestError::of(with_usual_causes(failure)))
+}
