@@ -2,6 +2,7 @@
 
 mod commands;
 mod examples;
+mod guarantees;
 mod misbehaviour;
 
 use crate::common::{self, assert_exit};
