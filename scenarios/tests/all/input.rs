@@ -66,6 +66,7 @@ fn units_and_ranges_are_checked() {
         ("--seed=-1", "-1 is out of range"),
         ("--jobs=2k", "2000 is not in"),
         ("--max-memory=2T", "2097152 is not in"),
+        ("--set=protection=registry", "this scenario is for guard"),
         ("--set=nodes=10%", "the unit `%` does not apply"),
         ("--set=links.latency_us=1ns", "rounded"),
         ("--set=links.loss_per_mille=101%", "which is 1010"),

@@ -65,6 +65,11 @@ impl Plan {
         let text = text.trim_start_matches('\u{feff}');
         let mut value: serde_json::Value = serde_json::from_str(text)?;
         let is_migrated = crate::compat::plan_format_1::migrate(&mut value);
+        if let Some(format) = value.get("format")
+            && value["actions"].is_array()
+        {
+            ensure(format.is_u64(), "format", format_args!("expected a plain integer, found {format}"))?;
+        }
         // A summary has a format, too, and says what kind it is.
         let Some(found) = value["format"].as_u64().filter(|_| value["kind"].is_null()) else {
             let why = "this is not a plan; `groundhog run --out DIR` writes one, as plan.json";

@@ -124,6 +124,13 @@ pub fn read_among(
     let counts_for = reader.read("nodes", whole(NODES))?;
     reader.set(settings);
     reader.only_known()?;
+    if reader
+        .read("protection", |value| one_name(value, &all))?
+        .is_some_and(|set| set.id() != protection.id())
+    {
+        let what = format!("this scenario is for {}; only its file can change that", protection.id());
+        return Err(reader.error_at("protection", what).expect("it was read"));
+    }
     question::Question::read(&reader)?;
     let nodes = reader.needed("nodes", whole(NODES))?;
     let crypto = |value: &Value<'_>| choice(value, |value| one_name(value, &CRYPTO));
