@@ -120,8 +120,15 @@ fn observed_verdicts_are_compared() {
     assert_eq!(column(&judge(&["guard"], &accepts_replay), "agrees"), [true, true, false, true]);
     let summary = judge(&["guard", "--summary"], &accepts_replay);
     assert_reports(&summary, 1, "line 3: observed `ACCEPT`, expected `reject` (floor)");
-    for (observed, code) in [("\"reject\"", 0), ("\"floor\"", 0), ("false", 0), ("\"stale\"", 1), ("true", 1)]
-    {
+    for (observed, code) in [
+        ("\"reject\"", 0),
+        ("\"REJECTED\"", 0),
+        ("\"accepted\"", 1),
+        ("\"floor\"", 0),
+        ("false", 0),
+        ("\"stale\"", 1),
+        ("true", 1),
+    ] {
         let log = LOG.replacen("9000", &format!(r#"9000, "observed": {observed}"#), 1);
         assert_reports(&judge(&["guard"], &log), code, "1 observed verdict");
     }

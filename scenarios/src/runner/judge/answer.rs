@@ -62,7 +62,9 @@ impl Answer {
     /// Whether `observed` is this verdict, its reason, or its outcome as `accept` or `reject`.
     pub fn agrees_with(&self, observed: &str) -> bool {
         let dispatches = self.details.get("dispatch").and_then(Value::as_bool) == Some(true);
-        let outcome = if dispatches || ACCEPTING.contains(&self.verdict) { "accept" } else { "reject" };
-        [self.verdict, outcome].into_iter().chain(self.reason()).any(|word| keywords::is_same(observed, word))
+        let accepts = dispatches || ACCEPTING.contains(&self.verdict);
+        let outcome = if accepts { ["accept", "accepted"] } else { ["reject", "rejected"] };
+        let mut words = outcome.into_iter().chain([self.verdict]).chain(self.reason());
+        words.any(|word| keywords::is_same(observed, word))
     }
 }
