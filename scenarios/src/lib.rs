@@ -42,7 +42,8 @@
 //! }
 //! ```
 //!
-//! `cargo run -- run storm --seeds 20` finds the replay, shrinks it and prints a command that reproduces it.
+//! `cargo run -- run storm --seeds 20` finds the replay, shrinks it and prints a command that reproduces it. To run a
+//! program from an ordinary `#[test]` instead, use [`SimTest`].
 //!
 //! # Features
 //!

@@ -51,6 +51,7 @@ const DEFAULT_SEEDS: &str = "20";
         .required(false)
         .default_value(TRACED[0].0)
         .default_value_if("no_trace", "true", UNTRACED[0].0)),
+    mut_arg("seed", |seed| seed.help("Run only this seed")),
     mut_arg("seeds", |seeds| seeds
         .help("Number of seeds to run")
         .default_value(DEFAULT_SEEDS)
