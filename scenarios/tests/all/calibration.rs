@@ -41,7 +41,7 @@ fn invalid_profiles_are_rejected_with_their_cause() {
         ("plan retirement --profile nfs --set machines.flush_us=9000", "(4984) is below machines.flush_us"),
         ("run group-commit --profile nfs", "--profile"),
         ("bench admissions --predict --profile missing.toml", "missing.toml"),
-        ("calibrate --dir missing", "--dir: missing"),
+        ("calibrate --dir missing", "--dir: cannot write to missing"),
     ] {
         let error = err(&call(folder.path(), line, 2));
         assert!(error.contains(cause), "{line}: {error}");

@@ -35,7 +35,7 @@ fn a_plan_is_added_with_its_invariant_and_still_breaks_it_and_holds_without_its_
     assert!(out(&runs).starts_with("PASSED   1 of 1 regression case, "), "{}", out(&added));
     let other = add("another", &release);
     assert_eq!(other.status.code(), Some(2), "{}", out(&other));
-    assert!(err(&other).contains("says: a test") && err(&other).contains("--replace"), "{}", err(&other));
+    assert!(err(&other).contains("reason: a test") && err(&other).contains("--replace"), "{}", err(&other));
     assert_eq!(add("another", &[&release[..], &["--replace"]].concat()).status.code(), Some(0));
     let listed = out(&groundhog(&["corpus", "list", "--corpus", &corpus]));
     assert!(listed.contains("x\n  commit/release") && listed.contains("another"), "{listed}");

@@ -56,7 +56,7 @@ fn a_run_resumed_after_sigterm_has_the_results_of_an_uninterrupted_one() {
         assert_eq!(resumed["scenarios"], whole["scenarios"]);
         assert_eq!(resumed["parts"], whole["parts"]);
         assert_eq!(history_verdicts(folder), ["INCOMPLETE", "PASSED"]);
-        assert_exit(&groundhog_in(folder, &["history", "history.jsonl"]), 0, "1 night\n");
+        assert_exit(&groundhog_in(folder, &["history", "history.jsonl"]), 0, "1 nightly run\n");
         break;
     }
 }
