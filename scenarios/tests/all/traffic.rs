@@ -158,7 +158,7 @@ fn senders_beyond_the_connection_slots_use_relays_and_each_stream_has_two_files(
 fn a_custody_stall_leads_the_summary_and_mail_has_latency() {
     let printed = text("run custody-stall", "");
     let (lead, rest) = printed.split_once(" simulated ").expect("a summary");
-    assert!(lead.contains("about 64 mails") && lead.contains("lasting up to 6.96 days"), "{printed}");
+    assert!(lead.contains("about 64 untaken mails") && lead.contains("lasting up to 6.96 days"), "{printed}");
     assert!(rest.contains(" mail 79 "), "{printed}");
 }
 
