@@ -234,7 +234,7 @@ fn a_thread_that_the_simulator_itself_starts_is_its_own_defect_and_named() {
         drop(thread.spawn(|| ()));
     }));
     let error = run(&busy_plan(1), options).expect_err("the run fails").to_string();
-    assert_eq!(error, "the simulator failed: a thread was started inside the run");
+    assert_eq!(error, "the run was aborted: a thread was started inside the run");
 }
 
 #[test]

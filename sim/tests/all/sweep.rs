@@ -225,7 +225,7 @@ fn survivors_that_cannot_be_are_refused_with_the_plan() {
     for (survivors, why) in [
         (survivors(3, vec![1, 0]), "not in order"),
         (survivors(3, vec![1, 1]), "listed twice"),
-        (survivors(3, vec![3]), "beyond the 3"),
+        (survivors(3, vec![3]), "not below the number of changes, 3"),
         (survivors(u32::MAX, vec![]), "more than"),
     ] {
         let mut plan = plan_of(DiskProfile::Strict);
