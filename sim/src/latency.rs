@@ -112,7 +112,7 @@ pub const LADDER: [Percentile; 7] = [
 
 /// Whether at least [`SAMPLES_ABOVE`] of `samples` lie above `parts` of `whole`.
 pub fn allowed(samples: u64, parts: u64, whole: u64) -> bool {
-    debug_assert!(parts <= whole && whole > 0);
+    assert!(parts <= whole && whole > 0);
     let below = (u128::from(samples) * u128::from(parts)).div_ceil(u128::from(whole));
     u128::from(samples) - below >= u128::from(SAMPLES_ABOVE)
 }

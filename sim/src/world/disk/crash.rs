@@ -36,7 +36,7 @@ impl Disk {
             self.find_names_again();
         }
         directories.into_iter().for_each(|directory| self.release(directory));
-        debug_assert_eq!(self.changes.len(), 0, "nothing is pending after a power failure");
+        assert_eq!(self.changes.len(), 0, "nothing is pending after a power failure");
         report
     }
 

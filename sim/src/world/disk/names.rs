@@ -291,7 +291,7 @@ impl Disk {
             entry.directory == directory && !entry.path.as_str().is_empty()
         };
         for id in self.names.values().copied().filter(inside).collect::<Vec<_>>() {
-            debug_assert!(self.entries[id].now.is_none(), "only an empty directory is removed");
+            assert!(self.entries[id].now.is_none(), "only an empty directory is removed");
             self.names.swap_remove(&self.entries[id].path);
         }
     }
@@ -329,7 +329,7 @@ impl Disk {
         for (id, directory, path) in all {
             if reachable.contains(&directory) {
                 let other = self.names.insert(path, id);
-                debug_assert!(other.is_none(), "a path is in one directory");
+                assert!(other.is_none(), "a path is in one directory");
             } else {
                 self.drop_entry(id);
             }

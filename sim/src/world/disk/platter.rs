@@ -50,7 +50,7 @@ impl Platter {
 
     /// Writes one whole sector: `bytes`, then zeros.
     pub fn write_sector(&mut self, sector: u32, bytes: &[u8], bad: bool) {
-        debug_assert!(bytes.len() <= SECTOR_BYTES, "one sector at a time");
+        assert!(bytes.len() <= SECTOR_BYTES, "one sector at a time");
         let start = sector as usize * SECTOR_BYTES;
         edit(&mut self.blocks, start + bytes.len(), |blocks| {
             let end = blocks.len().min(start + SECTOR_BYTES);

@@ -149,7 +149,7 @@ impl Link {
 
     /// The direction in which an end sends that knows its connection by this generation.
     pub fn side(&self, from: NodeId, generation: LinkGeneration) -> usize {
-        debug_assert!(from == self.plan.a || from == self.plan.b);
+        assert!(from == self.plan.a || from == self.plan.b);
         usize::from(if self.is_loop() { generation.0 & 1 == 1 } else { from == self.plan.b })
     }
 

@@ -216,7 +216,7 @@ impl Network {
         let head = *chain.front().expect("the frame stands in its chain");
         if ordered && !duplicate && head != slot {
             let earlier = self.frames.at(head);
-            debug_assert!(earlier.frame.number < number);
+            assert!(earlier.frame.number < number);
             return Delivery::Postponed(earlier.deliver_at.max(now));
         }
         let mut transit = self.frames.remove(chain, slot);
