@@ -1,0 +1,71 @@
+"""Builds one binary with every mutant, from a copy of the working tree."""
+
+import json
+import os
+import subprocess
+from pathlib import Path
+
+from mutants import Mutant
+
+
+class MeasurementError(Exception):
+    """The score cannot be measured."""
+
+
+def mutated_sources(root: Path, mutants: list[Mutant]) -> dict[Path, bytes]:
+    command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    listing = subprocess.run(command, cwd=root, check=True, stdout=subprocess.PIPE, text=True)
+    paths = [Path(name) for name in listing.stdout.split("\0")]
+    sources = {path: (root / path).read_bytes() for path in paths if (root / path).is_file()}
+    for mutant in mutants:
+        lines = sources[mutant.path].split(b"\n")
+        lines[mutant.line - 1] = mutant.replacement.encode()
+        sources[mutant.path] = b"\n".join(lines)
+    sources[Path("engine/src/switch.rs")] = Path(__file__).with_name("switch.rs").read_bytes()
+    # Macros are only visible to later modules, so the switch follows the crate's documentation.
+    crate = Path("engine/src/lib.rs")
+    sources[crate] = sources[crate].replace(b"\n\n", b"\n\n#[macro_use]\nmod switch;\n", 1)
+    return sources
+
+
+def write_tree(tree: Path, sources: dict[Path, bytes]) -> None:
+    """Leaves unchanged files untouched, so that cargo rebuilds as little as possible."""
+    for file in list(tree.rglob("*")):
+        if file.is_file() and file.relative_to(tree) not in sources:
+            file.unlink()
+    for path, content in sources.items():
+        file = tree / path
+        if not file.exists() or file.read_bytes() != content:
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(content)
+
+
+def compile_tree(work: Path, mutants: list[Mutant]) -> set[str]:
+    """Returns the ids of the mutants that the compiler rejected."""
+    command = [os.environ.get("CARGO", "cargo"), "build", "--quiet", "--workspace"]
+    command += ["--message-format=json", f"--target-dir={work / 'target'}"]
+    result = subprocess.run(command, cwd=work / "tree", check=False, stdout=subprocess.PIPE)
+    messages = [json.loads(line).get("message") for line in result.stdout.splitlines()]
+    errors = [message for message in messages if message and message["level"] == "error"]
+    places = {(span["file_name"], span["line_start"]) for e in errors for span in e["spans"]}
+    rejected = {mutant.id for mutant in mutants if (str(mutant.path), mutant.line) in places}
+    if result.returncode != 0 and not rejected:
+        raise MeasurementError("the build failed\n" + "".join(e["rendered"] for e in errors))
+    return rejected
+
+
+def rejected_ids(work: Path) -> set[str]:
+    file = work / "rejected.txt"
+    return set(file.read_text().split()) if file.exists() else set()
+
+
+def build(root: Path, work: Path, mutants: list[Mutant]) -> None:
+    rejected = rejected_ids(work)
+    while True:
+        viable = [mutant for mutant in mutants if mutant.id not in rejected]
+        write_tree(work / "tree", mutated_sources(root, viable))
+        newly_rejected = compile_tree(work, viable)
+        if not newly_rejected:
+            break
+        rejected |= newly_rejected
+    (work / "rejected.txt").write_text("\n".join(sorted(rejected)))

@@ -1,0 +1,87 @@
+"""Finds the mutants of the engine's source and rewrites a line for each."""
+
+import hashlib
+import re
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+PROTECTIONS = ("guard", "registry", "receipts", "streams")
+
+# Tests, injected bugs, configuration and diagnostics are not part of a protection's decisions.
+SKIPPED_FILES = re.compile(r"test|bugs|events|error|counters|inspect|evidence|digest|config|limits")
+SKIPPED_LINES = re.compile(r"bug|BUG|assert|observe|report|count|tell|\blet\b")
+
+CONDITION = re.compile(r"(?P<keyword>\s*(?:\} else )?if )(?P<condition>.+) \{")
+STATEMENT = re.compile(r"\s*\*?[a-z_]+\.[a-z_.]+(\(.*\)\??| [-+|]?= .*);")
+FUNCTION = re.compile(r"\s*(?:pub\S* (?:\S+\) )?)?(?P<const>const )?(?:async )?fn (?P<name>\w+)")
+
+COMPARISONS = {" <= ": " < ", " < ": " <= ", " >= ": " > ", " > ": " >= "}
+CONNECTIVES = {" && ": " || ", " || ": " && "}
+
+
+@dataclass(frozen=True)
+class Mutant:
+    """One edit. Its id depends on the file, function and text, so it survives unrelated changes."""
+
+    id: str
+    protection: str
+    path: Path
+    line: int
+    edit: str
+    replacement: str
+
+    def __str__(self) -> str:
+        return f"{self.id} {self.path}:{self.line} {self.edit}"
+
+
+def mutate_condition(condition: str) -> tuple[str, str]:
+    """Returns the mutated condition and the macro of `switch.rs` that selects it."""
+    for operators, macro in ((COMPARISONS, "comparison"), (CONNECTIVES, "connective")):
+        for old, new in operators.items():
+            if old in condition:
+                return condition.replace(old, new, 1), macro
+    return "false", "comparison"
+
+
+def mutate_line(line: str) -> tuple[str, str] | None:
+    """Returns a description of the edit and the new line, with `MUTANT_ID` in place of the id."""
+    if SKIPPED_LINES.search(line):
+        return None
+    if match := CONDITION.fullmatch(line):
+        condition = match["condition"]
+        mutated, macro = mutate_condition(condition)
+        call = f"mutate_{macro}!(MUTANT_ID, {condition}, {mutated})"
+        return f"`{condition}` -> `{mutated}`", f"{match['keyword']}{call} {{"
+    if STATEMENT.fullmatch(line):
+        return f"drop `{line.strip()}`", f"if keeps_statement!(MUTANT_ID) {{ {line} }}"
+    return None
+
+
+def mutants_in(source: str, protection: str, path: Path) -> Iterator[Mutant]:
+    production_code = source.split("#[cfg(test)]\nmod tests {")[0]
+    occurrences: Counter[str] = Counter()
+    function = None
+    for number, line in enumerate(production_code.split("\n"), 1):
+        function = FUNCTION.match(line) or function
+        mutation = mutate_line(line)
+        # A const function cannot read the switch.
+        if mutation is None or function is None or function["const"]:
+            continue
+        edit, replacement = mutation
+        key = f"{path} {function['name']} {edit}"
+        occurrences[key] += 1
+        mutant_id = hashlib.sha256(f"{key} {occurrences[key]}".encode()).hexdigest()[:7]
+        replacement = replacement.replace("MUTANT_ID", f"0x{mutant_id}")
+        yield Mutant(mutant_id, protection, path, number, edit, replacement)
+
+
+def find_mutants(root: Path) -> list[Mutant]:
+    mutants: list[Mutant] = []
+    for protection in PROTECTIONS:
+        for file in sorted((root / "engine/src" / protection).rglob("*.rs")):
+            path = file.relative_to(root)
+            if not SKIPPED_FILES.search(str(path)):
+                mutants.extend(mutants_in(file.read_text(), protection, path))
+    return mutants
