@@ -10,7 +10,8 @@ use crate::ledger::event::Event;
 use crate::ledger::mask::{EventMask, KIND_NUMBERS};
 use crate::outcome::{Outcome, Violation};
 use crate::plan::Plan;
-use crate::units::SimTime;
+use crate::units::{NodeId, SimTime};
+use std::any::Any;
 use std::collections::BTreeMap;
 
 /// Reads the events of a run to check an invariant, or only to count coverage points and metrics.
@@ -123,6 +124,25 @@ impl<C: Checker> Checkers<C> {
             outcome.figures.extend(figures);
         }
         outcome.figures.extend(cases::figures(&all_cases));
+    }
+}
+
+impl Checkers<Box<dyn Invariant>> {
+    pub fn observation(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        value: &dyn Any,
+        view: &dyn View,
+        violations: &mut Vec<Violation>,
+    ) {
+        for running in &mut self.running {
+            if running.violations < MOST_VIOLATIONS_PER_INVARIANT {
+                let before = violations.len();
+                running.checker.observation(at, node, value, view, violations);
+                running.violations += violations.len() - before;
+            }
+        }
     }
 }
 

@@ -18,7 +18,8 @@ use crate::figures::Figure;
 use crate::ledger::event::Event;
 use crate::outcome::Violation;
 use crate::plan::Plan;
-use crate::units::SimTime;
+use crate::units::{NodeId, SimTime};
+use std::any::Any;
 use std::collections::BTreeMap;
 
 /// After this many violations an invariant receives no more events, which bounds the size of an outcome.
@@ -69,6 +70,16 @@ pub trait Invariant: Send {
     fn begin(&mut self, _plan: &Plan) {}
     /// Checks one event, and appends any violations to `broken`.
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>);
+    /// Checks a value that `node` passed to [`Peer::observe`](crate::program::Peer::observe).
+    fn observation(
+        &mut self,
+        _at: SimTime,
+        _node: NodeId,
+        _value: &dyn Any,
+        _view: &dyn View,
+        _broken: &mut Vec<Violation>,
+    ) {
+    }
     /// Called at the end of the run, unless the run was cut short.
     fn end(&mut self, _at: SimTime, _view: &dyn View, _broken: &mut Vec<Violation>) {}
     /// Adds its counts of tolerated deviations, by id.

@@ -30,12 +30,13 @@ pub use crate::compat::modules::ledger::*;
 pub use crate::compat::paths::ledger::*;
 
 use crate::outcome::{Outcome, Violation};
-use crate::units::SimTime;
+use crate::units::{NodeId, SimTime};
 use actor::Doer;
 use event::Event;
 use fingerprint::Fingerprint;
 use names::Names;
 use observer::{Line, Sink, Subjects};
+use std::any::Any;
 use view::View;
 
 /// The ledger's single connection to a protection. It receives every event and produces the outcome.
@@ -43,6 +44,8 @@ use view::View;
 pub trait Monitor: Send {
     /// Reads one event, and appends any violations to `broken`.
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>);
+    /// Reads a value that `node` shows to the checkers without recording an event. The default ignores it.
+    fn observation(&mut self, _at: SimTime, _node: NodeId, _value: &dyn Any, _view: &dyn View) {}
     /// Produces the outcome. End-of-run checks apply only if `whole`, which is false for a run that was cut
     /// short.
     fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome;
@@ -100,6 +103,11 @@ impl Ledger {
     /// See [`Monitor::backlog`].
     pub(crate) fn backlog(&self) -> u64 {
         self.readers.monitor.backlog()
+    }
+
+    /// See [`Monitor::observation`].
+    pub(crate) fn observe(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
+        self.readers.monitor.observation(at, node, value, view);
     }
 
     /// Passes a line to the sink without recording it.

@@ -2,7 +2,7 @@
 
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::units::WallMs;
+use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
 
 /// The content of a record file in one possible state of a disk.
@@ -50,6 +50,10 @@ pub trait View {
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>>;
     /// The node's wall clock. `now` must be the time of the current event. The default is for views without clocks.
     fn wall_clock(&self, _node: NodeId, _now: SimTime) -> Option<WallMs> {
+        None
+    }
+    /// The node's monotonic clock, under the same conditions as [`wall_clock`](Self::wall_clock).
+    fn monotonic_clock(&self, _node: NodeId, _now: SimTime) -> Option<MonotonicNs> {
         None
     }
 }

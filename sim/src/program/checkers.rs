@@ -10,12 +10,15 @@ use crate::ledger::loss::LossCause;
 use crate::ledger::totals::RunTotals;
 use crate::outcome::{Outcome, Violation};
 use crate::units::REPLAYED;
+use std::any::Any;
 use std::mem::take;
 use std::sync::Arc;
 
 pub(super) struct Tally {
     plan: Arc<Plan>,
     checkers: Checkers<Box<dyn Invariant>>,
+    /// Violations found in observations. They are reported with the next event, which gives them a line in the timeline.
+    unreported: Vec<Violation>,
     totals: RunTotals,
     endings: PerMessage<Ending>,
     /// Tracks the backlog, whether or not the invariant is selected.
@@ -30,6 +33,7 @@ impl Tally {
         Self {
             plan: Arc::clone(plan),
             checkers: Checkers::new(invariants),
+            unreported: Vec::new(),
             totals: RunTotals::default(),
             endings: PerMessage::default(),
             backlog: Explained::default(),
@@ -79,9 +83,17 @@ impl Monitor for Tally {
             _ => self.count_decision(at, event),
         }
         self.checkers.event(event, &(at, view), broken);
+        if !self.unreported.is_empty() {
+            broken.append(&mut self.unreported);
+        }
+    }
+
+    fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
+        self.checkers.observation(at, node, value, view, &mut self.unreported);
     }
 
     fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome {
+        broken.append(&mut self.unreported);
         let mut outcome = self.totals.finish(at, self.endings.iter().map(|(_, ending)| *ending));
         let latency = Shape::Latency([("packet", take(&mut self.latency))].into_iter().collect());
         outcome.figures.shift_insert(0, "latency", Figure::new("Latency", "messages", latency));

@@ -4,6 +4,7 @@ use super::prelude::*;
 use crate::cases::CaseCounts;
 use crate::invariants::{InvariantKind, View};
 use crate::outcome::Violation;
+use std::any::Any;
 
 /// An invariant of a program. Wrap it with [`judged`] and return it from [`Program::invariants`].
 ///
@@ -48,6 +49,9 @@ pub trait Judge: Send + 'static {
 
     /// Reads one event.
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>);
+
+    /// Reads a value that `node` passed to [`Peer::observe`].
+    fn observation(&mut self, _node: NodeId, _value: &dyn Any, _found: &mut Found<'_>) {}
 
     /// Called at the end of the run, unless the run was cut short.
     fn end(&mut self, _found: &mut Found<'_>) {}
@@ -136,6 +140,18 @@ impl<J: Judge> Invariant for Judged<J> {
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
         let met = &mut self.met;
         self.judge.event(event, &mut Found { at, view, invariant: J::ABOUT.id, broken, met });
+    }
+
+    fn observation(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        value: &dyn Any,
+        view: &dyn View,
+        broken: &mut Vec<Violation>,
+    ) {
+        let met = &mut self.met;
+        self.judge.observation(node, value, &mut Found { at, view, invariant: J::ABOUT.id, broken, met });
     }
 
     fn end(&mut self, at: SimTime, view: &dyn View, broken: &mut Vec<Violation>) {

@@ -218,6 +218,12 @@ impl Peer {
         self.0.alive(|world| world.see(event));
     }
 
+    /// Passes a value to [`Judge::observation`](super::Judge::observation), such as the arguments and result of a call for a
+    /// reference model. Unlike an event, it appears in neither the timeline nor the fingerprint.
+    pub fn observe(&self, value: &dyn Any) {
+        self.0.alive(|world| world.observe(self.id(), value));
+    }
+
     fn decide(&self, packet: &Packet, seen: Seen) {
         self.0.alive(|world| {
             transport::inbox(world, self.id()).packets.remove(&packet.frame);

@@ -306,6 +306,14 @@ impl World {
         self.record(&Event::Seen { event });
     }
 
+    /// Shows a value to the checkers without recording an event.
+    pub(crate) fn observe(&mut self, node: NodeId, value: &dyn Any) {
+        if !self.ended {
+            let view = DiskView::new(&self.disks, &self.nodes, &self.store_root);
+            self.ledger.observe(self.timeline.now(), node, value, &view);
+        }
+    }
+
     /// What the run gave.
     pub fn outcome(&mut self, cut: Option<Cut>) -> Outcome {
         self.ended = false;

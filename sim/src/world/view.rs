@@ -9,7 +9,7 @@ use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::frame;
 use groundhog_engine::store::name::{FileName, marker_path, record_path, with_record_path};
-use groundhog_engine::units::WallMs;
+use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
 
 /// The disks of a world, and its nodes.
@@ -88,6 +88,10 @@ impl View for DiskView<'_> {
 
     fn wall_clock(&self, node: NodeId, now: SimTime) -> Option<WallMs> {
         Some(self.nodes.get(node.index())?.clock.wall_now(now))
+    }
+
+    fn monotonic_clock(&self, node: NodeId, now: SimTime) -> Option<MonotonicNs> {
+        Some(self.nodes.get(node.index())?.clock.monotonic_now(now))
     }
 
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {
