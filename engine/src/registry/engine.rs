@@ -34,6 +34,11 @@ impl Registry {
         Self { host: host.clone(), config, reservations: Arc::new(Mutex::new(Reservations::new(config))) }
     }
 
+    /// The number of ids in memory. An expired id is included until a later submission removes it and its handler has ended.
+    pub fn stored_ids(&self) -> usize {
+        locked(&self.reservations).stored()
+    }
+
     /// Submits a received message. `authenticate` runs if its lifetime is valid, and returns the signer's
     /// certificate if there is one. `handle` runs if this is the first delivery of the id.
     ///

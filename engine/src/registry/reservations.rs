@@ -29,6 +29,11 @@ impl Reservations {
         self.live.len()
     }
 
+    /// How many ids are in memory.
+    pub fn stored(&self) -> usize {
+        self.ids.len()
+    }
+
     /// Forgets every id whose message is no longer valid, and says which.
     pub fn forget_expired(&mut self, now: WallMs) -> Vec<MessageId> {
         let config = self.config;

@@ -58,8 +58,8 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "custody-stall-reset",
     "restart-rejoin", "lossy-flush", "corrupt-row", "skew-at-the-edge", "frozen-snapshot",
     "upgrade-order", "filter-rotation", "slow-shared-flush",
-    "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects",
-    "slow-handler", "retry-storm", "lost-receipts", "wait-table-full",
+    "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects", "registry-limits",
+    "slow-handler", "retry-storm", "lost-receipts", "wait-table-full", "receipts-limits",
     "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",
 };
 

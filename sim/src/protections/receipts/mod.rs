@@ -1,5 +1,7 @@
 //! Simulates receipts. Devices acknowledge each message and then handle it.
 
+mod calls;
+mod faults;
 mod invariants;
 mod metrics;
 mod node;
@@ -57,9 +59,15 @@ struct Config {
     introductions_per_s: NonZeroU32,
     #[serde(flatten)]
     timing: timing::Timing,
+    #[serde(flatten)]
+    faults: faults::Faults,
 }
 
 impl Config {
+    fn reads_receipts(&self, node: NodeId) -> bool {
+        u32::from(node.0) >= self.mobile_nodes
+    }
+
     /// The limits of a node's receipts.
     fn limits(&self, peer: &Peer) -> ReceiptsConfig {
         let mut bugs = peer.bugs();
@@ -73,7 +81,7 @@ impl Config {
             deferred_capacity: self.deferred_capacity,
             introductions_per_s: self.introductions_per_s,
             handlers: NonZeroU32::new(self.handlers).unwrap_or(NonZeroU32::MAX),
-            reads_receipts: u32::from(peer.id().0) >= self.mobile_nodes,
+            reads_receipts: self.reads_receipts(peer.id()),
             introduction_window_ms: self.timing.introduction_window_ms,
             ordinary_window_ms: self.timing.ordinary_window_ms,
             introduction_burst: self.timing.introduction_burst,
@@ -90,7 +98,7 @@ pub struct Receipts;
 impl Program for Receipts {
     const ID: &'static str = "receipts";
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
-    const OPTIONAL_SECTIONS: &'static [Section] = &[timing::TimingKeys::SECTION];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[timing::TimingKeys::SECTION, faults::FaultKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
@@ -104,9 +112,11 @@ impl Program for Receipts {
     ];
 
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
-        let Config { handler_ms, handlers, .. } = plan.config.said();
+        let Config { handler_ms, handlers, timing, faults, .. } = plan.config.said();
         let in_a_row = if handlers == 0 { 1 } else { messages.div_ceil(handlers.into()) };
-        handler_ms.saturating_mul(in_a_row)
+        // A stalled receipt delays its handler by a whole window.
+        let stall_ms = if faults.failed_writes_per_mille > 0 { timing.longest_window_ms() } else { 0 };
+        handler_ms.saturating_mul(in_a_row).saturating_add(stall_ms)
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

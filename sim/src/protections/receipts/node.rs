@@ -1,6 +1,8 @@
 //! One incarnation of a device. It records only what the application or the wire can observe.
 
 use super::Config;
+use super::calls::{CopyTag, ObservedReceipts, SendResult};
+use super::faults::FaultInjector;
 use super::invariants::note;
 use crate::program::{Message, Packet, Peer, Work};
 use crate::units::{MessageId, NodeId};
@@ -11,24 +13,27 @@ use groundhog_engine::host::Work as Charge;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
-use groundhog_engine::receipts::{
-    self as engine, Attempt, Cause, Delivery, Handled, Jitter, Kind, Receipts, Received, SendError, Sender,
-};
+use groundhog_engine::receipts::{self as engine, Attempt, Cause, Handled, Jitter, Kind, Received, Sender};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 pub(super) async fn live(peer: Peer) {
     let config: Config = peer.config();
-    let device = Device { peer: peer.clone(), config, desk: Arc::default() };
-    let receipts = Receipts::new(peer.host(), Arc::new(device.clone()), config.limits(&peer));
+    let faults = Arc::new(FaultInjector::new(peer.clone(), config.faults));
+    let device = Device { peer: peer.clone(), config, faults, desk: Arc::default() };
+    let receipts = Arc::new(ObservedReceipts::new(&peer, device.clone(), config.limits(&peer)));
     peer.start("listener", device.clone().listen(receipts.clone()));
     let says = receipts.clone();
     peer.ready_to_say(move || says.counters());
+    let mut packets = 0;
     loop {
         match peer.next().await {
             Work::Send(message) => peer.start("sender", device.clone().deliver(receipts.clone(), message)),
-            Work::Packet(packet) => device.arrives(&receipts, packet),
+            Work::Packet(packet) => {
+                packets += 1;
+                device.arrives(&receipts, packet, CopyTag(packets));
+            }
         }
     }
 }
@@ -38,6 +43,7 @@ pub(super) async fn live(peer: Peer) {
 struct Device {
     peer: Peer,
     config: Config,
+    faults: Arc<FaultInjector>,
     desk: Arc<Mutex<Desk>>,
 }
 
@@ -58,16 +64,20 @@ impl Device {
     }
 
     /// What its connections bring beside messages.
-    async fn listen(self, receipts: Receipts) {
+    async fn listen(self, receipts: Arc<ObservedReceipts>) {
         loop {
             let told = self.peer.next_told().await;
-            // The engine reports what nobody waits for.
-            let _ = receipts.receive(Sender::Bound(self.peer.account_of(told.from)), &told.bytes);
+            let from = Sender::Bound(self.peer.account_of(told.from));
+            // The application has no use for these verdicts. The reference model checks them.
+            if let Some(malformed) = self.faults.malformed_copy(&told.bytes) {
+                let _ = receipts.receive(from, &malformed, None);
+            }
+            let _ = receipts.receive(from, &told.bytes, Frame::decode(&told.bytes).ok());
         }
     }
 
     /// Sends a message, and notes what its application learns of it.
-    async fn deliver(self, receipts: Receipts, message: Message) {
+    async fn deliver(self, receipts: Arc<ObservedReceipts>, message: Message) {
         let random = self.peer.random(purpose(message.id));
         let (jitter, chance) = (Jitter([random as u16, (random >> 16) as u16]), (random >> 32) % 1_000);
         let Config { openings_per_mille, ordinary_per_mille, .. } = self.config;
@@ -77,12 +87,23 @@ impl Device {
             _ => Kind::Reply,
         };
         let (to, id) = (self.peer.account_of(message.to), self.name(message));
-        let body = vec![0; message.bytes as usize].into();
-        let (copy, learned) = match receipts.send(to, engine::Message { kind, id, body }, jitter).await {
-            Ok(Delivery::Acknowledged { attempt }) => (attempt - 1, note::ACKNOWLEDGED),
-            Ok(Delivery::Sent) => (0, note::SENT),
-            Err(SendError::TimedOut { attempts }) => (attempts - 1, note::TIMED_OUT),
-            Err(error) => {
+        let body = vec![random as u8; message.bytes as usize].into();
+        let outgoing = engine::Message { kind, id, body };
+        let awaits_receipt = kind != Kind::Opening && self.config.reads_receipts(self.peer.id());
+        let interference = async {
+            if awaits_receipt && self.faults.repeats_send() {
+                // Boxed, so that this rare case does not double the size of every send's task.
+                Box::pin(receipts.send(to, outgoing.clone(), jitter, ready(()))).await;
+            }
+            self.faults.cancellation(self.config.timing.longest_window_ms()).await;
+        };
+        let (copy, learned) = match receipts.send(to, outgoing.clone(), jitter, interference).await {
+            SendResult::Acknowledged { attempt } => (attempt - 1, note::ACKNOWLEDGED),
+            SendResult::Sent => (0, note::SENT),
+            SendResult::TimedOut { attempts } => (attempts - 1, note::TIMED_OUT),
+            SendResult::NotSent => (0, note::NOT_SENT),
+            SendResult::Cancelled => (0, note::CANCELLED),
+            SendResult::Refused(error) => {
                 self.peer.withhold(&message);
                 (0, error.id())
             }
@@ -100,9 +121,10 @@ impl Device {
         engine::MessageId(id)
     }
 
-    fn arrives(&self, receipts: &Receipts, packet: Packet) {
+    fn arrives(&self, receipts: &ObservedReceipts, packet: Packet, tag: CopyTag) {
         let claimed = NodeId(u16::from_be_bytes([packet.bytes[0], packet.bytes[1]]));
-        let (from, frame) = (self.peer.account_of(claimed), packet.bytes.slice(2..));
+        let from = self.peer.account_of(claimed);
+        let frame = tag.appended_to(&packet.bytes[2..]);
         let Ok(Frame::Message { message, attempt }) = Frame::decode(&frame) else {
             return self.peer.refuse(packet, "malformed");
         };
@@ -113,7 +135,7 @@ impl Device {
         };
         let (id, name) = (packet.id(), (from, message.id));
         self.desk().arrived.entry(name).or_insert_with(|| (claimed, id, VecDeque::new()));
-        match receipts.receive(sender, &frame) {
+        match receipts.receive(sender, &frame, Some(Frame::Message { message, attempt })) {
             Err(dropped) => self.peer.refuse(packet, dropped.id()),
             Ok(received) => {
                 self.peer.note(id, attempt - 1, note::TAKEN);
@@ -148,6 +170,10 @@ impl engine::Device for Device {
             Ok(Frame::Message { message, attempt }) => {
                 let mut sent = self.desk().sent[&message.id];
                 sent.copy = attempt - 1;
+                if let Some(failure) = self.faults.failed_write() {
+                    self.peer.withhold(&sent);
+                    return failure;
+                }
                 let bytes = [&self.peer.id().0.to_be_bytes(), &frame[..]].concat();
                 self.peer.send(&sent, bytes.into());
                 return ready(Ok(())).boxed();
@@ -157,6 +183,10 @@ impl engine::Device for Device {
             Err(malformed) => return ready(Err(malformed.into())).boxed(),
         };
         let (to, answered, _) = self.desk().arrived[&(to, id)];
+        if let Some(failure) = self.faults.failed_write() {
+            self.peer.note(answered, copy, note::ANSWER_FAILED);
+            return failure;
+        }
         let peer = self.peer.clone();
         async move {
             peer.host().charge(Charge { signatures: 1, ..Charge::default() }).await;

@@ -45,6 +45,10 @@ impl Default for Timing {
 }
 
 impl Timing {
+    pub fn longest_window_ms(&self) -> u64 {
+        self.introduction_window_ms.max(self.ordinary_window_ms)
+    }
+
     pub const fn is_receipt_after_handler(&self) -> bool {
         self.receipt_after_handler == 1
     }

@@ -1,6 +1,7 @@
 //! Simulates the registry. Each node is a server with one registry, and a client of the nodes that it is
 //! linked to.
 
+mod calls;
 mod invariants;
 mod metrics;
 mod node;
@@ -51,6 +52,14 @@ crate::section! {
     }
 }
 
+crate::section! {
+    /// Faults of the registry's caller.
+    FAULTS FaultKeys registry {
+        /// Share of submissions that the server cancels while their handler runs, per 1,000.
+        cancelled_per_mille = 0, 0..=1_000;
+    }
+}
+
 /// The specified defaults. They are repeated here so that the invariants notice a change in the engine.
 const SPECIFIED_ENTRIES: usize = 10_000;
 const SPECIFIED_LIFETIME_S: u32 = 1_800;
@@ -75,6 +84,8 @@ struct Config {
     handler_ms: u64,
     rejected_per_mille: u64,
     panics_per_mille: u64,
+    #[serde(default)]
+    cancelled_per_mille: u64,
 }
 
 impl Config {
@@ -109,6 +120,7 @@ pub struct Registry;
 impl Program for Registry {
     const ID: &'static str = "registry";
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[FaultKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;

@@ -2,6 +2,7 @@
 
 use super::{S, Step, Timing, is_untimed, step};
 use crate::program::prelude::*;
+use crate::protections::receipts::faults::Faults;
 use crate::units::FrameNumber;
 
 /// The coverage point.
@@ -62,6 +63,7 @@ impl Judge for LoadFalls {
         self.timing = plan.config.said();
         // A receipt that waits for a slow handler is as good as lost.
         self.is_lossy = self.timing.is_receipt_after_handler() || is_untimed(plan);
+        self.is_lossy |= plan.config.said::<Faults>().failed_writes_per_mille > 0;
         self.signing_ns = plan.profile.costs.signature_ns.saturating_mul(plan.config.number("waits"));
         self.seen_capacity = plan.config.number("seen_capacity");
     }

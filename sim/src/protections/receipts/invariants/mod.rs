@@ -3,6 +3,7 @@
 mod answers;
 mod attempts;
 mod load;
+mod reference;
 mod sends;
 #[cfg(test)]
 mod tests;
@@ -13,6 +14,7 @@ use crate::program::prelude::*;
 use answers::{Answered, Counted, HELD, NoProofNeeded};
 use attempts::{COPY_ANSWERED, EachAttemptOnce, Retries};
 use load::{FELL, LoadFalls};
+use reference::MatchesModel;
 use sends::{Proven, RECOVERED, SLOW, SendsEnd};
 use std::time::Duration;
 
@@ -84,7 +86,31 @@ pub(super) const COVERAGE: &[Point] = &[
         scenarios: &["wait-table-full"],
         per_thousand_seeds: 300,
     },
+    model_point(reference::MALFORMED_DROPPED, "A malformed frame was dropped."),
+    model_point(
+        reference::UNBOUND_DROPPED,
+        "An ordinary message on another sender's connection was dropped.",
+    ),
+    model_point(reference::RATE_LIMITED, "An introduction exceeded the rate limit."),
+    model_point(reference::STRAY_RECEIPT, "A receipt was dropped because no send was waiting for it."),
+    model_point(reference::SEEN_EVICTED, "A full seen table evicted an attempt."),
+    model_point(reference::SEND_REPEATED, "A send was refused because the same message was already waiting."),
+    model_point(reference::SEND_TIMED_OUT, "All three attempts of a send timed out."),
+    model_point(reference::SEND_CANCELLED, "The application cancelled a send."),
+    model_point(reference::WRITE_FAILED, "A message that expects no receipt could not be written."),
+    model_point(reference::HANDLERS_BUSY, "The number of running handlers reached its limit."),
+    model_point(reference::DEFERRAL_REFUSED, "A message was abandoned because the deferred queue was full."),
+    model_point(reference::DEFERRAL_EXPIRED, "A deferred message was abandoned at the time limit."),
+    model_point(
+        reference::INTRODUCTION_FAILED,
+        "A message was abandoned because its sender's introduction had failed.",
+    ),
+    model_point(reference::AUDIT_FAILED, "The audit record of an abandoned message could not be written."),
 ];
+
+const fn model_point(id: &'static str, says: &'static str) -> Point {
+    Point { id, says, scenarios: &["receipts-limits"], per_thousand_seeds: 100 }
+}
 
 /// The worst to break first.
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
@@ -97,6 +123,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(Counted::default()),
         judged(NoProofNeeded),
         judged(Retries::default()),
+        judged(MatchesModel::default()),
         judged(Explained::default()),
     ]
 }
@@ -123,6 +150,12 @@ pub(super) mod note {
     pub const SIGNALLED: &str = "signalled";
     /// Its sender learns that too many others wait for receipts.
     pub const WAITS_FULL: &str = "waits-full";
+    /// The write of a message that expects no receipt failed.
+    pub const NOT_SENT: &str = "not-sent";
+    /// The application cancelled the send.
+    pub const CANCELLED: &str = "cancelled";
+    /// The write of a receipt failed.
+    pub const ANSWER_FAILED: &str = "answer-failed";
 }
 
 /// What happens to a copy of a message at the node that it came to.
@@ -147,7 +180,7 @@ fn step(event: &Event<'_>) -> Option<(Step, NodeId, MessageId, u32)> {
             Step::GivenUp
         }
         Seen::Noted { what: note::TAKEN, .. } => Step::Taken,
-        Seen::Noted { what: note::ANSWERED, .. } => Step::Answered,
+        Seen::Noted { what: note::ANSWERED | note::ANSWER_FAILED, .. } => Step::Answered,
         Seen::Noted { what: note::DONE | note::FAILED, .. } => Step::Finished,
         _ => return None,
     };
@@ -166,7 +199,7 @@ const MAX_JITTER: Duration = Duration::from_millis(200);
 impl Timing {
     /// The longest window of an attempt, in nanoseconds.
     fn window_ns(&self) -> u64 {
-        self.introduction_window_ms.max(self.ordinary_window_ms) * 1_000_000
+        self.longest_window_ms() * 1_000_000
     }
 
     /// The longest time that a send may take, in nanoseconds: three windows, and the longest delays between.

@@ -52,7 +52,15 @@ impl Judge for SendsEnd {
             _ => {}
         }
         let Some(Seen::Noted { message, node, what, .. }) = event.seen::<Seen>() else { return };
-        if !matches!(what, note::ACKNOWLEDGED | note::TIMED_OUT | note::SENT | note::WAITS_FULL) {
+        if !matches!(
+            what,
+            note::ACKNOWLEDGED
+                | note::TIMED_OUT
+                | note::SENT
+                | note::WAITS_FULL
+                | note::NOT_SENT
+                | note::CANCELLED
+        ) {
             return;
         }
         let began = self.sends.remove(&(node, message));

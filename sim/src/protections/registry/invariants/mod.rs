@@ -1,7 +1,8 @@
-//! The registry's invariants, covering its decisions, size and liveness, and metrics on rejected ids. They
-//! never read the engine's reports.
+//! The registry's invariants, covering its decisions, size and liveness, and metrics on rejected ids. Only
+//! the reference model reads the engine's reports.
 
 mod model;
+mod reference;
 #[cfg(test)]
 mod tests;
 
@@ -10,6 +11,7 @@ use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
 use crate::words::counted;
 use model::{Book, Decision, State};
+use reference::MatchesModel;
 
 /// The injected bugs, each with the invariant that it breaks.
 pub(super) const BUGS: &[(Bug, &str)] = &[
@@ -41,6 +43,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(TrueRefusal::default()),
         judged(Limit::default()),
         judged(OneAnswer::default()),
+        judged(MatchesModel::default()),
         judged(Explained::default()),
     ]
 }
@@ -65,7 +68,21 @@ pub(super) const COVERAGE: &[Point] = &[
         scenarios: &["registry-full"],
         per_thousand_seeds: 500,
     },
+    model_point(reference::EXPIRED_ON_ARRIVAL, "An expired message was refused without authentication."),
+    model_point(reference::EXPIRED_IN_AUTHENTICATION, "A message expired while it was being authenticated."),
+    model_point(reference::TOO_FAR_AHEAD, "A message was refused because it expires too far in the future."),
+    model_point(reference::FORGERY_REFUSED, "A forged message was refused."),
+    model_point(
+        reference::CERTIFICATE_SUPERSEDED,
+        "A message was refused because its author had used a newer certificate.",
+    ),
+    model_point(reference::HANDLER_OUTLIVED_ID, "An id expired while its handler was running."),
+    model_point(reference::HANDLER_CANCELLED, "A submission was cancelled while its handler was running."),
 ];
+
+const fn model_point(id: &'static str, says: &'static str) -> Point {
+    Point { id, says, scenarios: &["registry-limits"], per_thousand_seeds: 100 }
+}
 
 /// Tells the coverage point that a decision reaches.
 fn reach(decision: &Decision, found: &mut Found<'_>) {

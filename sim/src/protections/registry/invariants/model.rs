@@ -1,4 +1,4 @@
-//! A reference model of each registry, which pairs every decision with the history before it.
+//! Pairs every decision of a registry with the history before it.
 
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
@@ -172,7 +172,7 @@ impl Book {
         let Some(known) = self.registries.get_mut(&registry) else { return };
         let Some(handled) = known.handled.get_mut(&message) else { return };
         match answer {
-            "accept" => handled.state = State::Reserved,
+            "accept" | "cancelled" => handled.state = State::Reserved,
             "rejected" if registry.1 => {
                 handled.state = State::Free;
                 known.held.remove(&(handled.expires_at_s, message));

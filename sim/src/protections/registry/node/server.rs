@@ -4,13 +4,15 @@ use super::submission::Submission;
 use crate::ledger::event::{OfMessage, Seen};
 use crate::program::{Packet, Peer};
 use crate::protections::registry::Config;
+use crate::protections::registry::calls::{Admission, Authentication, Call, Step, Verdict};
 use crate::units::{self, Life, NodeId};
+use futures_util::future::{AbortHandle, Abortable, pending};
 use groundhog_engine::host::Work;
 use groundhog_engine::host::observe::{Reported, Whose};
-use groundhog_engine::registry::{Certificate, MessageId, Registry, RegistryConfig, WhenRejected};
+use groundhog_engine::registry::{Certificate, MessageId, Registry, RegistryConfig, Rejection, WhenRejected};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 groundhog_engine::events! {
@@ -118,16 +120,56 @@ impl Application {
         let (from, of) = (packet.from, packet.id());
         let packet = Mutex::new(Some(packet));
         let taken = || packet.lock().expect("nothing panics here").take();
-        let handle = async {
-            self.checked(&submission);
-            self.peer.act(taken().expect("a handler runs once"));
-            self.handle(&submission).await
+        let message = submission.message();
+        let submitted_s = self.now_s();
+        let authentication = OnceLock::new();
+        let handler_result = OnceLock::new();
+        let observe = |step| {
+            self.peer.observe(&Call {
+                releases: submission.releases,
+                message,
+                step,
+                stored_ids: registry.stored_ids(),
+            });
         };
-        let answer = registry.submit(submission.message(), self.authenticate(&submission), handle).await;
-        let answer = answer.map_or_else(|why| why.id(), |()| "accept");
+        let decided = |verdict| {
+            let decided_s = self.now_s();
+            self.checked(&submission, message.id, decided_s);
+            let authentication = authentication.get().copied().unwrap_or(Authentication::NotRun);
+            observe(Step::Decided(Admission { submitted_s, decided_s, authentication }, verdict));
+        };
+        let authenticate = async {
+            let result = self.authenticate(&submission).await;
+            authentication.get_or_init(|| result.map_or(Authentication::Failed, Authentication::Passed));
+            result.map(Some)
+        };
+        let (cancellation, registration) = AbortHandle::new_pair();
+        let handle = async {
+            decided(Ok(()));
+            self.peer.act(taken().expect("a handler runs once"));
+            let result = self.handle(&submission).await;
+            if self.cancels(&submission) {
+                cancellation.abort();
+                return pending().await;
+            }
+            match handler_result.get_or_init(|| result) {
+                Ok(()) => Ok(()),
+                Err(Rejection::Panicked) => std::panic::resume_unwind(Box::new("the application panics")),
+                Err(_) => Err(()),
+            }
+        };
+        let returned =
+            Abortable::new(registry.submit(message, authenticate, handle), registration).await.ok();
+        let answer = match &returned {
+            Some(Ok(())) => "accept",
+            Some(Err(why)) => why.id(),
+            None => "cancelled",
+        };
         if let Some(packet) = taken() {
-            self.checked(&submission);
+            decided(returned.expect("only a running handler is cancelled"));
             self.peer.refuse(packet, answer);
+        } else {
+            observe(Step::Ended { handler: handler_result.get().cloned(), returned });
         }
         let (node, life, releases) = (self.peer.id(), self.peer.life(), submission.releases);
         self.peer.see(&Observed::Answered { message: of, node, life, releases, answer });
@@ -135,33 +177,42 @@ impl Application {
         self.peer.tell(from, [&number[..], &[releases.into()], answer.as_bytes()].concat().into());
     }
 
+    fn now_s(&self) -> u64 {
+        self.peer.host().wall_now().0 / 1_000
+    }
+
+    fn cancels(&self, submission: &Submission) -> bool {
+        let per_mille = self.config.cancelled_per_mille;
+        per_mille > 0 && self.peer.random(submission.number) % 1_000 < per_mille
+    }
+
     /// What is known of a submission when it is decided about.
-    fn checked(&self, submission: &Submission) {
+    fn checked(&self, submission: &Submission, id: MessageId, now_s: u64) {
         let Submission { expires_at_s, certificate, releases, .. } = *submission;
         self.peer.see(&Observed::Checked {
             node: self.peer.id(),
             life: self.peer.life(),
-            id: submission.message().id,
+            id,
             releases,
             expires_at_s,
-            now_s: self.peer.host().wall_now().0 / 1_000,
+            now_s,
             author: submission.author(),
             certificate,
             authentic: submission.is_authentic(self.peer.crypto()),
         });
     }
 
-    async fn authenticate(&self, submission: &Submission) -> Result<Option<Certificate>, &'static str> {
+    async fn authenticate(&self, submission: &Submission) -> Result<Certificate, ()> {
         let host = self.peer.host();
         host.charge(Work { verifications: 1, ..Work::default() }).await;
         host.sleep(Duration::from_millis(word(submission, 1) % (self.config.authentication_ms + 1))).await;
         let certificate = Certificate { signer: submission.key.0, number: submission.certificate };
         let is_authentic = submission.is_authentic(self.peer.crypto());
-        if is_authentic { Ok(Some(certificate)) } else { Err("nobody signed it") }
+        if is_authentic { Ok(certificate) } else { Err(()) }
     }
 
     /// The application: it takes its time, and rejects some messages at first.
-    async fn handle(&self, submission: &Submission) -> Result<(), &'static str> {
+    async fn handle(&self, submission: &Submission) -> Verdict {
         let Config { handler_ms, rejected_per_mille, panics_per_mille, .. } = self.config;
         self.peer.host().sleep(Duration::from_millis(word(submission, 2) % (handler_ms + 1))).await;
         let dealt = word(submission, 3);
@@ -177,8 +228,8 @@ impl Application {
             return Ok(());
         }
         if dealt / 2_000 % 1_000 < panics_per_mille {
-            std::panic::resume_unwind(Box::new("the application panics"));
+            return Err(Rejection::Panicked);
         }
-        Err("not now")
+        Err(Rejection::Rejected(()))
     }
 }

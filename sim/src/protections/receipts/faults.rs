@@ -1,0 +1,87 @@
+//! Faults of a device's application and connections, which the simulated network cannot cause.
+
+use crate::plan::scenario::PER_MILLE;
+use crate::program::Peer;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, pending, ready};
+use groundhog_engine::receipts::Cause;
+use serde::Deserialize;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+crate::section! {
+    /// Faults of a device's application and connections.
+    FAULTS FaultKeys receipts {
+        /// Share of sends that the application cancels unless they complete by a random deadline, per 1,000.
+        cancelled_per_mille = 0, PER_MILLE;
+        /// Share of sends that the application repeats while they wait for a receipt, per 1,000.
+        repeated_per_mille = 0, PER_MILLE;
+        /// Share of writes to a connection that fail, per 1,000. Half return an error and half never complete.
+        failed_writes_per_mille = 0, PER_MILLE;
+        /// Share of receipts that are preceded by a truncated or padded copy, per 1,000.
+        malformed_per_mille = 0, PER_MILLE;
+    }
+}
+
+/// The values of [`FAULTS`] in a plan.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Faults {
+    cancelled_per_mille: u64,
+    repeated_per_mille: u64,
+    pub failed_writes_per_mille: u64,
+    malformed_per_mille: u64,
+}
+
+/// Lower purposes of [`Peer::random`] belong to messages.
+const FIRST_PURPOSE: u64 = 1 << 63;
+
+/// Samples the faults of one incarnation.
+pub(super) struct FaultInjector {
+    peer: Peer,
+    faults: Faults,
+    next_purpose: AtomicU64,
+}
+
+impl FaultInjector {
+    pub fn new(peer: Peer, faults: Faults) -> Self {
+        Self { peer, faults, next_purpose: AtomicU64::new(FIRST_PURPOSE) }
+    }
+
+    fn below(&self, bound: u64) -> u64 {
+        self.peer.random(self.next_purpose.fetch_add(1, Ordering::Relaxed)) % bound
+    }
+
+    fn occurs(&self, per_mille: u64) -> bool {
+        per_mille > 0 && self.below(1_000) < per_mille
+    }
+
+    pub fn repeats_send(&self) -> bool {
+        self.occurs(self.faults.repeated_per_mille)
+    }
+
+    /// Completes when a send is to be cancelled, which is within three windows or never.
+    pub async fn cancellation(&self, window_ms: u64) {
+        if !self.occurs(self.faults.cancelled_per_mille) {
+            return pending().await;
+        }
+        self.peer.host().sleep(Duration::from_millis(self.below(3 * window_ms))).await;
+    }
+
+    /// The result of the next write, if it fails.
+    pub fn failed_write(&self) -> Option<BoxFuture<'static, Result<(), Cause>>> {
+        self.occurs(self.faults.failed_writes_per_mille).then(|| match self.below(2) {
+            0 => ready(Err("the connection was reset".into())).boxed(),
+            _ => pending().boxed(),
+        })
+    }
+
+    /// A receipt has no payload, so any change of its length makes it invalid.
+    pub fn malformed_copy(&self, receipt: &Bytes) -> Option<Bytes> {
+        self.occurs(self.faults.malformed_per_mille).then(|| match self.below(2) {
+            0 => receipt.slice(..self.below(receipt.len() as u64) as usize),
+            _ => [receipt, &[0][..]].concat().into(),
+        })
+    }
+}

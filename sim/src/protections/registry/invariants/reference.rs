@@ -1,0 +1,229 @@
+//! Checks `registry/matches-model` with a reference model of the rules in `docs/registry.md`.
+//!
+//! The model predicts exactly one verdict for each submission, even after a clock step, so it tolerates no deviation.
+
+use crate::invariants::InvariantKind;
+use crate::program::prelude::*;
+use crate::protections::registry::Config;
+use crate::protections::registry::calls::{Admission, Authentication, Call, Step, Verdict};
+use groundhog_engine::registry::events::RegistryEvent;
+use groundhog_engine::registry::{self as engine, Certificate, Message, NotReserved, Rejection};
+use rustc_hash::FxHashSet;
+use std::any::Any;
+
+#[cfg(test)]
+mod tests;
+
+pub const EXPIRED_ON_ARRIVAL: &str = "registry/expired-on-arrival";
+pub const EXPIRED_IN_AUTHENTICATION: &str = "registry/expired-in-authentication";
+pub const TOO_FAR_AHEAD: &str = "registry/too-far-ahead";
+pub const FORGERY_REFUSED: &str = "registry/forgery-refused";
+pub const CERTIFICATE_SUPERSEDED: &str = "registry/certificate-superseded";
+pub const HANDLER_OUTLIVED_ID: &str = "registry/handler-outlived-id";
+pub const HANDLER_CANCELLED: &str = "registry/handler-cancelled";
+
+#[derive(Default)]
+pub struct MatchesModel {
+    config: Config,
+    registries: BTreeMap<(NodeId, bool), RegistryModel>,
+    /// The ids that the engine has reported as expired during the current call.
+    reported_expired: Vec<engine::MessageId>,
+}
+
+impl Judge for MatchesModel {
+    const ID: &'static str = "registry/matches-model";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "Every verdict, every reported expiry and the number of stored ids match a reference \
+         model. A message is authenticated only if its lifetime is valid on arrival.";
+    const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
+
+    fn begin(&mut self, plan: &Plan) {
+        self.config = plan.config.said();
+    }
+
+    fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
+        if let Event::Died { node, .. } = event {
+            self.registries.retain(|(owner, _), _| owner != node);
+        } else if let Some((_, RegistryEvent::Forgotten { id })) = event.reported() {
+            self.reported_expired.push(*id);
+        }
+    }
+
+    fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
+        let Some(call) = value.downcast_ref::<Call>() else { return };
+        let reported_expired = std::mem::take(&mut self.reported_expired);
+        let model = self.registries.entry((node, call.releases)).or_default();
+        if !found.checked_if(!model.has_diverged) {
+            return;
+        }
+        match model.check(&self.config, call, reported_expired) {
+            Ok(Some(point)) => found.reached(point),
+            Ok(None) => {}
+            Err(difference) => {
+                model.has_diverged = true;
+                found.did_wrong(node, difference);
+            }
+        }
+    }
+}
+
+/// The coverage point that a call reached, or how it differs from the model.
+type Comparison = Result<Option<&'static str>, String>;
+
+#[derive(Default)]
+struct RegistryModel {
+    /// The ids that count against the limit, each with its expiry, which the id determines.
+    reserved: BTreeSet<(u32, engine::MessageId)>,
+    /// Reserved ids whose handlers are running.
+    running: FxHashSet<engine::MessageId>,
+    /// Expired ids whose handlers are still running.
+    overdue: FxHashSet<engine::MessageId>,
+    /// The ids that have expired during the current call.
+    expired: Vec<engine::MessageId>,
+    newest_certificates: BTreeMap<[u8; 32], u64>,
+    /// After the first difference, the model no longer describes the registry.
+    has_diverged: bool,
+}
+
+impl RegistryModel {
+    fn check(
+        &mut self,
+        config: &Config,
+        call: &Call,
+        mut reported_expired: Vec<engine::MessageId>,
+    ) -> Comparison {
+        let &Call { releases, message, stored_ids, ref step } = call;
+        let id = message.id;
+        let point = match step {
+            Step::Decided(admission, verdict) => self.decide(config, message, *admission, verdict)?,
+            Step::Ended { handler, returned } => {
+                if let (Some(expected), Some(returned)) = (handler, returned) {
+                    compare(message, returned, expected)?;
+                }
+                self.running.remove(&id);
+                if releases && matches!(handler, Some(Err(_))) {
+                    self.reserved.remove(&(message.expires_at_s, id));
+                }
+                if self.overdue.remove(&id) {
+                    Some(HANDLER_OUTLIVED_ID)
+                } else {
+                    returned.is_none().then_some(HANDLER_CANCELLED)
+                }
+            }
+        };
+        let expected = self.reserved.len() + self.overdue.len();
+        if stored_ids != expected {
+            return Err(format!(
+                "has an id table of size {stored_ids} after message {id}; the model expects {expected}"
+            ));
+        }
+        let mut expired = std::mem::take(&mut self.expired);
+        expired.sort_unstable();
+        reported_expired.sort_unstable();
+        if reported_expired != expired {
+            return Err(format!("reported {reported_expired:?} as expired; the model expects {expired:?}"));
+        }
+        Ok(point)
+    }
+
+    fn decide(
+        &mut self,
+        config: &Config,
+        message: Message,
+        admission: Admission,
+        verdict: &Verdict,
+    ) -> Comparison {
+        let Admission { submitted_s, decided_s, authentication } = admission;
+        let id = message.id;
+        let on_arrival = lifetime(config, message, submitted_s);
+        let expected = match (on_arrival, authentication) {
+            (Err(refusal), Authentication::NotRun) => Err(refusal.into()),
+            (Err(refusal), _) => {
+                return Err(format!(
+                    "authenticated message {id} instead of refusing it on arrival: {refusal}"
+                ));
+            }
+            (Ok(()), Authentication::NotRun) => {
+                return Err(format!(
+                    "answered message {id} with {} before authenticating it",
+                    describe(verdict)
+                ));
+            }
+            (Ok(()), Authentication::Failed) => Err(Rejection::Invalid(())),
+            (Ok(()), Authentication::Passed(certificate)) => {
+                self.reserve(config, message, certificate, decided_s).map_err(Rejection::from)
+            }
+        };
+        compare(message, verdict, &expected)?;
+        Ok(match expected.map_err(|refusal| refusal.id()) {
+            Err("expired") if on_arrival.is_ok() => Some(EXPIRED_IN_AUTHENTICATION),
+            Err("expired") => Some(EXPIRED_ON_ARRIVAL),
+            Err("too-far") => Some(TOO_FAR_AHEAD),
+            Err("invalid") => Some(FORGERY_REFUSED),
+            Err("old-certificate") => Some(CERTIFICATE_SUPERSEDED),
+            _ => None,
+        })
+    }
+
+    fn reserve(
+        &mut self,
+        config: &Config,
+        message: Message,
+        certificate: Certificate,
+        now_s: u64,
+    ) -> Result<(), NotReserved> {
+        let first_valid = (u32::try_from(now_s).unwrap_or(u32::MAX), engine::MessageId([0; 32]));
+        for (_, expired) in self.reserved.extract_if(..first_valid, |_| true) {
+            self.expired.push(expired);
+            if self.running.remove(&expired) {
+                self.overdue.insert(expired);
+            }
+        }
+        lifetime(config, message, now_s)?;
+        let Message { id, expires_at_s } = message;
+        let newest = self.newest_certificates.entry(certificate.signer).or_default();
+        if self.reserved.contains(&(expires_at_s, id)) || self.overdue.contains(&id) {
+            Err(NotReserved::AlreadyReceived { id })
+        } else if self.reserved.len() == config.entries() {
+            Err(NotReserved::Full { entries: config.entries() })
+        } else if *newest > certificate.number {
+            Err(NotReserved::OldCertificate { number: certificate.number, newest: *newest })
+        } else {
+            *newest = certificate.number;
+            self.reserved.insert((expires_at_s, id));
+            self.running.insert(id);
+            Ok(())
+        }
+    }
+}
+
+fn lifetime(config: &Config, Message { expires_at_s, .. }: Message, now_s: u64) -> Result<(), NotReserved> {
+    match u64::from(expires_at_s).checked_sub(now_s) {
+        None => Err(NotReserved::Expired { expires_at_s, now_s }),
+        Some(remaining_s) if remaining_s <= config.lifetime_s() => Ok(()),
+        Some(_) => {
+            Err(NotReserved::TooFarAhead { expires_at_s, now_s, longest_s: config.lifetime_s() as u32 })
+        }
+    }
+}
+
+fn compare(message: Message, actual: &Verdict, expected: &Verdict) -> Result<(), String> {
+    if actual == expected {
+        return Ok(());
+    }
+    Err(format!(
+        "answered message {} with {}; the model expects {}",
+        message.id,
+        describe(actual),
+        describe(expected)
+    ))
+}
+
+fn describe(verdict: &Verdict) -> String {
+    match verdict {
+        Ok(()) => "accept".to_owned(),
+        Err(Rejection::NotReserved(refusal)) => format!("{} ({refusal})", refusal.id()),
+        Err(Rejection::Panicked) => "rejected (the handler panicked)".to_owned(),
+        Err(rejection) => rejection.id().to_owned(),
+    }
+}
