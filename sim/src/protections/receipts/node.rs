@@ -14,7 +14,8 @@ use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{self as engine, Attempt, Cause, Handled, Jitter, Kind, Received, Sender};
-use std::collections::{BTreeMap, VecDeque};
+use rustc_hash::FxHashMap;
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -51,11 +52,11 @@ struct Device {
 #[derive(Default)]
 struct Desk {
     /// Its own messages, by the names that they have on the wire.
-    sent: BTreeMap<engine::MessageId, Message>,
+    sent: FxHashMap<engine::MessageId, Message>,
     /// Those of others: who sent each, and its packets whose work has not begun.
-    arrived: BTreeMap<(Did, engine::MessageId), (NodeId, MessageId, VecDeque<Packet>)>,
+    arrived: FxHashMap<(Did, engine::MessageId), (NodeId, MessageId, VecDeque<Packet>)>,
     /// Whose introduction has ended, and whether well.
-    introduced: BTreeMap<Did, bool>,
+    introduced: FxHashMap<Did, bool>,
 }
 
 impl Device {

@@ -2,6 +2,7 @@
 
 use super::{MAX_JITTER, RETRY_DELAYS, Step, Timing, is_untimed, note, step, with_drift};
 use crate::program::prelude::*;
+use rustc_hash::FxHashMap;
 
 /// The coverage point.
 pub(super) const COPY_ANSWERED: &str = "receipts/copy-answered-again";
@@ -11,7 +12,7 @@ pub(super) const COPY_ANSWERED: &str = "receipts/copy-answered-again";
 pub struct EachAttemptOnce {
     capacity: usize,
     nodes: BTreeMap<NodeId, Memory>,
-    messages: BTreeMap<(NodeId, MessageId), Runs>,
+    messages: FxHashMap<(NodeId, MessageId), Runs>,
 }
 
 /// What a node must remember: the attempts that it took last.
@@ -120,7 +121,7 @@ impl Judge for EachAttemptOnce {
 pub struct Retries {
     is_untimed: bool,
     timing: Timing,
-    sent: BTreeMap<(MessageId, u32), SimTime>,
+    sent: FxHashMap<(MessageId, u32), SimTime>,
     /// How often a second attempt followed after exactly this time.
     gaps_ns: BTreeMap<u64, u32>,
     numbers: BTreeMap<u64, Number>,

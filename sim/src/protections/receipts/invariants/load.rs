@@ -4,6 +4,7 @@ use super::{S, Step, Timing, is_untimed, step};
 use crate::program::prelude::*;
 use crate::protections::receipts::faults::Faults;
 use crate::units::FrameNumber;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The coverage point.
 pub(super) const FELL: &str = "receipts/load-fell";
@@ -16,11 +17,11 @@ pub struct LoadFalls {
     /// Whether answers are lost or late since: then messages are rightly sent again.
     is_lossy: bool,
     /// When each frame that is in flight was sent.
-    in_flight: BTreeMap<FrameNumber, SimTime>,
+    in_flight: FxHashMap<FrameNumber, SimTime>,
     /// The longest that a receipt can wait for its signature.
     signing_ns: u64,
     seen_capacity: u64,
-    messages: BTreeSet<(NodeId, MessageId)>,
+    messages: FxHashSet<(NodeId, MessageId)>,
     nodes: BTreeMap<NodeId, Load>,
     minutes: BTreeMap<u64, [u64; 3]>,
 }

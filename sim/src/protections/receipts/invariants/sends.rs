@@ -3,6 +3,7 @@
 use super::{Timing, is_untimed, note, with_drift};
 use crate::ledger::loss::LossCause;
 use crate::program::prelude::*;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The coverage point of sends that were refused.
 pub(super) const RECOVERED: &str = "receipts/full-and-recovered";
@@ -102,10 +103,10 @@ impl Judge for SendsEnd {
 pub struct Proven {
     is_untimed: bool,
     timing: Timing,
-    sent: BTreeMap<(MessageId, u32), SimTime>,
-    taken: BTreeSet<(MessageId, u32)>,
-    acknowledged: BTreeSet<MessageId>,
-    working: BTreeMap<(NodeId, MessageId, u32), SimTime>,
+    sent: FxHashMap<(MessageId, u32), SimTime>,
+    taken: FxHashSet<(MessageId, u32)>,
+    acknowledged: FxHashSet<MessageId>,
+    working: FxHashMap<(NodeId, MessageId, u32), SimTime>,
 }
 
 impl Judge for Proven {

@@ -10,7 +10,7 @@ use crate::plan::{ClockFault, FaultKind};
 use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
 use crate::words::counted;
-use model::{Book, Decision, State};
+use model::{Decision, SharedBook, State};
 use reference::MatchesModel;
 
 /// The injected bugs, each with the invariant that it breaks.
@@ -37,11 +37,12 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
 
 /// The worst to break first.
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
+    let book = SharedBook::default();
     vec![
-        judged(HandledOnce::default()),
-        judged(Valid::default()),
-        judged(TrueRefusal::default()),
-        judged(Limit::default()),
+        judged(HandledOnce(book.clone())),
+        judged(Valid(book.clone())),
+        judged(TrueRefusal(book.clone())),
+        judged(Limit { book, ..Limit::default() }),
         judged(OneAnswer::default()),
         judged(MatchesModel::default()),
         judged(Explained::default()),
@@ -117,7 +118,7 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
 
 /// No message is handled twice. It tells, too, which coverage points are reached.
 #[derive(Debug, Default)]
-pub struct HandledOnce(Book);
+pub struct HandledOnce(SharedBook);
 
 impl Judge for HandledOnce {
     const ID: &'static str = "registry/handled-once";
@@ -126,7 +127,7 @@ impl Judge for HandledOnce {
         "At most one delivery of a valid message reaches the handler, across all connections.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.0 = Book::of(plan);
+        self.0.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -151,7 +152,7 @@ impl Judge for HandledOnce {
 
 /// Nothing is handled that is not valid.
 #[derive(Debug, Default)]
-pub struct Valid(Book);
+pub struct Valid(SharedBook);
 
 impl Judge for Valid {
     const ID: &'static str = "registry/valid";
@@ -159,7 +160,7 @@ impl Judge for Valid {
     const STATES: &'static str = "A message reaches the handler only if it is authentic, has not expired, and does not expire too far in the future.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.0 = Book::of(plan);
+        self.0.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -182,7 +183,7 @@ impl Judge for Valid {
 
 /// No refusal is for a reason that is not there.
 #[derive(Debug, Default)]
-pub struct TrueRefusal(Book);
+pub struct TrueRefusal(SharedBook);
 
 impl Judge for TrueRefusal {
     const ID: &'static str = "registry/true-refusal";
@@ -190,7 +191,7 @@ impl Judge for TrueRefusal {
     const STATES: &'static str = "Every refusal is justified: a duplicate was handled before, and a full registry is at its limit. Forged and refused messages never cause the refusal of another.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.0 = Book::of(plan);
+        self.0.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -226,7 +227,7 @@ impl Judge for TrueRefusal {
 /// A registry never holds more than it may.
 #[derive(Debug, Default)]
 pub struct Limit {
-    book: Book,
+    book: SharedBook,
     limit: u64,
     /// For each server and author, whether each message was handled that was handled or found the registry full.
     met: BTreeMap<NodeId, BTreeMap<NodeId, BTreeMap<MessageId, bool>>>,
@@ -267,7 +268,7 @@ impl Judge for Limit {
         "A registry never exceeds its limit, and never evicts a valid id to make room.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.book = Book::of(plan);
+        self.book.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {

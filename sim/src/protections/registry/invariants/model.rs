@@ -3,9 +3,11 @@
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
 use crate::protections::registry::Observed::{self, Answered, Checked};
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// One decision: the handler of a message begins, or the message is refused.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct Decision {
     pub node: NodeId,
     pub life: Life,
@@ -72,9 +74,43 @@ impl Decision {
     }
 }
 
+/// One invariant's handle to a shared [`Book`]. The first handle to read an event applies it, so any subset of the
+/// invariants can be selected.
+#[derive(Clone, Debug, Default)]
+pub struct SharedBook {
+    book: Arc<Mutex<Book>>,
+    events_read: u64,
+}
+
+impl SharedBook {
+    fn lock(&self) -> MutexGuard<'_, Book> {
+        self.book.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn begin(&mut self, plan: &Plan) {
+        self.events_read = 0;
+        *self.lock() = Book { config: plan.config.said(), ..Book::default() };
+    }
+
+    /// Returns the decision in this event, if any. All handles must read an event before any reads the next.
+    pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
+        let Event::Seen { .. } = event else { return None };
+        self.events_read += 1;
+        let mut book = self.lock();
+        if book.events_applied < self.events_read {
+            book.events_applied = self.events_read;
+            book.latest = book.apply(at, event);
+        }
+        book.latest
+    }
+}
+
 /// See the module. A node has a registry of either kind, told apart by whether it releases the ids of rejected messages.
 #[derive(Debug, Default)]
-pub struct Book {
+struct Book {
+    events_applied: u64,
+    /// The decision in the last event.
+    latest: Option<Decision>,
     config: Config,
     registries: BTreeMap<(NodeId, bool), Known>,
     checked: Option<Observed>,
@@ -84,22 +120,16 @@ pub struct Book {
 struct Known {
     life: Life,
     latest_s: u64,
-    handled: BTreeMap<MessageId, Handled>,
+    handled: FxHashMap<MessageId, Handled>,
     /// Ids that are reserved, the first to expire first.
     held: BTreeSet<(u32, MessageId)>,
     /// Messages that were refused because the registry was full.
-    found_full: BTreeSet<MessageId>,
+    found_full: FxHashSet<MessageId>,
     newest: BTreeMap<NodeId, u64>,
 }
 
 impl Book {
-    /// That of a run that begins.
-    pub fn of(plan: &Plan) -> Self {
-        Self { config: plan.config.said(), ..Self::default() }
-    }
-
-    /// The decision that an event is, if it is one.
-    pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
+    fn apply(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
         if let Some(observed) = event.seen::<Observed>() {
             match observed {
                 Checked { .. } => self.checked = Some(observed),

@@ -19,6 +19,7 @@ use groundhog_engine::receipts::{
     self as engine, Attempt, Counters, Dropped, Handled, Kind, Received, Sender,
 };
 use handling::HandlerModel;
+use rustc_hash::FxHashMap;
 use sending::SenderModel;
 use std::any::Any;
 use std::time::Duration;
@@ -128,7 +129,7 @@ struct DeviceModel {
     introductions: IntroductionAllowance,
     seen: RecentAttempts,
     /// How often each answer is still to be written. `receipts/answered-first` reports missing ones.
-    owed_answers: BTreeMap<Answer, u32>,
+    owed_answers: FxHashMap<Answer, u32>,
     /// The notice that the application got during the current call to `receive`.
     notice: Option<(Did, engine::MessageId)>,
     counters: Counters,
