@@ -5,6 +5,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 
 PROTECTIONS = ("guard", "registry", "receipts", "streams")
@@ -63,8 +64,10 @@ def mutants_in(source: str, protection: str, path: Path) -> Iterator[Mutant]:
     production_code = source.split("#[cfg(test)]\nmod tests {")[0]
     occurrences: Counter[str] = Counter()
     function = None
-    for number, line in enumerate(production_code.split("\n"), 1):
+    for number, (previous, line) in enumerate(pairwise(production_code.split("\n")), 2):
         function = FUNCTION.match(line) or function
+        if previous.endswith("=") and STATEMENT.fullmatch(line):
+            continue
         mutation = mutate_line(line)
         # A const function cannot read the switch.
         if mutation is None or function is None or function["const"]:

@@ -41,7 +41,11 @@ macro_rules! mutate_comparison {
 macro_rules! mutate_connective {
     ($id:expr, $original:expr, $mutated:expr) => {{
         survey!($id, true);
-        if is_selected!($id) { $mutated } else { $original }
+        if is_selected!($id) {
+            $mutated
+        } else {
+            $original
+        }
     }};
 }
 
