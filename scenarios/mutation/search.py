@@ -12,7 +12,8 @@ from trials import PASSED, Trial, TrialResult, run_trial
 
 # From the least to the most evidence that a surviving mutant has an effect.
 SURVIVALS = ("unreached", "same", "changed", "unclear")
-MINIMUM_TIMEOUT_SECONDS = 20
+# Confirming a livelock takes millions of polls.
+MINIMUM_TIMEOUT_SECONDS = 120
 TIMEOUT_FACTOR = 10
 
 
