@@ -163,6 +163,12 @@ pub(super) struct Peer {
     cost_bytes: usize,
 }
 
+impl Peer {
+    fn has_only_expired_tombstones(&self, now: WallMs) -> bool {
+        self.pending.is_empty() && self.tombstones.iter().all(|(_, expires)| now > *expires)
+    }
+}
+
 /// What waits to be put together on one node. A chunk is kept with the peer of the connection that it arrived on, so that a
 /// peer that floods fills its own share.
 #[derive(Debug)]
@@ -259,12 +265,16 @@ impl Reassembly {
         } else if self.cost_bytes + cost > limits.cost_bytes {
             Err(Rejected::Full { limit: limits.cost_bytes })
         } else {
-            Ok(self.buffer(peer, envelope, cost))
+            Ok(self.buffer(peer, envelope, cost, now))
         }
     }
 
-    fn buffer(&mut self, peer: Did, envelope: &Envelope, cost: usize) -> Reassembled {
+    fn buffer(&mut self, peer: Did, envelope: &Envelope, cost: usize, now: WallMs) -> Reassembled {
         let limits = self.limits;
+        if !self.peers.contains_key(&peer) {
+            // Tombstones have no cost, so those of departed peers would never trigger a sweep.
+            self.peers.retain(|_, other| !other.has_only_expired_tombstones(now));
+        }
         let peer = self.peers.entry(peer).or_default();
         let pending = peer.pending.entry(envelope.key()).or_insert_with(|| Pending::begun_by(envelope));
         // A view of the chunk would keep the whole frame that it arrived in.
@@ -318,6 +328,11 @@ impl Reassembly {
     /// What everything that waits costs, in bytes.
     pub const fn cost_bytes(&self) -> usize {
         self.cost_bytes
+    }
+
+    /// The number of peers that have incomplete messages or tombstones.
+    pub fn peers(&self) -> usize {
+        self.peers.len()
     }
 
     /// The number of a peer's messages that wait for chunks.

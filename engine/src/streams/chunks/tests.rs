@@ -341,3 +341,14 @@ proptest! {
         prop_assert_eq!(complete, 3);
     }
 }
+
+#[test]
+fn the_tombstones_of_departed_peers_do_not_accumulate() {
+    let mut reassembly = Reassembly::default();
+    for number in 0..100 {
+        let now = NOW.plus_ms(u64::from(number) * 1_000);
+        let whole = Envelope { issued: now, ..envelope(number, 0, 1, 10) };
+        assert!(matches!(reassembly.take(Did([number; 20]), &whole, now), Ok(Reassembled::Complete(_))));
+    }
+    assert_eq!(reassembly.peers(), 2, "only the last two messages have not expired");
+}
