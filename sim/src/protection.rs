@@ -112,6 +112,12 @@ pub trait Protection: Send + Sync + 'static {
         None
     }
 
+    /// Whether the protection reads and validates this action's `options` itself. Otherwise, in a protection with an
+    /// instrument, they must be a traffic schedule.
+    fn reads_options(&self, _act: &Entry) -> bool {
+        false
+    }
+
     /// Runs one incarnation of a node, from boot to crash. It must report when the node is ready.
     fn live(&self, node: Node) -> BoxFuture<'static, ()>;
 

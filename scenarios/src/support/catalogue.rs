@@ -52,7 +52,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "origin-flood", "connection-rotation", "newcomer-after-rotation", "quota-burst", "replay-storm", "two-allocators",
     "sender-table-full",
     "retirement", "bad-records", "operator-clear", "hard-cutover",
-    "link-generations", "reference-misses", "chunked-transfers",
+    "link-generations", "reference-misses", "chunked-transfers", "hostile-peers", "link-limits",
     "custody-stall", "custody-churn", "mail-flood",
     "ring-churn", "week-of-churn",
     "custody-stall-reset",

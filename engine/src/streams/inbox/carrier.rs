@@ -72,6 +72,11 @@ impl Carrier {
         self.used_bytes
     }
 
+    /// The number of destinations that it stores mail for.
+    pub fn inboxes(&self) -> usize {
+        self.inboxes.len()
+    }
+
     /// A carrier that keeps nothing yet.
     pub const fn new(config: CarrierConfig) -> Self {
         Self { config, inboxes: BTreeMap::new(), used_bytes: 0 }

@@ -117,7 +117,6 @@ impl<T> Lane<T> {
         begun - self.delivered.count_ones()
     }
 
-    #[cfg(test)]
     pub(super) const fn queued_frames(&self) -> u32 {
         self.queued_frames
     }

@@ -184,8 +184,7 @@ impl<T> Outbound<T> {
     }
 
     /// Frames that wait in a lane.
-    #[cfg(test)]
-    pub(super) fn queued_frames(&self, class: Class) -> u32 {
+    pub fn queued_frames(&self, class: Class) -> u32 {
         self.lanes[class.index()].queued_frames()
     }
 

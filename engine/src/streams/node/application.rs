@@ -3,12 +3,15 @@
 use crate::host::observe::RecordName;
 use crate::identity::Did;
 use crate::streams::AdmitError;
-use crate::streams::chunks::{NoEnvelope, NotLogical, Reassembled, Reassembly, ReassemblyCounters, Rejected};
+use crate::streams::chunks::{
+    Envelope, NoEnvelope, NotLogical, Reassembled, Reassembly, ReassemblyCounters, Rejected,
+};
 use crate::streams::inbox::WitnessError;
 use crate::streams::record::Introducer;
 use crate::streams::transaction::DecodeError;
 use crate::streams::verify::{Verified, VerifyError};
 use crate::streams::window::VerdictKind;
+use crate::units::WallMs;
 use std::time::Duration;
 
 /// Handles admitted messages. `Tag` is the data that the caller attached to the frame or mail.
@@ -41,6 +44,10 @@ pub enum Step<'a> {
     /// It is a chunk and was passed to reassembly.
     #[non_exhaustive]
     Chunk {
+        /// The chunk and the message that it belongs to.
+        envelope: &'a Envelope,
+        /// The time of reassembly, by this node's clock.
+        now: WallMs,
         /// What reassembly did with it.
         result: &'a Result<Reassembled, Rejected>,
         /// The counters before this chunk.

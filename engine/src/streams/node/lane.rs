@@ -150,8 +150,14 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let mut reassembly = locked(&self.node.reassembly);
         let before = *reassembly.counters();
         let result = reassembly.take(self.peer, &envelope, now);
-        self.application
-            .observe(tag, Step::Chunk { result: &result, before: &before, reassembly: &reassembly });
+        let step = Step::Chunk {
+            envelope: &envelope,
+            now,
+            result: &result,
+            before: &before,
+            reassembly: &reassembly,
+        };
+        self.application.observe(tag, step);
         match result? {
             Reassembled::Complete(bytes) => Ok(Some(envelope.open(bytes)?)),
             Reassembled::Waits | Reassembled::Duplicate | Reassembled::AlreadyComplete => Ok(None),

@@ -90,6 +90,11 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
         self.connections.remove(&peer);
     }
 
+    /// The number of peers that have a table.
+    pub fn tables(&self) -> usize {
+        self.connections.len()
+    }
+
     /// The hook for [`Bug::ReferencesResolvedAtDequeue`]. Without that bug, it returns the frame unchanged.
     #[doc(hidden)]
     pub fn on_dequeue(&mut self, peer: Peer, generation: u64, frame: &Bytes, now: MonotonicNs) -> Resolution {

@@ -21,7 +21,7 @@ pub(crate) fn check(plan: &Plan) -> Result<(), PlanError> {
     if plan.protection.instrument(plan).is_none() {
         return Ok(());
     }
-    for action in &plan.actions {
+    for action in plan.actions.iter().filter(|action| !plan.protection.reads_options(&action.act)) {
         let place = format_args!("options of action {}", action.id.0);
         let schedule = action.act.options::<Schedule>().map_err(|error| PlanError::wrong(place, error))?;
         let Some(schedule) = schedule else { continue };

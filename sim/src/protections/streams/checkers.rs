@@ -1,5 +1,6 @@
 //! Runs the monitors of streams as checkers, and keeps the model that they share up to date.
 
+use super::conformance::Audit;
 use super::coverage;
 use super::invariants::at_most_once::AtMostOnce;
 use super::invariants::catalogue::INVARIANTS;
@@ -133,6 +134,7 @@ pub struct Book {
     collector: Collector,
     licences: Licences,
     checkers: Checkers<MonitorChecker>,
+    audit: Arc<Audit>,
 }
 
 impl Book {
@@ -152,7 +154,13 @@ impl Book {
             collector: Collector::default(),
             licences: Licences::of(plan),
             checkers: Checkers::new(invariants.chain(counters)),
+            audit: Audit::new(&InvariantSelection::None),
         }
+    }
+
+    /// Also reports the findings of the reference models that use `audit`.
+    pub(super) fn with_audit(self, audit: &Arc<Audit>) -> Self {
+        Self { audit: Arc::clone(audit), ..self }
     }
 }
 
@@ -169,6 +177,7 @@ impl ledger::Monitor for Book {
         self.collector.event(event, &now);
         self.licences.event(event, &now);
         self.checkers.event(event, &(now, &self.licences), broken);
+        self.audit.report(at, broken);
         self.known.after(event);
     }
 
@@ -176,6 +185,8 @@ impl ledger::Monitor for Book {
         let now = Now { at, view, known: &self.known };
         let mut outcome = self.collector.finish(&now);
         self.checkers.finish(&now.plan, &(now, &self.licences), whole, broken, &mut outcome);
+        self.audit.report(at, broken);
+        self.audit.add_cases(&mut outcome);
         // Reports show metrics in order, and the crashes belong after those of the monitors.
         if let [Some(crashes), Some(cases)] = [CRASHES, CHECKED].map(|id| outcome.figures.get_index_of(id)) {
             outcome.figures.move_index(crashes, cases - 1);

@@ -2,6 +2,7 @@
 
 pub mod checkers;
 mod config;
+mod conformance;
 pub mod coverage;
 pub mod event;
 pub mod invariants;
@@ -34,7 +35,7 @@ use crate::plan::scenario::merged;
 use crate::plan::{Entry, Fault, FaultKind, PlanError, draw};
 use crate::protection::Vocabulary;
 use crate::recovery::READY;
-use crate::units::{FaultId, NodeId};
+use crate::units::{ActionId, FaultId, NodeId};
 use groundhog_engine::streams::Tuning;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -60,6 +61,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         workload::fault::Handlers::SECTION,
         draw::clocks::Clocks::SECTION,
         workload::link_features::Peers::SECTION,
+        workload::hostile::HostileKeys::SECTION,
         workload::adversaries::Adversaries::SECTION,
         workload::ring::Ring::SECTION,
         workload::mail::Mail::SECTION,
@@ -107,6 +109,7 @@ pub struct Plan {
     /// Inputs and adversaries' acts, in order of id.
     pub actions: Vec<Action>,
     own_faults: BTreeMap<FaultId, OwnFault>,
+    hostilities: BTreeMap<ActionId, workload::hostile::Hostility>,
     tuning: Tuning,
 }
 
@@ -134,10 +137,13 @@ impl Plan {
             Some(own.read().map(|own| (fault.id, own)).map_err(wrong))
         });
         let Own { ring } = read(&plan.own, || "plan".to_owned())?;
+        let config = read(&plan.config, || "config".to_owned())?;
+        let actions: Vec<_> = actions.collect::<Result<_, _>>()?;
         Ok(Self {
-            config: read(&plan.config, || "config".to_owned())?,
+            hostilities: workload::hostile::read(plan, &actions, &config)?,
+            config,
             ring,
-            actions: actions.collect::<Result<_, _>>()?,
+            actions,
             own_faults: own_faults.collect::<Result<_, _>>()?,
             tuning: config::tuning_of(plan)?,
             plan: Arc::clone(plan),

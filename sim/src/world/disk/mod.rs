@@ -159,6 +159,12 @@ impl Disk {
         disk
     }
 
+    /// The number of open files and locks.
+    #[cfg(feature = "streams")]
+    pub(crate) fn open_handles(&self) -> usize {
+        self.handles.len()
+    }
+
     /// A new life begins: handles and locks of the old one are dead, and a file system that had turned read-only is
     /// mounted again.
     pub fn start_life(&mut self) {

@@ -150,6 +150,27 @@ invariants! {
         "A node sends a signed transaction only after its sequence number is reserved on disk. One write reserves at least 64 numbers, \
          and a crash skips at most 64.",
         detects LeaseWrittenAfterExposure ResumedAtLastUsed;
+    audited::Scheduler, Mechanism, "links/scheduler",
+        "A connection sends a frame exactly when its lane has credit and room in its window of 8 transfers. Control goes first, at \
+         most 4 times in a row, and the other classes take turns. False acknowledgements and excess credit are refused.",
+        detects ClassSpreadOverChannels LaneWindow64;
+    audited::References, Mechanism, "links/reference-tables",
+        "A sender refers to a delegation exactly while it holds a lease for it. A receiver evicts one only if its table is full and \
+         the delegation was unused for 75 seconds. Neither table exceeds its size.",
+        detects ReferenceTableLru;
+    audited::Reassembly, Mechanism, "links/reassembly",
+        "A chunk is refused or ignored exactly when it is invalid, repeated or exceeds a limit. Completed and expired messages free \
+         all of their memory.";
+    audited::Framing, Mechanism, "links/framing",
+        "A malformed frame, chunk or mail is rejected for its defect before admission. A well-formed frame is never rejected as \
+         malformed, a relay never rejects one as misaddressed, and a rejected frame returns its credit.";
+    audited::Namespace, Mechanism, "streams/namespace-window",
+        "The reference namespace numbers its payloads consecutively, and acts on exactly those that are new, within its window of 64 \
+         and addressed to its current epoch. Starting an epoch leaves no file open.";
+    audited::RelayInbox, Mechanism, "streams/relay-inbox",
+        "A carrier keeps the newest 64 mails of each inbox until they are fetched or expire, and refuses mail exactly when its budget \
+         would be exceeded. A running node dispatches the mail that it admits, and does not admit it again while it waits to be taken.",
+        detects RelayInboxEvicts;
     // What is reported of the other mistakes with quotas agrees with itself.
     quota::Quota, Mechanism, "streams/quota",
         "Quotas work as exact token buckets: a refused message uses nothing, a failed batch gives back what it used, and the clock \

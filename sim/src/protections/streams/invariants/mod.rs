@@ -2,6 +2,7 @@
 
 pub mod arrival_order;
 pub mod at_most_once;
+pub(super) mod audited;
 pub mod available;
 pub mod bad_records;
 pub mod catalogue;

@@ -64,6 +64,18 @@ const DEPENDENCIES: &[Dependency] = &[
         keys: &["peers.namespace_*", "peers.envelopes", "peers.message_limit_per_mille"],
         any_of: &["peers.namespace_bursts"],
     },
+    Dependency { keys: &["peers.hostile_payloads"], any_of: &["peers.namespace_bursts"] },
+    Dependency {
+        keys: &["peers.hostile_messages", "peers.hostile_every_us"],
+        any_of: &[
+            "peers.hostile_frames",
+            "peers.hostile_batches",
+            "peers.hostile_chunks",
+            "peers.hostile_payloads",
+            "peers.hostile_mail",
+            "peers.hostile_signals",
+        ],
+    },
     Dependency { keys: &["peers.dropped_ms"], any_of: &["peers.dropped_connections"] },
     Dependency { keys: &["peers.references_received"], any_of: &["peers.references_sent"] },
     Dependency {

@@ -3,7 +3,9 @@
 
 use self::prelude::*;
 use super::lost_mail::LostMail;
-use super::{adversaries, fault, flooders, link_features, load, mail, overtaking, ring, steady, store_acts};
+use super::{
+    adversaries, fault, flooders, hostile, link_features, load, mail, overtaking, ring, steady, store_acts,
+};
 use crate::plan::Entry;
 use crate::plan::traffic::Traffic;
 use crate::protections::streams::{Config, Own, RingPlan, config};
@@ -140,10 +142,12 @@ pub(crate) fn draw(world: &mut plan::Draft) {
     fault::draw(draft);
     store_acts::draw(draft);
     link_features::draw_faults(draft);
+    let hostile_actions = hostile::draw(draft);
     super::dependencies::check(draft);
     let ring = draft.ring.take();
     draft.own = Entry::of(&Own { ring });
     let written = |Action { id, at_us, node, act }| plan::Action { id, at_us, node, act: act.into() };
     draft.actions = std::mem::take(&mut draft.acts).into_iter().map(written).collect();
     steady::attach_schedules(&mut draft.actions, &senders);
+    draft.actions.extend(hostile_actions);
 }

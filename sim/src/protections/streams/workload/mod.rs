@@ -7,6 +7,7 @@ pub(super) mod dependencies;
 pub(super) mod draft;
 pub(super) mod fault;
 pub(super) mod flooders;
+pub(super) mod hostile;
 pub(super) mod link_features;
 pub(super) mod load;
 pub(crate) mod lost_mail;

@@ -112,7 +112,7 @@ impl StreamsWorld<'_> {
         let &Flood { to, via, class, .. } = flood;
         let sequence = FRAMES_FROM + u64::from(flood.sequence);
         let name = FrameName { origin: node, destination: to, class, sequence, copy: ordinal };
-        self.send_as_adversary(action, (via.unwrap_or(to), class), name, Some(bytes));
+        self.send_as_adversary(action, (via.unwrap_or(to), class), Tag::alone(name, self.now()), Some(bytes));
     }
 
     /// Hands one mail of a flood to a carrier, which cannot tell whether the destination is absent.

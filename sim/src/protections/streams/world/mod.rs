@@ -5,6 +5,7 @@
 mod adversary;
 mod due;
 mod faults;
+mod hostile;
 mod mail;
 mod mail_expiry;
 mod node;
@@ -20,6 +21,7 @@ mod workload;
 pub(super) use node::SET_UP_BEFORE_MS;
 
 use self::adversary::Recorder;
+use self::hostile::HostilePeer;
 use self::mail::Letter;
 use self::node::Identity;
 use self::prelude::*;
@@ -29,10 +31,13 @@ use self::ring::Member;
 use self::traffic::{ConnectionChange, Sending};
 use self::workload::{Job, SignedMessage};
 use super::checkers::Book;
+use super::conformance::Audit;
+use super::conformance::carrier::CheckedCarrier;
 use super::event::subjects::Subjects;
 use super::event::{LANES, kinds};
 use super::invariants::{Names, catalogue};
 use super::metrics::instrument::StreamsInstrument;
+use super::workload::hostile::{describe as describe_hostile, is_hostile};
 use super::workload::{draft, lost_mail, overtaking, settle_time};
 use super::{Act, Own, OwnFault, Streams, VOCABULARY, config};
 use crate::invariants::InvariantSelection;
@@ -48,7 +53,7 @@ use crate::world::disk::Disk;
 use crate::world::slab::Slab;
 use futures_util::future::BoxFuture;
 use groundhog_engine::identity::signing::KeyPair;
-use groundhog_engine::streams::inbox::{Carrier, CarrierConfig};
+use groundhog_engine::streams::inbox::CarrierConfig;
 use groundhog_engine::streams::link_local::Epoch;
 use groundhog_engine::streams::window::Digest;
 use indexmap::{IndexMap, IndexSet};
@@ -66,6 +71,7 @@ mod prelude {
     pub(super) use super::{NodeState, RunState, StreamsWorld};
     pub(super) use crate::ledger::event::Event;
     pub(super) use crate::ledger::loss::LossCause;
+    pub(super) use crate::protections::streams::conformance::{Auditor, Component};
     pub(super) use crate::protections::streams::event::Seen;
     pub(super) use crate::protections::streams::event::link::LinkEvent;
     pub(super) use crate::protections::streams::metrics::buffer_gauges;
@@ -128,6 +134,8 @@ pub struct RunState {
     due: Slab<Due>,
     /// The key that signs for all accounts of an adversary's party.
     minted_delegatees: BTreeMap<u32, KeyPair>,
+    hostile_peers: BTreeMap<ActionId, HostilePeer>,
+    audit: Arc<Audit>,
 }
 
 /// The state of one node. All fields except `life` survive a crash.
@@ -145,7 +153,7 @@ struct NodeState {
     epoch: Option<Epoch>,
     member: Member,
     /// The mail that it holds for others.
-    carrier: Carrier,
+    carrier: CheckedCarrier,
     /// The carriers that it does not reach, and until when.
     unreachable: (SimTime, Vec<NodeId>),
     /// The number of mails that carriers hold for this node.
@@ -176,6 +184,8 @@ struct VolatileState {
     in_mailbox: [u32; 4],
     /// Mail that was dispatched and is not taken, and since when.
     untaken: Queue<(SimTime, Letter)>,
+    /// One entry for each invalid mail that a hostile action has to offer.
+    hostile_mail: Queue<ActionId>,
     /// Signals a ring member to drain its inbox.
     drain: Queue<()>,
     /// Whether mail was waiting at the previous maintenance pass.
@@ -212,6 +222,9 @@ impl Protection for Streams {
     }
 
     fn told(&self, node: NodeId, act: &Entry) -> String {
+        if let Some(description) = describe_hostile(node, act) {
+            return description;
+        }
         act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
     }
 
@@ -236,6 +249,7 @@ impl Protection for Streams {
             budget_bytes: mail.map_or(0, |mail| mail.carrier_bytes),
             bugs,
         };
+        let audit = Audit::new(selection);
         let is_outside = |node| plan.ring.as_ref().is_some_and(|ring| ring.outside.contains(&node));
         let nodes = plan.nodes.iter().map(|node| NodeState {
             identity: Identity::new(&plan, owners.of(node.id)),
@@ -245,7 +259,7 @@ impl Protection for Streams {
             stalls: [0; 4],
             epoch: None,
             member: Member::default(),
-            carrier: Carrier::new(config),
+            carrier: CheckedCarrier::new(config, audit.auditor(Component::RelayInbox, node.id)),
             unreachable: (SimTime(0), Vec::new()),
             mails_waiting: 0,
             takes_after_us: mail.map(|mail| mail.take_after_us),
@@ -257,7 +271,7 @@ impl Protection for Streams {
         let accounts = plan.nodes.iter().map(|node| node.id).zip(dids.clone());
         let names = Names::new(accounts.filter(|(node, _)| owners.of(*node) == *node));
         let readers = Readers {
-            monitor: Box::new(Book::new(&plan, &names, catalogue::build_all(), selection)),
+            monitor: Box::new(Book::new(&plan, &names, catalogue::build_all(), selection).with_audit(&audit)),
             names: ledger::names::Names::new(Box::new(move |did| names.node(did)), LANES, &plan),
             subjects: Box::new(Subjects::new(&plan)),
         };
@@ -277,6 +291,8 @@ impl Protection for Streams {
             backups: BTreeMap::new(),
             due: Slab::new(),
             minted_delegatees: BTreeMap::new(),
+            hostile_peers: BTreeMap::new(),
+            audit,
             plan,
         };
         Ok(Setup { kept: Box::new(kept), store_root: node::store_root(), gives_out: GIVES_OUT, readers })
@@ -288,6 +304,10 @@ impl Protection for Streams {
 
     fn instrument(&self, plan: &plan::Plan) -> Option<Box<dyn Instrument>> {
         Some(Box::new(StreamsInstrument::new(plan.config.read().ok()?, config::tuning_of(plan).ok()?)))
+    }
+
+    fn reads_options(&self, act: &Entry) -> bool {
+        is_hostile(act)
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
@@ -401,7 +421,9 @@ impl Protection for Streams {
     }
 
     fn over(&self, world: &mut World) {
-        StreamsWorld(world).record_stored_mail();
+        let mut world = StreamsWorld(world);
+        world.record_stored_mail();
+        world.free_reference_tables();
     }
 }
 
@@ -443,6 +465,10 @@ impl StreamsWorld<'_> {
     #[inline]
     fn volatile(&mut self, node: NodeId) -> &mut VolatileState {
         &mut self.node_state(node).life
+    }
+
+    fn auditor(&self, component: Component, node: NodeId) -> Auditor {
+        self.streams().audit.auditor(component, node)
     }
 
     /// The account of a node.

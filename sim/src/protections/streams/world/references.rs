@@ -3,11 +3,16 @@
 
 use super::prelude::*;
 use super::traffic::Answers;
+use crate::protections::streams::conformance::references::ResolverModel;
 use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
 use smallvec::smallvec;
 
-/// The tag is the network's frame and whether it is a duplicate.
-pub(super) type FrameResolver = Resolver<NodeId, (Frame, bool)>;
+/// A node's receiving tables and their reference model.
+pub(super) struct FrameResolver {
+    /// The tag is the network's frame and whether it is a duplicate.
+    tables: Resolver<NodeId, (Frame, bool)>,
+    model: ResolverModel,
+}
 
 impl StreamsWorld<'_> {
     /// Encodes a payload for a connection, replacing the delegations that the receiver knows with references.
@@ -45,8 +50,9 @@ impl StreamsWorld<'_> {
         let now = self.monotonic_now(path.receiving_end);
         let Some(resolver) = self.resolver(path.receiving_end) else { return Some(frame) };
         let tag = || (frame.clone(), duplicate);
-        let resolution =
-            resolver.on_arrival(path.origin_end, path.generation.0.into(), &frame.sent.bytes, now, tag);
+        let generation = path.generation.0.into();
+        let resolution = resolver.tables.on_arrival(path.origin_end, generation, &frame.sent.bytes, now, tag);
+        resolver.model.check(path.origin_end, generation, &frame.sent.bytes, now, &resolution);
         frame.sent.bytes = self.apply_resolution(resolution, &Inbound::of(&frame, duplicate), &path)?;
         Some(frame)
     }
@@ -57,7 +63,7 @@ impl StreamsWorld<'_> {
         let now = self.monotonic_now(path.receiving_end);
         let Some(resolver) = self.resolver(path.receiving_end) else { return Some(inbound) };
         let resolution =
-            resolver.on_dequeue(path.origin_end, path.generation.0.into(), &inbound.payload, now);
+            resolver.tables.on_dequeue(path.origin_end, path.generation.0.into(), &inbound.payload, now);
         inbound.payload = self.apply_resolution(resolution, &inbound, &path)?;
         Some(inbound)
     }
@@ -65,8 +71,20 @@ impl StreamsWorld<'_> {
     /// Returns `None` if the plan does not use references.
     fn resolver(&mut self, node: NodeId) -> Option<&mut FrameResolver> {
         let capacity = self.streams().plan.config.links.references?.received as usize;
-        let bugs = self.streams().bugs;
-        Some(self.volatile(node).references.get_or_insert_with(|| Resolver::new(capacity, bugs)))
+        let RunState { nodes, bugs, audit, .. } = self.streams_mut();
+        Some(nodes[node.index()].life.references.get_or_insert_with(|| FrameResolver {
+            tables: Resolver::new(capacity, *bugs),
+            model: ResolverModel::new(capacity, audit.auditor(Component::References, node)),
+        }))
+    }
+
+    /// Frees the receiving tables at the end of the run, which checks that none leaks.
+    pub(super) fn free_reference_tables(&mut self) {
+        for node in &mut self.streams_mut().nodes {
+            if let Some(FrameResolver { mut tables, model }) = node.life.references.take() {
+                model.disconnect_all(&mut tables);
+            }
+        }
     }
 
     /// Sends a resolution's answers, records its events and returns its payload.
@@ -130,7 +148,8 @@ impl StreamsWorld<'_> {
         let now = self.monotonic_now(direction.to);
         let RunState { nodes, announced, .. } = self.streams_mut();
         let Some(resolver) = &mut nodes[direction.to.index()].life.references else { return };
-        for (payload, (mut frame, duplicate)) in resolver.release_held(direction.from, announced.iter(), now)
+        for (payload, (mut frame, duplicate)) in
+            resolver.tables.release_held(direction.from, announced.iter(), now)
         {
             frame.sent.bytes = payload;
             self.hand_on(frame, duplicate);

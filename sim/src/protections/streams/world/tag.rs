@@ -1,6 +1,7 @@
 //! Metadata that the simulated network carries with each streams frame.
 
 use super::prelude::*;
+use crate::protections::streams::conformance::framing::Form;
 use groundhog_engine::streams::lanes::TransferId;
 
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +26,8 @@ pub(super) struct Tag {
     pub hops: u8,
     /// Whether it is out-of-band signalling, whose streams are charged to the receiver's own share.
     pub out_of_band: bool,
+    /// How its sender built it. `None` for replays and floods, which carry no label.
+    pub form: Option<Form>,
 }
 
 impl Tag {
@@ -41,6 +44,7 @@ impl Tag {
             ends: true,
             hops: 0,
             out_of_band: false,
+            form: None,
         }
     }
 

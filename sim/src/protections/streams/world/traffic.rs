@@ -4,9 +4,12 @@
 //! and its remaining signals are ignored.
 
 use super::prelude::*;
+use crate::protections::streams::conformance::framing::Form;
+use crate::protections::streams::conformance::references::CheckedSentReferences;
+use crate::protections::streams::conformance::scheduler::CheckedOutbound;
 use crate::world::network::{Signal, SignalArrival, SignalKind};
-use groundhog_engine::streams::lanes::{LanesConfig, Outbound, TransferId};
-use groundhog_engine::streams::references::{Answer as ReferenceAnswer, SentReferences};
+use groundhog_engine::streams::lanes::{LanesConfig, TransferId};
+use groundhog_engine::streams::references::Answer as ReferenceAnswer;
 use smallvec::{SmallVec, smallvec};
 use std::collections::VecDeque;
 
@@ -27,11 +30,11 @@ pub(super) struct Queued {
 #[derive(Debug)]
 pub(super) struct Sending {
     generation: LinkGeneration,
-    outbound: Outbound<Queued>,
+    pub(super) outbound: CheckedOutbound<Queued>,
     /// The message and copy number of each queued frame, to record their loss if the connection closes.
     waiting: [VecDeque<(Option<MessageId>, u32)>; 4],
     /// The sender's reference table, if the plan uses references.
-    pub(super) references: Option<SentReferences>,
+    pub(super) references: Option<Box<CheckedSentReferences>>,
 }
 
 /// A connection was opened or closed.
@@ -63,15 +66,20 @@ pub(super) type Answers = SmallVec<[ReferenceAnswer; 2]>;
 impl StreamsWorld<'_> {
     /// Creates the outbound lanes of a new connection.
     pub(super) fn open_lanes(&mut self, node: NodeId, connection: Connection) {
-        let RunState { sending, plan, bugs, .. } = self.streams_mut();
+        let RunState { sending, plan, bugs, audit, .. } = self.streams_mut();
         let Connection { peer, generation, channels, .. } = connection;
         let config =
             LanesConfig { pool_channels: channels, queue_max_frames: LANE_QUEUE_MAX_FRAMES, bugs: *bugs };
         let lanes = Sending {
             generation,
-            outbound: Outbound::new(config),
+            outbound: CheckedOutbound::new(config, audit.auditor(Component::Scheduler, node)),
             waiting: Default::default(),
-            references: plan.config.links.references.map(|plan| SentReferences::new(plan.sent as usize)),
+            references: plan.config.links.references.map(|plan| {
+                Box::new(CheckedSentReferences::new(
+                    plan.sent as usize,
+                    audit.auditor(Component::References, node),
+                ))
+            }),
         };
         sending.insert(Direction { from: node, to: peer }, lanes);
         self.volatile(node).changes.push(ConnectionChange { peer, generation, retired: None });
@@ -109,6 +117,7 @@ impl StreamsWorld<'_> {
             intended: signed.intended,
             in_order: copy == 0 && via.is_none() && route == Route::Links,
             out_of_band: route == Route::OutOfBand,
+            form: Some(Form::WellFormed),
             ..Tag::alone(FrameName { origin: from, destination: to, class, sequence, copy }, now)
         };
         let is_cut = signed.frames.len() > 1;
@@ -149,19 +158,35 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Puts a message into its lane, in one frame or more.
+    /// Queues a message and sends what its connection allows.
     fn push(&mut self, direction: Direction, frames: SmallVec<[Queued; 1]>) {
+        self.enqueue(direction, frames);
+        self.pump(direction);
+    }
+
+    /// Queues all frames before sending any, so that their lanes compete.
+    pub(super) fn push_batch(&mut self, direction: Direction, batch: Vec<Queued>) {
+        if !self.streams().sending.contains_key(&direction) {
+            return self.record(&Event::ReplayMissed { node: direction.from });
+        }
+        for frame in batch {
+            self.enqueue(direction, smallvec![frame]);
+        }
+        self.pump(direction);
+    }
+
+    /// Puts a message into its lane, in one frame or more.
+    fn enqueue(&mut self, direction: Direction, frames: SmallVec<[Queued; 1]>) {
         let Some(sending) = self.streams_mut().sending.get_mut(&direction) else {
             let cause = self.network().disconnection_cause(direction.from, direction.to);
             return self.handle_unroutable(direction.from, &frames[0], cause);
         };
         let Queued { message, tag: Tag { name, .. }, .. } = frames[0];
         let count = frames.len();
-        if sending.outbound.push(name.class, frames).is_err() {
+        if sending.outbound.push(name.class, frames).is_none() {
             return self.not_sent(message, name.copy, direction.from, LossCause::LANE_FULL);
         }
         sending.waiting[name.class.index()].extend(std::iter::repeat_n((message, name.copy), count));
-        self.pump(direction);
     }
 
     /// Handles a message without a route. Mail goes to a carrier, unless it is chunked or out of hops.
@@ -225,15 +250,15 @@ impl StreamsWorld<'_> {
         &mut self,
         action: &Action,
         (to, lane): (NodeId, Class),
-        name: FrameName,
+        tag: Tag,
         bytes: Option<Bytes>,
     ) {
         let node = action.node;
-        let way = bytes.and_then(|bytes| Some((bytes, self.first_hop(node, to, name.destination)?)));
+        let way = bytes.and_then(|bytes| Some((bytes, self.first_hop(node, to, tag.name.destination)?)));
         let Some((bytes, (connection, hops))) = way else {
             return self.record(&Event::ReplayMissed { node });
         };
-        let tag = Tag { replay: Some(action.id), hops, ..Tag::alone(name, self.now()) };
+        let tag = Tag { replay: Some(action.id), hops, ..tag };
         self.send_frame(tag.over(&connection, node, lane, bytes));
     }
 
@@ -307,10 +332,12 @@ impl StreamsWorld<'_> {
     ) {
         let Some(sending) = self.lanes(direction, generation) else { return };
         if let Some(transfer) = delivered {
-            sending.outbound.delivered(transfer).expect("each transfer is delivered or given up once");
+            let was_in_flight = sending.outbound.delivered(transfer);
+            assert!(was_in_flight, "each transfer is delivered or given up once");
         }
         if let Some(class) = credit {
-            sending.outbound.credit(class, 1).expect("credit comes back once a frame");
+            let was_outstanding = sending.outbound.credit(class, 1);
+            assert!(was_outstanding, "credit comes back once a frame");
         }
         self.pump(direction);
     }

@@ -56,9 +56,13 @@ impl StreamsWorld<'_> {
                 let recorded = self.streams_mut().recorder.recorded(&frame).cloned();
                 let name =
                     FrameName { destination: if readdressed { to } else { frame.destination }, ..frame };
-                self.send_as_adversary(action, (to, lane.unwrap_or(name.class)), name, recorded);
+                let tag = Tag::alone(name, self.now());
+                self.send_as_adversary(action, (to, lane.unwrap_or(name.class)), tag, recorded);
             }
-            Act::Flood(flood) => self.flood(action, ordinal, flood),
+            Act::Flood(flood) => match plan.hostilities.get(&action.id) {
+                Some(hostility) => self.act_hostile(action, ordinal, flood, *hostility),
+                None => self.flood(action, ordinal, flood),
+            },
             Act::Signalling { keys, .. } => self.signalled(action, ordinal, *keys),
             Act::Reconnect { peer, after_us } if ordinal == 0 => {
                 self.retire_connection(node, *peer);

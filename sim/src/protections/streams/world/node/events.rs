@@ -5,7 +5,7 @@ use crate::protections::streams::event::transaction::{Answer, Passage, Transacti
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::store::name::record_name;
-use groundhog_engine::streams::chunks::{Reassembled, Reassembly, ReassemblyCounters, Rejected};
+use groundhog_engine::streams::chunks::Reassembled;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::node::Step;
 use groundhog_engine::streams::record::storage_key;
@@ -41,14 +41,10 @@ impl Process {
         }
     }
 
-    pub(super) fn record_chunk(
-        &self,
-        message: Option<MessageId>,
-        peer: NodeId,
-        result: &Result<Reassembled, Rejected>,
-        before: &ReassemblyCounters,
-        reassembly: &Reassembly,
-    ) {
+    pub(super) fn record_chunk(&self, message: Option<MessageId>, peer: NodeId, step: Step<'_>) {
+        let Step::Chunk { envelope, now, result, before, reassembly, .. } = step else {
+            unreachable!("{step:?} is not about a chunk")
+        };
         let after = reassembly.counters();
         let saturate = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
         let outcome = match result {
@@ -67,8 +63,10 @@ impl Process {
             overflowed: saturate(after.tombstones_overflowed - before.tombstones_overflowed),
         };
         self.if_alive(|world| {
-            world.record_link(self.node, event);
             let account = world.did(peer);
+            let mut model = self.reassembly.lock().expect("a panic ends the incarnation");
+            model.check(account, envelope, now, outcome, reassembly);
+            world.record_link(self.node, event);
             let readings = [
                 (buffer_gauges::PENDING_MESSAGES, reassembly.pending_of(&account)),
                 (buffer_gauges::REASSEMBLY_BYTES, reassembly.cost_bytes()),

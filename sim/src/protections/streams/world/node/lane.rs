@@ -7,15 +7,16 @@ use crate::protections::streams::world::mail::Letter;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::workload::is_every_nth;
 use crate::world::Wait;
-use groundhog_engine::streams::node::{Application, Frame, Route, Source, Step, Transport};
+use groundhog_engine::streams::node::{Application, Frame, ReceiveError, Route, Source, Step, Transport};
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// Runs the engine's receive pipeline for one peer and class until the node crashes.
 pub(super) async fn run(process: Arc<Process>, peer: NodeId, class: Class) {
     let account = process.with_world(|world| world.did(peer));
-    let lane = SimLane { process: &process, peer, class };
+    let lane = SimLane { process: &process, peer, class, owes_release: AtomicBool::new(false) };
     process.engine.run_lane(account, &lane, &lane).await;
 }
 
@@ -23,6 +24,8 @@ struct SimLane<'a> {
     process: &'a Process,
     peer: NodeId,
     class: Class,
+    /// Whether the engine has rejected a frame and released none since.
+    owes_release: AtomicBool,
 }
 
 /// What the simulator knows about a frame while the engine processes it.
@@ -72,6 +75,7 @@ impl Transport for SimLane<'_> {
     }
 
     fn release(&self, frame: TrackedFrame) {
+        self.owes_release.store(false, Ordering::Relaxed);
         self.process.if_alive(|world| world.finish_inbound(self.process.node, &frame.inbound));
     }
 
@@ -121,13 +125,15 @@ impl Application<TrackedFrame> for SimLane<'_> {
         let process = self.process;
         let Process { node, life, .. } = *process;
         let message = frame.inbound.message;
+        if let Some(form) = frame.inbound.tag.form {
+            form.check(&step, &process.framing);
+        }
         match step {
             Step::Rejected(error) => {
+                self.check_rejection(&frame.inbound, error);
                 process.record(&Seen::Unverified { message, node, life, reason: error.id() })
             }
-            Step::Chunk { result, before, reassembly, .. } => {
-                process.record_chunk(message, self.peer, result, before, reassembly);
-            }
+            Step::Chunk { .. } => process.record_chunk(message, self.peer, step),
             Step::Admitting { message: verified, connected, .. } => {
                 frame.admission = Some(self.describe_admission(&frame.inbound, verified, connected));
                 process.record_admission(frame.admission(), step);
@@ -157,6 +163,20 @@ impl Application<TrackedFrame> for SimLane<'_> {
 }
 
 impl SimLane<'_> {
+    fn check_rejection(&self, inbound: &Inbound, error: &ReceiveError) {
+        let framing = &self.process.framing;
+        let owed_release = self.owes_release.swap(true, Ordering::Relaxed);
+        framing.compare("release of the previous rejected frame", !owed_release, true);
+        if matches!(error, ReceiveError::OtherDestination(_)) {
+            let routed_to = inbound.tag.name.destination;
+            framing.compare(
+                "the routing header of a frame rejected as misaddressed",
+                routed_to,
+                self.process.node,
+            );
+        }
+    }
+
     /// Derives the stream key independently of the engine, whose key an injected bug may have changed.
     fn describe_admission(&self, inbound: &Inbound, verified: &Verified, connected: bool) -> Admission {
         let Inbound { message, tag, copy, duplicate, .. } = *inbound;
@@ -176,8 +196,12 @@ impl SimLane<'_> {
         let is_from_origin = self.peer == tag.name.origin;
         let in_namespace =
             self.process.namespace.as_ref().is_some_and(|namespace| namespace.owns(signed.data()));
+        // An adversary's frames name its node as their origin, but are signed by other accounts.
+        let is_signed_by_peer = || origin == self.process.with_world(|world| world.did(self.peer));
         let link = match inbound.path {
-            Some(path) if in_namespace && is_from_origin && connected => Some(path.generation.0),
+            Some(path) if in_namespace && is_from_origin && connected && is_signed_by_peer() => {
+                Some(path.generation.0)
+            }
             _ => None,
         };
         let honest = is_from_origin && tag.in_order && tag.replay.is_none() && !duplicate;

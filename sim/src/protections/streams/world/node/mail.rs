@@ -9,11 +9,14 @@ use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::node::{Application, Mail, Step};
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
+use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 /// Drains the inbox after ring maintenance, or every `every_us` if there is no ring.
 pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
     let node = process.node;
+    let auditor = process.with_world(|world| world.auditor(Component::RelayInbox, node));
+    let application = MailApplication { process: &process, auditor, undispatched: AtomicI32::new(0) };
     loop {
         if process.plan.ring.is_some() {
             process.wait_for(|world, waker| world.volatile(node).drain.pop(waker)).await;
@@ -21,6 +24,7 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
             process.machine.host().sleep(Duration::from_micros(every_us)).await;
         }
         let letters = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
+        let has_mail = !letters.is_empty();
         let inbox = letters
             .into_iter()
             .map(|(letter, bytes)| Mail::new(letter.transaction.digest, bytes, letter))
@@ -28,18 +32,28 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         let discard = |letter: Letter| {
             process.if_alive(|world| world.delete_mail(node, &letter.transaction.digest));
         };
-        process.engine.drain_inbox(inbox, &MailApplication(&process), discard).await;
+        process.engine.drain_inbox(inbox, &application, discard).await;
+        if has_mail {
+            let undispatched = application.undispatched.load(Ordering::Relaxed);
+            application.auditor.compare("the number of mails admitted but not dispatched", undispatched, 0);
+        }
     }
 }
 
 /// Queues dispatched mail for [`take`].
-struct MailApplication<'a>(&'a Process);
+struct MailApplication<'a> {
+    process: &'a Process,
+    auditor: Auditor,
+    /// Admissions minus dispatches.
+    undispatched: AtomicI32,
+}
 
 impl Application<Letter> for MailApplication<'_> {
     async fn dispatch(&self, letter: &Letter, _: &Verified, verdict: VerdictKind) {
-        let Process { node, life, .. } = *self.0;
+        self.undispatched.fetch_sub(1, Ordering::Relaxed);
+        let Process { node, life, .. } = *self.process;
         let Letter { message, transaction } = *letter;
-        self.0.if_alive(|world| {
+        self.process.if_alive(|world| {
             world.see(&Seen::Dispatched {
                 message,
                 node,
@@ -56,14 +70,26 @@ impl Application<Letter> for MailApplication<'_> {
     }
 
     fn observe(&self, letter: &mut Letter, step: Step<'_>) {
-        let Process { node, life, .. } = *self.0;
+        let Process { node, life, .. } = *self.process;
         let Letter { message, transaction } = *letter;
+        if let Step::Admitting { .. } = step {
+            self.process.if_alive(|world| {
+                let untaken = &world.volatile(node).untaken.waiting;
+                let is_untaken =
+                    untaken.iter().any(|(_, other)| other.transaction.digest == transaction.digest);
+                self.auditor.compare("readmission of untaken mail", is_untaken, false);
+            });
+        }
+        if let Step::Answered { result: Ok(_), .. } = step {
+            self.undispatched.fetch_add(1, Ordering::Relaxed);
+        }
         if let Step::Rejected(error) = step {
             let reason = error.id();
-            self.0.record(&Seen::Unverified { message, node, life, reason });
-            self.0.if_alive(|world| world.record_mail(node, *letter, MailStep::NotTaken { reason }));
+            self.process.record(&Seen::Unverified { message, node, life, reason });
+            self.process.if_alive(|world| world.record_mail(node, *letter, MailStep::NotTaken { reason }));
         } else {
-            self.0.record_admission(Admission { message, transaction, passage: Passage::FROM_INBOX }, step);
+            self.process
+                .record_admission(Admission { message, transaction, passage: Passage::FROM_INBOX }, step);
         }
     }
 }

@@ -4,6 +4,7 @@
 
 mod connections;
 mod events;
+mod hostile_mail;
 mod identity;
 mod lane;
 mod mail;
@@ -15,6 +16,8 @@ pub use identity::{Identity, SET_UP_BEFORE_MS};
 use self::connections::Connections;
 use self::namespace::NamespaceApplication;
 use crate::ledger::actor::Task;
+use crate::protections::streams::conformance::reassembly::ReassemblyModel;
+use crate::protections::streams::workload::hostile::Hostility;
 use crate::protections::streams::world::prelude::*;
 use crate::world::plants::Planted;
 use crate::world::{self, Asked, DATA_DIRECTORY};
@@ -41,6 +44,8 @@ struct Process {
     plan: Arc<Plan>,
     planted: Option<Arc<Planted>>,
     namespace: Option<NamespaceApplication>,
+    reassembly: Mutex<ReassemblyModel>,
+    framing: Auditor,
 }
 
 impl Process {
@@ -57,21 +62,25 @@ impl Process {
             Err(OpenError::Unscheduled(_)) => return Err("unscheduled"),
             Err(OpenError::Store(error)) => return Err(error.id()),
         };
+        let audit = shared.with(|world| Arc::clone(&StreamsWorld(world).streams().audit));
         let mut namespace = None;
         if let Some(settings) = plan.config.links.namespace {
-            let application = NamespaceApplication::open(host, config.bugs).await.map_err(|_| "disk")?;
+            let auditor = audit.auditor(Component::Namespace, node);
+            let application =
+                NamespaceApplication::open(&machine, config.bugs, auditor).await.map_err(|_| "disk")?;
             shared.with(|world| StreamsWorld(world).node_state(node).epoch = Some(application.epoch));
             streams = streams.declaring(namespace::declaration(settings.delegates_message_limit));
             namespace = Some(application);
         }
         let mut engine = Node::new(streams, move || shared.with(|world| StreamsWorld(world).signer(node)));
+        let mut limits = ReassemblyLimits::SEED;
         if let Some(chunks) = plan.config.links.chunks {
-            let limits = ReassemblyLimits {
+            limits = ReassemblyLimits {
                 pending_messages: chunks.pending_messages as usize,
                 cost_bytes: chunks.cost_bytes as usize,
                 peer_cost_bytes: chunks.peer_cost_bytes as usize,
                 tombstones: chunks.tombstones as usize,
-                ..ReassemblyLimits::SEED
+                ..limits
             };
             engine = engine.with_chunk_bytes(chunks.chunk_bytes as usize).with_reassembly_limits(limits);
         }
@@ -86,6 +95,8 @@ impl Process {
             plan,
             planted,
             namespace,
+            reassembly: Mutex::new(ReassemblyModel::new(limits, audit.auditor(Component::Reassembly, node))),
+            framing: audit.auditor(Component::Framing, node),
         })
     }
 
@@ -144,6 +155,9 @@ pub async fn live(machine: world::Node) {
     if let Some(mail) = process.plan.config.mail {
         start("drain", "mail", Box::pin(mail::drain(Arc::clone(&process), mail.drain_every_us)));
         start("taker", "mail", Box::pin(mail::take(Arc::clone(&process))));
+    }
+    if process.plan.hostilities.values().any(|hostility| *hostility == Hostility::Mail) {
+        start("drain", "hostile mail", Box::pin(hostile_mail::drain(Arc::clone(&process))));
     }
     if process.plan.ring.is_some() {
         start("connections", "", Box::pin(connections::watch(Arc::clone(&process))));

@@ -1,8 +1,9 @@
 //! A simulated application that provides its own replay protection, using the engine's reference namespace.
 
 use super::DATA_DIRECTORY;
+use crate::protections::streams::conformance::namespace::NamespaceModel;
 use crate::protections::streams::world::prelude::*;
-use groundhog_engine::host::Host;
+use crate::world::Node;
 use groundhog_engine::host::disk::{DiskError, DiskPath};
 use groundhog_engine::identity::signing::sha256;
 use groundhog_engine::streams::link_local::{
@@ -30,14 +31,21 @@ pub struct NamespaceApplication {
     prefix: Vec<u8>,
     receiver: Mutex<ReferenceNamespace>,
     sender: Mutex<ReferenceSender>,
+    model: Mutex<NamespaceModel>,
     /// Each action's latest payload, for sending it again in another transaction.
     latest: Mutex<BTreeMap<ActionId, Vec<u8>>>,
 }
 
 impl NamespaceApplication {
     /// Starts a new epoch.
-    pub async fn open(host: &Host, bugs: Bugs) -> Result<Self, DiskError> {
-        let incarnation = next_incarnation(host, &DiskPath::new(DATA_DIRECTORY).join(NAME), bugs).await?;
+    pub async fn open(machine: &Node, bugs: Bugs, auditor: Auditor) -> Result<Self, DiskError> {
+        let open_files = || machine.alive(|world| world.disk(machine.id()).open_handles());
+        let before = open_files();
+        let result = next_incarnation(machine.host(), &DiskPath::new(DATA_DIRECTORY).join(NAME), bugs).await;
+        if let (Some(before), Some(after)) = (before, open_files()) {
+            auditor.compare("the number of files left open", after.saturating_sub(before), 0);
+        }
+        let incarnation = result?;
         let epoch = Epoch(u128::from(incarnation).to_be_bytes());
         let receiver = ReferenceNamespace::open(NAME, epoch).expect("the name is valid");
         let sender = ReferenceSender::open(NAME, incarnation).expect("the name is valid");
@@ -46,6 +54,7 @@ impl NamespaceApplication {
             prefix: receiver.namespace().prefix().to_vec(),
             receiver: Mutex::new(receiver),
             sender: Mutex::new(sender),
+            model: Mutex::new(NamespaceModel::new(epoch, incarnation, auditor)),
             latest: Mutex::default(),
         })
     }
@@ -63,6 +72,7 @@ impl NamespaceApplication {
             return data.clone();
         }
         let data = self.sender.lock().expect("a panic ends the incarnation").payload(epoch, content);
+        self.model.lock().expect("a panic ends the incarnation").check_sent(epoch, content, &data);
         latest.insert(message.action, data.clone());
         data
     }
@@ -70,6 +80,7 @@ impl NamespaceApplication {
     /// Handles a dispatched payload, and returns the event to record.
     pub fn handle(&self, message: Option<MessageId>, origin: Did, data: &Bytes) -> LinkEvent {
         let result = self.receiver.lock().expect("a panic ends the incarnation").act(origin, data);
+        self.model.lock().expect("a panic ends the incarnation").check_received(origin, data, &result);
         let refused = result.err().map(|error| error.id());
         LinkEvent::Acted { message, payload: sha256(&[&origin.0, data]), refused }
     }

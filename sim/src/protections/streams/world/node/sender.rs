@@ -123,6 +123,7 @@ async fn sign_and_send(process: &Process, job: &Job, sequence: Sequence) {
         digest: signed.transaction().digest(),
         expires: signed.transaction().expires(),
     };
+    assert!(!signed.frames().is_empty(), "the engine signed a message but returned no frame");
     let frames = signed.frames().into();
     let signed = SignedMessage { from: node, transaction, frames, intended: job.intended, exposed: false };
     process.if_alive(|world| {

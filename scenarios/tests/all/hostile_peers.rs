@@ -1,0 +1,39 @@
+//! Hostile peers provoke the refusals of the link layer, and their plans are validated.
+
+use crate::common::{assert_exit, groundhog, groundhog_in, out};
+use std::process::Output;
+
+fn plan(seed: &str) -> String {
+    out(&groundhog(&["plan", "hostile-peers", "--seed", seed]))
+}
+
+fn replay(plan: &str) -> Output {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("plan.json"), plan).expect("a file");
+    groundhog_in(folder.path(), &["replay", "plan.json", "--all", "--json"])
+}
+
+#[test]
+fn each_kind_of_defect_is_refused_without_a_violation() {
+    let timelines =
+        ["0", "1", "2", "3"].map(|seed| assert_exit(&replay(&plan(seed)), 0, "unverified")).concat();
+    let reasons = "undecodable bad-signature from-the-future expired no-envelope no-such-position too-many-chunks \
+                   chunk-length chunk-mismatch too-many-messages peer-full reassembly-full nested-chunk \
+                   other-transaction not-mail not-destination holder-signature holder-delegation \
+                   malformed-payload other-epoch earlier-life already-acted payload-too-old";
+    for reason in reasons.split(' ') {
+        assert!(timelines.contains(&format!("{reason}\"")), "{reason} never occurred");
+    }
+}
+
+#[test]
+fn invalid_hostile_actions_are_rejected() {
+    let plan = plan("0");
+    for (valid, invalid, message) in [
+        (r#""hostile": "mail""#, r#""hostile": "post""#, "unknown variant `post`"),
+        (r#""hostile": "mail""#, r#""hostile": "mail", "rate": 1"#, "unknown field `rate`"),
+        (r#""do": "flood""#, r#""do": "flood", "stamp_ms": 1"#, "a hostile flood must"),
+    ] {
+        assert_exit(&replay(&plan.replace(valid, invalid)), 2, message);
+    }
+}

@@ -1,0 +1,175 @@
+//! Collects the comparisons between components and their reference models.
+
+use crate::cases::{self, CaseCounts};
+use crate::invariants::{InvariantKind, InvariantSelection};
+use crate::outcome::{Outcome, Violation};
+use crate::protections::streams::invariants::audited;
+use crate::units::{NodeId, SimTime};
+use crate::world::panics::caught;
+use std::fmt::{Arguments, Debug};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex};
+
+/// A component that has a reference model.
+#[derive(Clone, Copy, Debug)]
+pub enum Component {
+    Scheduler,
+    References,
+    Reassembly,
+    Framing,
+    Namespace,
+    RelayInbox,
+}
+
+/// In the order of [`Component`].
+const INVARIANTS: [&str; 6] = [
+    audited::Scheduler::ID,
+    audited::References::ID,
+    audited::Reassembly::ID,
+    audited::Framing::ID,
+    audited::Namespace::ID,
+    audited::RelayInbox::ID,
+];
+
+#[derive(Debug)]
+struct Tally {
+    invariant: &'static str,
+    is_selected: bool,
+    comparisons: AtomicU64,
+    has_diverged: AtomicBool,
+}
+
+/// The comparisons of one run.
+#[derive(Debug)]
+pub struct Audit {
+    tallies: [Tally; INVARIANTS.len()],
+    unreported: Mutex<Vec<(&'static str, NodeId, String)>>,
+    /// Avoids taking the lock at every event.
+    has_unreported: AtomicBool,
+}
+
+impl Audit {
+    pub fn new(selection: &InvariantSelection) -> Arc<Self> {
+        let tallies = INVARIANTS.map(|invariant| Tally {
+            invariant,
+            is_selected: selection.takes(invariant, InvariantKind::Mechanism),
+            comparisons: AtomicU64::new(0),
+            has_diverged: AtomicBool::new(false),
+        });
+        Arc::new(Self { tallies, unreported: Mutex::default(), has_unreported: AtomicBool::new(false) })
+    }
+
+    pub fn auditor(self: &Arc<Self>, component: Component, node: NodeId) -> Auditor {
+        Auditor { audit: Arc::clone(self), component, node }
+    }
+
+    /// Appends the differences found since the previous call.
+    #[inline]
+    pub fn report(&self, at: SimTime, violations: &mut Vec<Violation>) {
+        if !self.has_unreported.load(Relaxed) {
+            return;
+        }
+        self.has_unreported.store(false, Relaxed);
+        for (invariant, node, saw) in self.unreported.lock().expect("no holder panics").drain(..) {
+            violations.push(Violation { invariant, at, node: Some(node), saw });
+        }
+    }
+
+    /// Counts each comparison as a checked case of its invariant.
+    pub fn add_cases(&self, outcome: &mut Outcome) {
+        for tally in self.tallies.iter().filter(|tally| tally.is_selected) {
+            cases::add(outcome, tally.invariant, CaseCounts::new(tally.comparisons.load(Relaxed), 0));
+        }
+    }
+}
+
+/// Reports the comparisons of one component at one node.
+#[derive(Clone, Debug)]
+pub struct Auditor {
+    audit: Arc<Audit>,
+    component: Component,
+    node: NodeId,
+}
+
+impl Auditor {
+    /// Compares the engine's value of `subject` with the model's.
+    #[inline]
+    pub fn compare<T: PartialEq + Debug>(&self, subject: &str, actual: T, expected: T) {
+        // A run has one thread, so this needs no atomic addition.
+        let comparisons = &self.tally().comparisons;
+        comparisons.store(comparisons.load(Relaxed) + 1, Relaxed);
+        if actual != expected {
+            self.diverged(format_args!(
+                "{subject} is {actual:?}, but the reference model expects {expected:?}"
+            ));
+        }
+    }
+
+    /// Calls engine code from the simulated world, where a panic would otherwise be blamed on the simulator.
+    /// Returns `None` if it panicked.
+    #[inline]
+    pub fn call<T>(&self, engine_code: impl FnOnce() -> T) -> Option<T> {
+        match catch_unwind(AssertUnwindSafe(engine_code)) {
+            Ok(result) => Some(result),
+            Err(panic) if !self.tally().is_selected => resume_unwind(panic),
+            Err(_) => {
+                self.diverged(format_args!("the engine panicked: {}", caught()));
+                None
+            }
+        }
+    }
+
+    /// Keeps only the first difference, because later ones usually follow from it.
+    #[cold]
+    fn diverged(&self, difference: Arguments<'_>) {
+        let tally = self.tally();
+        if !tally.is_selected || tally.has_diverged.swap(true, Relaxed) {
+            return;
+        }
+        let node = self.node;
+        let saw = format!("at {node}, {difference}");
+        self.audit.unreported.lock().expect("no holder panics").push((tally.invariant, node, saw));
+        self.audit.has_unreported.store(true, Relaxed);
+    }
+
+    fn tally(&self) -> &Tally {
+        &self.audit.tallies[self.component as usize]
+    }
+}
+
+/// Returns the invariants that `history` violates.
+#[cfg(test)]
+pub fn violated_by(component: Component, history: impl FnOnce(Auditor)) -> Vec<&'static str> {
+    let audit = Audit::new(&InvariantSelection::All);
+    history(audit.auditor(component, NodeId(0)));
+    let mut violations = Vec::new();
+    audit.report(SimTime(0), &mut violations);
+    violations.iter().map(|violation| violation.invariant).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_in_engine_code_is_a_violation() {
+        let violated =
+            violated_by(Component::Scheduler, |auditor| _ = auditor.call::<()>(|| panic!("a bug")));
+        assert_eq!(violated, ["links/scheduler"]);
+    }
+
+    #[test]
+    fn only_the_first_difference_of_a_selected_invariant_is_reported() {
+        for (selection, reported) in [(InvariantSelection::All, 1), (InvariantSelection::None, 0)] {
+            let audit = Audit::new(&selection);
+            let mut violations = Vec::new();
+            for actual in 0..3 {
+                audit.auditor(Component::Framing, NodeId(0)).compare("a number", actual, 0);
+                audit.report(SimTime(0), &mut violations);
+            }
+            assert_eq!(violations.len(), reported);
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! `streams/relay-inbox`: what a carrier stores, refuses and drops.
+
+use super::Auditor;
+use bytes::Bytes;
+use groundhog_engine::identity::Did;
+use groundhog_engine::streams::inbox::{Carrier, CarrierConfig, HoldRefused, PushedOut};
+use groundhog_engine::streams::window::Digest;
+use groundhog_engine::units::WallMs;
+use std::collections::BTreeMap;
+use std::ops::Deref;
+
+const INBOX_MAILS: usize = 64;
+
+#[derive(Clone, Copy)]
+struct StoredMail {
+    digest: Digest,
+    bytes: u64,
+    until: WallMs,
+}
+
+/// A [`Carrier`] whose changes are compared with a model.
+pub struct CheckedCarrier {
+    carrier: Carrier,
+    auditor: Auditor,
+    config: CarrierConfig,
+    /// Oldest mail first.
+    inboxes: BTreeMap<Did, Vec<StoredMail>>,
+    stored_bytes: u64,
+}
+
+impl Deref for CheckedCarrier {
+    type Target = Carrier;
+
+    fn deref(&self) -> &Carrier {
+        &self.carrier
+    }
+}
+
+type HoldResult = Result<Vec<PushedOut>, HoldRefused>;
+
+impl CheckedCarrier {
+    pub const fn new(config: CarrierConfig, auditor: Auditor) -> Self {
+        Self { carrier: Carrier::new(config), auditor, config, inboxes: BTreeMap::new(), stored_bytes: 0 }
+    }
+
+    pub fn hold(&mut self, destination: Did, digest: Digest, mail: &Bytes, now: WallMs) -> HoldResult {
+        let result = self.auditor.call(|| self.carrier.hold(destination, digest, mail, now));
+        let result = result.unwrap_or(Ok(Vec::new()));
+        let until = now.plus_ms(self.config.lifetime_ms);
+        self.check_hold(destination, StoredMail { digest, bytes: mail.len() as u64, until }, &result);
+        result
+    }
+
+    pub fn hold_until(
+        &mut self,
+        destination: Did,
+        digest: Digest,
+        mail: &Bytes,
+        until: WallMs,
+    ) -> HoldResult {
+        let result = self.auditor.call(|| self.carrier.hold_until(destination, digest, mail, until));
+        let result = result.unwrap_or(Ok(Vec::new()));
+        self.check_hold(destination, StoredMail { digest, bytes: mail.len() as u64, until }, &result);
+        result
+    }
+
+    pub fn remove(&mut self, destination: Did, digest: &Digest) {
+        self.auditor.call(|| self.carrier.remove(destination, digest));
+        self.discard(destination, |mail| mail.digest == *digest);
+        self.check_usage();
+    }
+
+    pub fn lose(&mut self, destination: Did) -> Vec<Digest> {
+        let lost = self.auditor.call(|| self.carrier.lose(destination)).unwrap_or_default();
+        let expected = self.discard(destination, |_| true);
+        self.auditor.compare("the number of lost mails", lost.len(), expected.len());
+        self.check_usage();
+        lost
+    }
+
+    pub fn expire(&mut self, now: WallMs) -> Vec<PushedOut> {
+        let expired = self.auditor.call(|| self.carrier.expire(now)).unwrap_or_default();
+        let mut expected = Vec::new();
+        for destination in self.inboxes.keys().copied().collect::<Vec<_>>() {
+            expected.extend(self.discard(destination, |mail| mail.until < now));
+        }
+        self.auditor.compare("the expired mail", &expired, &expected);
+        self.check_usage();
+        expired
+    }
+
+    /// Returns the model's value, so that a faulty carrier cannot disturb the simulator's schedule.
+    pub fn earliest_expiry(&self) -> Option<WallMs> {
+        let expected = self.inboxes.values().flatten().map(|mail| mail.until).min();
+        self.auditor.compare("the earliest expiry of mail", self.carrier.earliest_expiry(), expected);
+        expected
+    }
+
+    fn check_hold(&mut self, destination: Did, mail: StoredMail, result: &HoldResult) {
+        let expected = self.store(destination, mail);
+        self.auditor.compare("acceptance of a mail", result.is_ok(), expected.is_some());
+        self.auditor.compare("the evicted mail", result.as_ref().ok(), expected.as_ref());
+        self.check_usage();
+    }
+
+    /// Adds mail to the model. Returns the evicted mail, or `None` if there is no room.
+    fn store(&mut self, destination: Did, mail: StoredMail) -> Option<Vec<PushedOut>> {
+        let inbox = self.inboxes.get(&destination).map_or(&[][..], Vec::as_slice);
+        if inbox.iter().any(|stored| stored.digest == mail.digest) {
+            return Some(Vec::new());
+        }
+        let victim = inbox.iter().nth_back(INBOX_MAILS - 1).copied();
+        let room = self.config.budget_bytes - self.stored_bytes + victim.map_or(0, |victim| victim.bytes);
+        if room < mail.bytes {
+            return None;
+        }
+        self.inboxes.entry(destination).or_default().push(mail);
+        self.stored_bytes += mail.bytes;
+        let Some(victim) = victim else { return Some(Vec::new()) };
+        Some(self.discard(destination, |stored| stored.digest == victim.digest))
+    }
+
+    /// Removes the matching mail from the model and returns it.
+    fn discard(&mut self, destination: Did, matches: impl Fn(&StoredMail) -> bool) -> Vec<PushedOut> {
+        let mut discarded = Vec::new();
+        let Some(inbox) = self.inboxes.get_mut(&destination) else { return discarded };
+        for mail in inbox.extract_if(.., |mail| matches(mail)) {
+            self.stored_bytes -= mail.bytes;
+            discarded.push(PushedOut { destination, digest: mail.digest });
+        }
+        if inbox.is_empty() {
+            self.inboxes.remove(&destination);
+        }
+        discarded
+    }
+
+    fn check_usage(&self) {
+        let actual = (self.carrier.inboxes(), self.carrier.used_bytes());
+        let expected = (self.inboxes.len(), self.stored_bytes);
+        self.auditor.compare("the carrier's usage in inboxes and bytes", actual, expected);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::audit::{Component, violated_by};
+    use super::*;
+    use groundhog_engine::bugs::{Bug, Bugs};
+
+    fn overfill(budget_bytes: u64, bugs: Bugs) -> Vec<&'static str> {
+        violated_by(Component::RelayInbox, |auditor| {
+            let mut carrier =
+                CheckedCarrier::new(CarrierConfig { lifetime_ms: 5, budget_bytes, bugs }, auditor);
+            for number in 0..70 {
+                _ = carrier.hold(Did([1; 20]), [number; 32], &Bytes::from_static(b"m"), WallMs(0));
+            }
+            assert!(carrier.expire(WallMs(5)).is_empty());
+            assert_eq!(carrier.expire(WallMs(6)).len() as u64, budget_bytes);
+        })
+    }
+
+    #[test]
+    fn a_full_inbox_evicts_but_a_full_carrier_must_refuse() {
+        assert!(overfill(64, Bugs::NONE).is_empty());
+        assert!(overfill(10, Bugs::NONE).is_empty());
+        assert_eq!(overfill(10, Bugs::NONE.with(Bug::RelayInboxEvicts)), ["streams/relay-inbox"]);
+    }
+}

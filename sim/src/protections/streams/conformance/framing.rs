@@ -1,0 +1,70 @@
+//! `links/framing`: a node rejects a frame as malformed if and only if its sender made it so.
+
+use super::Auditor;
+use groundhog_engine::streams::chunks::NotLogical;
+use groundhog_engine::streams::node::{ReceiveError, Step};
+use groundhog_engine::streams::transaction::DecodeError;
+use groundhog_engine::streams::verify::VerifyError;
+
+/// How a frame was built. The defects are in the order in which a receiver finds them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Form {
+    UndecodableLinkFrame,
+    UndecodablePayload,
+    BadSignature,
+    UndecodableChunk,
+    ChunkOfUndecodableMessage,
+    ChunkOfChunk,
+    ChunkOfOtherTransaction,
+    WellFormed,
+}
+
+impl Form {
+    /// Checks one step in the processing of a frame of this form.
+    #[inline]
+    pub fn check(self, step: &Step<'_>, auditor: &Auditor) {
+        // A step that finds no defect contradicts only the defects that should have been found by then.
+        let passed = |last: Self| if self <= last { Self::WellFormed } else { self };
+        let found = match step {
+            Step::Rejected(error) => Self::named_by(error).unwrap_or(passed(Self::UndecodablePayload)),
+            Step::Chunk { .. } => passed(Self::UndecodableChunk),
+            Step::Admitting { .. } => Self::WellFormed,
+            _ => return,
+        };
+        auditor.compare("a received frame", found, self);
+    }
+
+    /// Returns `None` for errors that depend on the receiver's state or clock.
+    const fn named_by(error: &ReceiveError) -> Option<Self> {
+        Some(match error {
+            ReceiveError::Decode(DecodeError::OutsideLink) => Self::UndecodableLinkFrame,
+            ReceiveError::Decode(_) => Self::UndecodablePayload,
+            ReceiveError::Verify(VerifyError::BadSignature { .. }) => Self::BadSignature,
+            ReceiveError::Envelope(_) => Self::UndecodableChunk,
+            ReceiveError::Reassembled(NotLogical::Undecodable(_)) => Self::ChunkOfUndecodableMessage,
+            ReceiveError::Reassembled(NotLogical::Nested) => Self::ChunkOfChunk,
+            ReceiveError::Reassembled(NotLogical::OtherTransaction { .. }) => Self::ChunkOfOtherTransaction,
+            _ => return None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::audit::{Component, violated_by};
+    use super::*;
+    use groundhog_engine::streams::chunks::Rejected;
+
+    #[test]
+    fn a_rejection_must_match_the_defect() {
+        let reject = |form: Form, error: ReceiveError| {
+            violated_by(Component::Framing, |auditor| form.check(&Step::Rejected(&error), &auditor))
+        };
+        let undecodable = DecodeError::NoMarker.into();
+        let full = Rejected::Full { limit: 1 }.into();
+        assert!(reject(Form::UndecodablePayload, undecodable).is_empty());
+        assert!(reject(Form::ChunkOfChunk, full).is_empty());
+        assert_eq!(reject(Form::WellFormed, undecodable), ["links/framing"]);
+        assert_eq!(reject(Form::UndecodablePayload, full), ["links/framing"]);
+    }
+}

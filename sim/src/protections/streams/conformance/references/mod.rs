@@ -1,0 +1,102 @@
+//! `links/reference-tables`: the delegation tables at both ends of a connection.
+
+mod link_frame;
+mod receiver;
+mod sender;
+
+pub use receiver::ResolverModel;
+pub use sender::CheckedSentReferences;
+
+use groundhog_engine::streams::references::DelegationDigest;
+use groundhog_engine::units::MonotonicNs;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Delegations by the time of their last use. Digests break ties.
+#[derive(Debug, Default)]
+struct RecentUses {
+    by_digest: BTreeMap<DelegationDigest, MonotonicNs>,
+    by_time: BTreeSet<(MonotonicNs, DelegationDigest)>,
+}
+
+impl RecentUses {
+    fn len(&self) -> usize {
+        self.by_digest.len()
+    }
+
+    fn contains(&self, digest: DelegationDigest) -> bool {
+        self.by_digest.contains_key(&digest)
+    }
+
+    fn touch(&mut self, digest: DelegationDigest, now: MonotonicNs) {
+        if let Some(previous) = self.by_digest.insert(digest, now) {
+            self.by_time.remove(&(previous, digest));
+        }
+        self.by_time.insert((now, digest));
+    }
+
+    fn evict_oldest(&mut self) -> Option<DelegationDigest> {
+        let (_, digest) = self.by_time.pop_first()?;
+        self.by_digest.remove(&digest);
+        Some(digest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::audit::{Component, violated_by};
+    use super::*;
+    use crate::accounts::key_pair;
+    use crate::units::NodeId;
+    use groundhog_engine::bugs::{Bug, Bugs};
+    use groundhog_engine::identity::Did;
+    use groundhog_engine::identity::delegation::{Delegation, Signer};
+    use groundhog_engine::identity::signing::Crypto;
+    use groundhog_engine::streams::key::NetworkId;
+    use groundhog_engine::streams::message::MessageKind;
+    use groundhog_engine::streams::payload::Payload;
+    use groundhog_engine::streams::references::Resolver;
+    use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
+    use groundhog_engine::units::{Sequence, WallMs};
+
+    fn payload(key_number: u64) -> Payload {
+        let key = key_pair(0, NodeId(1), key_number);
+        let network = NetworkId(1);
+        let delegation =
+            Delegation::sign(&key, *key.public(), (WallMs(0), WallMs(999)), network, Crypto::KeyedHash);
+        let signer = Signer::new(key, delegation);
+        let draft = Draft {
+            destination: Did([0; 20]),
+            id: TransactionId([0; 16]),
+            sequence: Sequence(0),
+            reply_via: None,
+            data: &[MessageKind::Custom as u8],
+            issued: WallMs(0),
+            lifetime_ms: 1,
+        };
+        let transaction = Transaction::sign(&draft, &signer, network, Crypto::KeyedHash).unwrap();
+        Payload::sign(transaction, &signer, network, Crypto::KeyedHash)
+    }
+
+    fn rotate_keys(bugs: Bugs) -> Vec<&'static str> {
+        violated_by(Component::References, |auditor| {
+            let peer = NodeId(1);
+            let mut sender = CheckedSentReferences::new(1, auditor.clone());
+            let mut resolver = Resolver::new(1, bugs);
+            let mut model = ResolverModel::new(1, auditor);
+            for (seconds, key_number) in [(0, 0), (25, 0), (26, 0), (101, 1), (102, 1)] {
+                let now = MonotonicNs(seconds * 1_000_000_000);
+                let frame = sender.frame(&payload(key_number), now);
+                let resolution = resolver.on_arrival(peer, 0, &frame, now, || ());
+                model.check(peer, 0, &frame, now, &resolution);
+                resolution.answers.iter().for_each(|answer| sender.answered(answer, now));
+            }
+            model.disconnect_all(&mut resolver);
+        })
+    }
+
+    #[test]
+    fn an_early_eviction_is_a_violation() {
+        assert!(rotate_keys(Bugs::NONE).is_empty());
+        assert_eq!(rotate_keys(Bugs::NONE.with(Bug::ReferenceTableLru)), ["links/reference-tables"]);
+    }
+}

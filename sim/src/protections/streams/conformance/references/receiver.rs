@@ -1,0 +1,110 @@
+//! A receiver keeps a delegation until it needs the space and no reference to it can still be in flight.
+
+use super::RecentUses;
+use super::link_frame::{MARKER, Mention, mentions};
+use crate::protections::streams::conformance::Auditor;
+use crate::units::NodeId;
+use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
+use groundhog_engine::units::MonotonicNs;
+use smallvec::SmallVec;
+use std::collections::BTreeMap;
+
+/// One lease and two delivery timeouts.
+const RETENTION_NS: u64 = 75_000_000_000;
+
+/// The checked parts of a [`Resolution`].
+#[derive(Debug, Default, PartialEq)]
+struct ResolutionSummary {
+    is_dropped: bool,
+    references: u8,
+    entries: Option<usize>,
+    answers: SmallVec<[Answer; 2]>,
+}
+
+/// The receiving tables of one incarnation.
+pub struct ResolverModel {
+    auditor: Auditor,
+    capacity: usize,
+    /// The generation and table of each peer's newest connection.
+    connections: BTreeMap<NodeId, (u64, RecentUses)>,
+}
+
+impl ResolverModel {
+    pub const fn new(capacity: usize, auditor: Auditor) -> Self {
+        Self { auditor, capacity, connections: BTreeMap::new() }
+    }
+
+    /// Checks the engine's resolution of an arriving frame.
+    pub fn check(
+        &mut self,
+        peer: NodeId,
+        generation: u64,
+        frame: &[u8],
+        now: MonotonicNs,
+        actual: &Resolution,
+    ) {
+        let actual = ResolutionSummary {
+            is_dropped: actual.payload.is_none(),
+            references: actual.references,
+            entries: actual.entries,
+            answers: actual.answers.clone(),
+        };
+        let expected = self.resolve(peer, generation, frame, now);
+        self.auditor.compare("the resolution of a frame", actual, expected);
+    }
+
+    /// Disconnects every peer from `resolver`, and checks that no table remains.
+    pub fn disconnect_all<Tag>(self, resolver: &mut Resolver<NodeId, Tag>) {
+        for peer in self.connections.into_keys() {
+            resolver.remove(peer);
+        }
+        self.auditor.compare("the number of tables without a connection", resolver.tables(), 0);
+    }
+
+    fn resolve(
+        &mut self,
+        peer: NodeId,
+        generation: u64,
+        frame: &[u8],
+        now: MonotonicNs,
+    ) -> ResolutionSummary {
+        let mut summary = ResolutionSummary::default();
+        if !frame.starts_with(MARKER) {
+            return summary;
+        }
+        let (newest, uses) = self.connections.entry(peer).or_default();
+        if generation < *newest {
+            return ResolutionSummary { is_dropped: true, ..summary };
+        }
+        if generation > *newest {
+            *newest = generation;
+            *uses = RecentUses::default();
+        }
+        for Mention { digest, stamp } in mentions(frame).into_iter().flatten() {
+            let is_kept = uses.contains(digest) || stamp.is_some() && make_room(uses, self.capacity, now);
+            if is_kept {
+                let latest = uses.by_digest.get(&digest).map_or(now, |used| now.max(*used));
+                uses.touch(digest, latest);
+            }
+            match (stamp, is_kept) {
+                (Some(stamp), true) => summary.answers.push(Answer::Known { digest, stamp }),
+                (Some(_), false) => summary.answers.push(Answer::Disclaimed { digest }),
+                (None, true) => summary.references += 1,
+                (None, false) => summary.is_dropped = true,
+            }
+        }
+        if summary.is_dropped {
+            summary.references = 0;
+        }
+        ResolutionSummary { entries: Some(uses.len()), ..summary }
+    }
+}
+
+/// Returns whether the table has a free entry, after an eviction if necessary.
+fn make_room(uses: &mut RecentUses, capacity: usize, now: MonotonicNs) -> bool {
+    let may_evict = uses.by_time.first().is_some_and(|(used, _)| used.0.saturating_add(RETENTION_NS) < now.0);
+    if uses.len() >= capacity && may_evict {
+        uses.evict_oldest();
+    }
+    uses.len() < capacity
+}

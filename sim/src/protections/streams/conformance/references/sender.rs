@@ -1,0 +1,70 @@
+//! A sender uses a reference if and only if it holds a lease for the delegation.
+
+use super::RecentUses;
+use super::link_frame::{Mention, mentions};
+use crate::protections::streams::conformance::Auditor;
+use bytes::Bytes;
+use groundhog_engine::streams::payload::Payload;
+use groundhog_engine::streams::references::{Answer, DelegationDigest, SentReferences};
+use groundhog_engine::units::MonotonicNs;
+use std::collections::BTreeMap;
+use std::ops::Deref;
+
+const LEASE_NS: u64 = 25_000_000_000;
+
+/// [`SentReferences`] whose frames are compared with a model.
+#[derive(Debug)]
+pub struct CheckedSentReferences {
+    table: SentReferences,
+    auditor: Auditor,
+    capacity: usize,
+    uses: RecentUses,
+    lease_ends_ns: BTreeMap<DelegationDigest, u64>,
+}
+
+impl Deref for CheckedSentReferences {
+    type Target = SentReferences;
+
+    fn deref(&self) -> &SentReferences {
+        &self.table
+    }
+}
+
+impl CheckedSentReferences {
+    pub fn new(capacity: usize, auditor: Auditor) -> Self {
+        let table = SentReferences::new(capacity);
+        Self { table, auditor, capacity, uses: RecentUses::default(), lease_ends_ns: BTreeMap::new() }
+    }
+
+    pub fn frame(&mut self, payload: &Payload, now: MonotonicNs) -> Bytes {
+        let frame = self.auditor.call(|| self.table.frame(payload, now)).unwrap_or_default();
+        let mentions = mentions(&frame);
+        self.auditor.compare("validity of a sent link frame", mentions.is_some(), true);
+        for Mention { digest, stamp } in mentions.into_iter().flatten() {
+            if !self.uses.contains(digest)
+                && self.uses.len() >= self.capacity
+                && let Some(evicted) = self.uses.evict_oldest()
+            {
+                self.lease_ends_ns.remove(&evicted);
+            }
+            self.uses.touch(digest, now);
+            let is_leased = self.lease_ends_ns.get(&digest).is_some_and(|end| now.0 <= *end);
+            let expected = if is_leased { None } else { Some(now) };
+            self.auditor.compare("a sent delegation's stamp (None for a reference)", stamp, expected);
+        }
+        self.auditor.compare("the size of the sender's table", self.table.entries(), self.uses.len());
+        frame
+    }
+
+    pub fn answered(&mut self, answer: &Answer, now: MonotonicNs) {
+        self.table.answered(answer, now);
+        match *answer {
+            Answer::Disclaimed { digest } => _ = self.lease_ends_ns.remove(&digest),
+            Answer::Known { digest, stamp } if stamp > now || !self.uses.contains(digest) => {}
+            Answer::Known { digest, stamp } => {
+                let end = self.lease_ends_ns.entry(digest).or_default();
+                *end = stamp.0.saturating_add(LEASE_NS).max(*end);
+            }
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! `links/scheduler`: which frame a connection sends next.
+
+use super::Auditor;
+use groundhog_engine::streams::key::Class;
+use groundhog_engine::streams::lanes::{LanesConfig, Outbound, Outgoing, TransferId};
+use smallvec::SmallVec;
+
+const WINDOW_TRANSFERS: u64 = 8;
+const CREDIT_FRAMES: u32 = 16;
+const CONTROL_BURST: u32 = 4;
+
+#[derive(Debug, Default)]
+struct LaneModel {
+    pushed_transfers: u64,
+    /// Transfers whose last frame has been sent.
+    sent_transfers: u64,
+    /// Sent transfers that are not acknowledged, oldest first.
+    in_flight: SmallVec<[u64; 2]>,
+    queued_frames: u32,
+    uncredited_frames: u32,
+}
+
+impl LaneModel {
+    fn may_send(&self) -> bool {
+        self.queued_frames > 0
+            && self.uncredited_frames < CREDIT_FRAMES
+            && self.in_flight.first().is_none_or(|oldest| self.sent_transfers < oldest + WINDOW_TRANSFERS)
+    }
+}
+
+/// An [`Outbound`] whose results are compared with a model.
+#[derive(Debug)]
+pub struct CheckedOutbound<T> {
+    outbound: Outbound<T>,
+    auditor: Auditor,
+    lanes: [LaneModel; 4],
+    channels: u8,
+    queue_max_frames: u32,
+    control_streak: u32,
+    /// The class other than control that was served last.
+    last_served: Class,
+}
+
+impl<T> CheckedOutbound<T> {
+    pub fn new(config: LanesConfig, auditor: Auditor) -> Self {
+        Self {
+            outbound: Outbound::new(config),
+            auditor,
+            lanes: Default::default(),
+            channels: config.pool_channels,
+            queue_max_frames: config.queue_max_frames,
+            control_streak: 0,
+            last_served: Class::Application,
+        }
+    }
+
+    /// Returns `None` if the transfer is refused.
+    pub fn push(&mut self, class: Class, frames: SmallVec<[T; 1]>) -> Option<TransferId> {
+        let lane = &mut self.lanes[class.index()];
+        let length = frames.len() as u32;
+        let mut expected = None;
+        if length > 0 && lane.queued_frames + length <= self.queue_max_frames {
+            expected = Some(TransferId { class, number: lane.pushed_transfers });
+            lane.pushed_transfers += 1;
+            lane.queued_frames += length;
+        }
+        let result = self.auditor.call(|| self.outbound.push(class, frames).ok())?;
+        self.auditor.compare("the queued transfer", result, expected);
+        let queued = self.outbound.queued_frames(class);
+        self.auditor.compare("the number of queued frames", queued, lane.queued_frames);
+        result
+    }
+
+    pub fn next_frame(&mut self) -> Option<Outgoing<T>> {
+        let frame = self.auditor.call(|| self.outbound.next_frame())?;
+        let expected = self.next_class().map(|class| {
+            let number = self.lanes[class.index()].sent_transfers;
+            (TransferId { class, number }, class as u8 % self.channels)
+        });
+        let actual = frame.as_ref().map(|frame| (frame.transfer, frame.channel));
+        self.auditor.compare("the next frame's transfer and channel", actual, expected);
+        if let Some(frame) = &frame {
+            self.note_sent(frame.transfer, frame.is_last);
+        }
+        frame
+    }
+
+    fn next_class(&self) -> Option<Class> {
+        use Class::{Application, Control, E2e, Storage};
+        let [first, second, third] = match self.last_served {
+            Storage => [E2e, Application, Storage],
+            E2e => [Application, Storage, E2e],
+            Application | Control => [Storage, E2e, Application],
+        };
+        let priority = if self.control_streak < CONTROL_BURST {
+            [Control, first, second, third]
+        } else {
+            [first, second, third, Control]
+        };
+        priority.into_iter().find(|class| self.lanes[class.index()].may_send())
+    }
+
+    fn note_sent(&mut self, TransferId { class, number }: TransferId, ends_transfer: bool) {
+        let lane = &mut self.lanes[class.index()];
+        lane.queued_frames = lane.queued_frames.saturating_sub(1);
+        lane.uncredited_frames += 1;
+        if ends_transfer {
+            lane.in_flight.push(number);
+            lane.sent_transfers += 1;
+        }
+        if class == Class::Control {
+            self.control_streak = self.control_streak.saturating_add(1);
+        } else {
+            self.control_streak = 0;
+            self.last_served = class;
+        }
+    }
+
+    /// Returns whether the transfer was in flight.
+    pub fn delivered(&mut self, transfer: TransferId) -> bool {
+        let in_flight = &mut self.lanes[transfer.class.index()].in_flight;
+        let index = in_flight.iter().position(|number| *number == transfer.number);
+        if let Some(index) = index {
+            in_flight.remove(index);
+        }
+        if let Some(result) = self.auditor.call(|| self.outbound.delivered(transfer)) {
+            self.auditor.compare("acceptance of an acknowledgement", result.is_ok(), index.is_some());
+        }
+        index.is_some()
+    }
+
+    /// Returns whether this much credit was outstanding.
+    pub fn credit(&mut self, class: Class, frames: u32) -> bool {
+        let lane = &mut self.lanes[class.index()];
+        let is_owed = frames <= lane.uncredited_frames;
+        if is_owed {
+            lane.uncredited_frames -= frames;
+        }
+        if let Some(result) = self.auditor.call(|| self.outbound.credit(class, frames)) {
+            self.auditor.compare("acceptance of returned credit", result.is_ok(), is_owed);
+        }
+        is_owed
+    }
+
+    /// Recent and upcoming transfer numbers that a peer must not acknowledge now.
+    pub fn not_in_flight(&self, class: Class) -> Vec<u64> {
+        let lane = &self.lanes[class.index()];
+        let nearby = lane.sent_transfers.saturating_sub(WINDOW_TRANSFERS)..=lane.sent_transfers + 1;
+        nearby.filter(|number| !lane.in_flight.contains(number)).collect()
+    }
+
+    pub const fn uncredited_frames(&self, class: Class) -> u32 {
+        self.lanes[class.index()].uncredited_frames
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::audit::{Component, violated_by};
+    use super::*;
+    use groundhog_engine::bugs::{Bug, Bugs};
+
+    fn saturate(bugs: Bugs) -> Vec<&'static str> {
+        violated_by(Component::Scheduler, |auditor| {
+            let config = LanesConfig { pool_channels: 4, queue_max_frames: 10, bugs };
+            let mut outbound = CheckedOutbound::new(config, auditor);
+            for class in Class::ALL.repeat(11) {
+                _ = outbound.push(class, [()].into());
+            }
+            while outbound.next_frame().is_some() {}
+        })
+    }
+
+    #[test]
+    fn a_wide_window_or_an_unpinned_lane_is_a_violation() {
+        assert!(saturate(Bugs::NONE).is_empty());
+        for bug in [Bug::LaneWindow64, Bug::ClassSpreadOverChannels] {
+            assert_eq!(saturate(Bugs::NONE.with(bug)), ["links/scheduler"]);
+        }
+    }
+}

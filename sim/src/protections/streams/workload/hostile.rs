@@ -1,0 +1,143 @@
+//! Peers that violate the link protocol. In a plan, each is a flood with the option `hostile`.
+
+use super::draft::prelude::*;
+use crate::plan::check::ensure;
+use crate::plan::{Entry, PlanError};
+use crate::protections::streams::{Config, Flood};
+use crate::units::ActionId;
+use crate::words::{apart, counted};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+section! {
+    /// Peers that violate the link protocol.
+    HOSTILE HostileKeys peers {
+        /// Bursts of truncated, padded and non-canonical frames, mixed with valid ones.
+        hostile_frames = 0, COUNT;
+        /// Bursts of malformed and valid frames that are queued in all four lanes at once, so that the lanes compete.
+        hostile_batches = 0, COUNT;
+        /// Bursts of reordered, repeated, incomplete and malformed chunks.
+        hostile_chunks = 0, COUNT;
+        /// Bursts of namespace payloads with repeated and outdated numbers, incarnations and epochs.
+        hostile_payloads = 0, COUNT;
+        /// Bursts of malformed, misaddressed, forged and postdated mail from a carrier.
+        hostile_mail = 0, COUNT;
+        /// Bursts of false acknowledgements, excess credit, empty transfers and false answers about delegations.
+        hostile_signals = 0, COUNT;
+        /// Messages per hostile burst.
+        hostile_messages = 50, 1..=1_000_000;
+        /// Interval between the messages of a hostile burst, in microseconds.
+        hostile_every_us = 2_000, TIME_US;
+    }
+}
+
+/// What a hostile peer sends. [`HostileKeys`] describes each kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Hostility {
+    Frames,
+    Batches,
+    Chunks,
+    Payloads,
+    Mail,
+    Signals,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct FloodOptions {
+    hostile: Hostility,
+}
+
+/// Large enough for three chunks of the minimum size.
+const CHUNKED_BYTES: u32 = 2_000;
+
+/// Generates the hostile bursts.
+pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
+    let mut actions = Vec::new();
+    for (key, hostile) in [
+        (&HOSTILE.hostile_frames, Hostility::Frames),
+        (&HOSTILE.hostile_batches, Hostility::Batches),
+        (&HOSTILE.hostile_chunks, Hostility::Chunks),
+        (&HOSTILE.hostile_payloads, Hostility::Payloads),
+        (&HOSTILE.hostile_mail, Hostility::Mail),
+        (&HOSTILE.hostile_signals, Hostility::Signals),
+    ] {
+        if !hostile.applies_to(&draft.config) {
+            continue;
+        }
+        for mut dice in draft.each(draft.count(key, key.path), key.path) {
+            let (node, to) = draft.busy_link(&mut dice);
+            let mut flood = Flood::one(to, Class::Application, actions.len() as u32);
+            flood.count = draft.roll(&HOSTILE.hostile_messages, &mut dice);
+            flood.every_us = draft.roll(&HOSTILE.hostile_every_us, &mut dice);
+            if hostile == Hostility::Chunks {
+                flood.bytes = CHUNKED_BYTES;
+            }
+            let act = Entry::from(Act::Flood(flood)).with_options(&FloodOptions { hostile });
+            actions.push(plan::Action {
+                id: ActionId(0),
+                at_us: dice.below(draft.chaos_us / 2 + 1),
+                node,
+                act,
+            });
+        }
+    }
+    actions
+}
+
+/// Reads and validates the options of a plan's floods.
+pub(crate) fn read(
+    plan: &plan::Plan,
+    actions: &[Action],
+    config: &Config,
+) -> Result<BTreeMap<ActionId, Hostility>, PlanError> {
+    let mut hostilities = BTreeMap::new();
+    for (action, written) in actions.iter().zip(&plan.actions) {
+        let Act::Flood(flood) = &action.act else { continue };
+        if !is_hostile(&written.act) {
+            continue;
+        }
+        let place = format_args!("options of action {}", action.id.0);
+        let options = written.act.options().map_err(|error| PlanError::wrong(place, error))?;
+        let Some(FloodOptions { hostile }) = options else { continue };
+        let &Flood { to, keys, count, every_us, bytes, .. } = flood;
+        let plain = Flood { count, every_us, bytes, ..Flood::one(to, Class::Application, keys) };
+        let rule = "a hostile flood must have class application and no via, first_key, sequence, stamp_ms or forgery";
+        ensure(*flood == plain, place, rule)?;
+        ensure(hostile.applies_to(config), place, "hostile payloads need config.links.namespace")?;
+        hostilities.insert(action.id, hostile);
+    }
+    Ok(hostilities)
+}
+
+/// Whether an action is a flood with the option `hostile`, whatever its value.
+pub(crate) fn is_hostile(act: &Entry) -> bool {
+    let options = act.options::<serde_json::Value>().ok().flatten();
+    options.is_some_and(|options| options.get("hostile").is_some()) && matches!(act.read(), Ok(Act::Flood(_)))
+}
+
+/// Describes an action if it is hostile.
+pub(crate) fn describe(node: NodeId, act: &Entry) -> Option<String> {
+    let FloodOptions { hostile } = act.options().ok()??;
+    let Ok(Act::Flood(Flood { to, count, every_us, .. })) = act.read() else { return None };
+    let noun = match hostile {
+        Hostility::Frames => "frame",
+        Hostility::Batches => "batched frame",
+        Hostility::Chunks => "chunk",
+        Hostility::Payloads => "namespace payload",
+        Hostility::Mail => "invalid mail",
+        Hostility::Signals => "false signal",
+    };
+    Some(format!(
+        "a hostile peer at {node} sends {} to {to}{}",
+        counted(count.into(), noun),
+        apart(count, every_us)
+    ))
+}
+
+impl Hostility {
+    fn applies_to(self, config: &Config) -> bool {
+        self != Self::Payloads || config.links.namespace.is_some()
+    }
+}

@@ -1,0 +1,94 @@
+//! Chunks in random order, with repeats, gaps, and fields at and beyond their limits.
+
+use super::{Form, HostilePeer};
+use crate::protections::streams::conformance::Auditor;
+use crate::protections::streams::conformance::reassembly::split;
+use bytes::Bytes;
+use groundhog_engine::identity::delegation::CLOCK_TOLERANCE_MS;
+use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES, CHUNKS_MAX, Chunk};
+use groundhog_engine::streams::message::MessageKind;
+use groundhog_engine::streams::transaction::{Draft, LIFETIME_MAX_MS};
+use groundhog_engine::units::WallMs;
+
+const INTERLEAVED_MESSAGES: usize = 2;
+
+/// Short, so that abandoned messages expire during a burst.
+const LIFETIMES_MS: &[u64] = &[20, 60, 150];
+
+/// A timestamp can hit the edge of its validity if the chunk arrives within this time.
+const MAX_TRANSIT_MS: u64 = 2;
+
+pub(super) struct ChunkedMessage {
+    envelope: Draft<'static>,
+    chunks: Vec<Chunk>,
+    form: Form,
+}
+
+impl HostilePeer {
+    pub(super) fn chunk(&mut self, now: WallMs, auditor: &Auditor) -> (Bytes, Form) {
+        if self.dice.per_mille(300) {
+            return self.stray_chunk(now);
+        }
+        if self.chunked.is_empty() || self.dice.per_mille(200) {
+            let message = self.chunked_message(now, auditor);
+            self.chunked.push_front(message);
+            self.chunked.truncate(INTERLEAVED_MESSAGES);
+        }
+        let message = &self.chunked[self.dice.below(self.chunked.len() as u64) as usize];
+        let mut chunk = self.dice.pick(&message.chunks).expect("a message has chunks").clone();
+        if self.dice.per_mille(50) {
+            chunk.total += 1;
+        }
+        (self.sign(message.envelope, &chunk.encode()).encoded().clone(), message.form)
+    }
+
+    fn next_envelope(&mut self, now: WallMs) -> Draft<'static> {
+        Draft { lifetime_ms: self.pick(LIFETIMES_MS).min(self.lifetime_ms), ..self.next_draft(now) }
+    }
+
+    fn chunked_message(&mut self, now: WallMs, auditor: &Auditor) -> ChunkedMessage {
+        let form = self.pick(&[
+            Form::WellFormed,
+            Form::ChunkOfUndecodableMessage,
+            Form::ChunkOfChunk,
+            Form::ChunkOfOtherTransaction,
+        ]);
+        let envelope = self.next_envelope(now);
+        let draft = if form == Form::ChunkOfOtherTransaction { self.next_envelope(now) } else { envelope };
+        let kind = if form == Form::ChunkOfChunk { MessageKind::Chunk } else { MessageKind::Custom };
+        let sizes = [(CHUNK_DATA_MIN_BYTES, 5), (CHUNK_DATA_MIN_BYTES - 1, 1), (CHUNK_DATA_MAX_BYTES + 1, 2)];
+        let chunk_bytes = self.dice.weighted(&sizes);
+        let mut chunks = split(&self.sign_message(draft, kind), chunk_bytes, auditor);
+        if form == Form::ChunkOfUndecodableMessage {
+            chunks[0].data = vec![0; chunks[0].data.len()].into();
+        }
+        ChunkedMessage { envelope, chunks, form }
+    }
+
+    /// The only chunk of a message that never completes.
+    fn stray_chunk(&mut self, now: WallMs) -> (Bytes, Form) {
+        let mut envelope = self.next_envelope(now);
+        let mut chunk = Chunk { position: 0, total: 2, data: vec![0; CHUNK_DATA_MIN_BYTES].into() };
+        let arrival = now.plus_ms(self.dice.between(0, MAX_TRANSIT_MS));
+        // Long-lived chunks also get an invalid position, or they would fill the buffer for the rest of the run.
+        match self.dice.below(7) {
+            0 => {
+                envelope.lifetime_ms = LIFETIME_MAX_MS;
+                chunk.position = chunk.total;
+            }
+            1 => {
+                envelope.issued = arrival.plus_ms(CLOCK_TOLERANCE_MS);
+                chunk.position = chunk.total;
+            }
+            2 => envelope.issued = WallMs(arrival.0.saturating_sub(envelope.lifetime_ms)),
+            3 => chunk.total = self.pick(&[CHUNKS_MAX, CHUNKS_MAX + 1]),
+            4 => chunk.data = vec![0; self.dice.weighted(&[(0, 5), (CHUNK_DATA_MAX_BYTES, 1)])].into(),
+            5 => {
+                let data = self.resize(&chunk.encode(), 1);
+                return (self.sign(envelope, &data).encoded().clone(), Form::UndecodableChunk);
+            }
+            _ => {}
+        }
+        (self.sign(envelope, &chunk.encode()).encoded().clone(), Form::WellFormed)
+    }
+}
