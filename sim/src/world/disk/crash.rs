@@ -130,6 +130,7 @@ impl Disk {
         }
         report.kept += report.names_kept;
         report.lost += report.names_lost;
+        self.record_lost_files(pending.values());
         // Whatever was decided, a reader sees what the medium has.
         for change in pending.values() {
             for (entry, _) in change.leads() {

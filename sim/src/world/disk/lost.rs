@@ -13,7 +13,8 @@ use std::fmt;
 pub struct LostOperation {
     /// The value of [`Disk::operations`] right after the operation.
     pub number: u64,
-    /// The affected path. For a write or a resize, this is the file's name after the power failure.
+    /// The affected path. For a write or a resize, this is the file's name after the power failure, or its last name
+    /// if the whole file was lost.
     pub path: DiskPath,
     /// What the operation did.
     pub kind: LostKind,
@@ -37,7 +38,7 @@ pub enum LostKind {
         /// The requested length.
         length: u64,
     },
-    /// The creation of a file or a directory. Writes to a lost file are not listed separately.
+    /// The creation of a file or a directory. Only the unflushed writes to a lost file are listed as well.
     Create,
     /// The removal of a file or a directory.
     Remove,
@@ -85,6 +86,22 @@ impl Disk {
             (None, None) => unreachable!("a settled change is not pending"),
         };
         self.lost.push(LostOperation { number, path, kind });
+    }
+
+    /// Records the unflushed changes of files that lose their only name. Call this once `changes` are decided, while
+    /// the names from before the power failure are still visible.
+    pub(super) fn record_lost_files<'c>(&mut self, changes: impl Iterator<Item = &'c NameChange>) {
+        let names: BTreeSet<u32> = changes.flat_map(NameChange::leads).map(|(entry, _)| entry).collect();
+        let kept: BTreeSet<u32> = names.iter().filter_map(|entry| self.entries[*entry].base).collect();
+        for entry in names {
+            if let Some(inode) = self.entries[entry].now
+                && !kept.contains(&inode)
+                && !self.is_directory(inode)
+            {
+                let path = self.entries[entry].path.clone();
+                self.record_lost_content(inode, &path, &BTreeSet::new(), 0);
+            }
+        }
     }
 
     /// Records the losses of a file whose `dropped` choices did not survive and whose length is now `size`.

@@ -173,6 +173,18 @@ fn evicted_pages_read_as_the_old_data() {
 }
 
 #[test]
+fn a_lost_file_lists_its_unflushed_writes() {
+    let mut db = Database::new(DiskProfile::Strict, 1);
+    db.file = db.disk.create("d/new");
+    db.fill(db.file, 0, 2, 10);
+    db.flush_data(None).unwrap();
+    db.fill(db.file, 10, 3, 5);
+    db.disk.power_failure(&mut |_| false);
+    let lost: Vec<_> = db.disk.lost_operations().iter().map(ToString::to_string).collect();
+    assert_eq!(lost, ["creation of d/new", "write to d/new (5 bytes at offset 10)"]);
+}
+
+#[test]
 fn a_power_failure_lists_what_it_lost() {
     let mut db = Database::new(DiskProfile::Strict, 1_024);
     db.disk.durable("d/old", Bytes::new());
