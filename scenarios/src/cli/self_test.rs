@@ -4,7 +4,7 @@ use crate::runner::campaign::monitor::watched;
 use crate::runner::campaign::{pool, signals};
 use crate::runner::exit::{interrupted, print_failures, taken};
 use crate::runner::options::{Jobs, enough_seeds};
-use crate::runner::self_test::{APART, Case, Terms, examine};
+use crate::runner::self_test::{APART, Case, Controls, Terms, examine};
 use crate::support::catalogue::{SEEDS, scenario_of};
 use crate::support::invocation::{command, given};
 use crate::support::print::progress::Progress;
@@ -120,7 +120,8 @@ pub fn examine_all(bugs: &[Bug], terms: &Terms<'_>, tell: impl Fn(&Case) + Sync)
     };
     watched(GRACE, tells, terms.give_up, || {
         let left = bugs.iter().take_while(|_| !terms.is_stopped());
-        let examine = |_, bug: &&Bug| examine(**bug, terms);
+        let controls = Controls::default();
+        let examine = |_, bug: &&Bug| examine(**bug, terms, &controls);
         pool::run(terms.jobs, left, examine, |_, case| match case {
             Ok(None) => {}
             Ok(Some(case)) => {

@@ -1,6 +1,6 @@
 //! Tests whether one injected bug is detected.
 //!
-//! Every search must violate the bug's outcome invariant, and its mechanism invariant if it has one. The same seeds
+//! Every search must violate the bug's outcome invariant, and its mechanism invariant if it has one. The failing seeds
 //! must pass without the bug.
 
 use crate::runner::campaign::monitor::GiveUp;
@@ -9,15 +9,16 @@ use crate::support::catalogue::scenario_of;
 use crate::support::{Result, target};
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::explore::shrink::{ShrinkError, Size};
+use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Crypto, Plan};
 use groundhog_sim::protection::detected_by;
 use groundhog_sim::run::{POLL_BUDGET, RunError, RunOptions, run};
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 /// The detections of a bug by one invariant.
@@ -59,7 +60,7 @@ pub struct Case {
     pub mechanism: Option<Trial>,
     /// Every invariant that its first failing seeds break, the named ones included.
     pub broken: BTreeSet<&'static str>,
-    /// The first of the same seeds that does not hold without the injected bug.
+    /// The first seed that fails both with and without the injected bug.
     pub broken_without: Option<u64>,
     /// The smallest case, where one was asked for.
     pub shrunk: Option<Shrunk>,
@@ -127,16 +128,34 @@ impl Terms<'_> {
     }
 }
 
+/// Whether each scenario and seed passes without an injected bug. Bugs that share a scenario share these runs.
+#[derive(Default)]
+pub struct Controls(Mutex<BTreeMap<(&'static str, u64), bool>>);
+
+impl Controls {
+    fn passes(&self, scenario: &'static str, seed: u64, run: impl FnOnce() -> Result<bool>) -> Result<bool> {
+        let verdicts = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(passes) = verdicts().get(&(scenario, seed)) {
+            return Ok(*passes);
+        }
+        let passes = run()?;
+        verdicts().insert((scenario, seed), passes);
+        Ok(passes)
+    }
+}
+
 /// Examines one injected bug; `None` when it was told to stop before it was done.
 ///
 /// # Errors
 /// When a run cannot be made.
-pub fn examine(bug: Bug, terms: &Terms<'_>) -> Result<Option<Case>> {
+pub fn examine(bug: Bug, terms: &Terms<'_>, controls: &Controls) -> Result<Option<Case>> {
     let (begun, scenario) = (Instant::now(), scenario_of(bug)?);
     let target = target::swarmed(target::find(scenario, &[])?, terms.swarm)?.remove(0);
-    let run = |seed, bugs: &[Bug]| -> Result<(Plan, Outcome), RunError> {
+    let run = |seed, bugs: &[Bug], needs_fingerprint: bool| -> Result<(Plan, Outcome), RunError> {
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, bugs) };
-        let outcome = run(&plan, RunOptions { stop: Arc::clone(&terms.stop), ..RunOptions::default() })?;
+        let ledger = LedgerOptions { unhashed: !needs_fingerprint, ..LedgerOptions::default() };
+        let outcome =
+            run(&plan, RunOptions { ledger, stop: Arc::clone(&terms.stop), ..RunOptions::default() })?;
         Ok((plan, outcome))
     };
     let trial = |invariant| Trial { invariant, seeds: Vec::new() };
@@ -147,16 +166,18 @@ pub fn examine(bug: Bug, terms: &Terms<'_>) -> Result<Option<Case>> {
     let mut failing = None;
     for first in (0..terms.starts).map(|start| terms.from.saturating_add(start * APART)) {
         case.trials_mut().for_each(|trial| trial.seeds.push(None));
-        let mut last = first;
-        // Seed after seed until every invariant named for the injected bug broke; then the same seeds without it.
+        let mut suspects = Vec::new();
+        // Run seeds until every expected invariant is violated, then repeat the failing ones without the bug.
         for seed in first..first.saturating_add(terms.seeds) {
             if terms.is_stopped() {
                 return Ok(None);
             }
-            last = seed;
-            let (plan, outcome) = run(seed, &[bug])?;
+            let (plan, outcome) = run(seed, &[bug], terms.shrinks && failing.is_none())?;
             let broken: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
             case.broken.extend(&broken);
+            if !outcome.held() {
+                suspects.push(seed);
+            }
             if broken.contains(&case.outcome.invariant) {
                 failing.get_or_insert((plan, outcome.fingerprint));
             }
@@ -168,8 +189,9 @@ pub fn examine(bug: Bug, terms: &Terms<'_>) -> Result<Option<Case>> {
                 break;
             }
         }
-        for seed in first..=last {
-            if case.broken_without.is_none() && !run(seed, &[])?.1.held() {
+        for seed in suspects {
+            let control = || Ok(run(seed, &[], false)?.1.held());
+            if case.broken_without.is_none() && !controls.passes(scenario, seed, control)? {
                 case.broken_without = Some(seed);
             }
         }
