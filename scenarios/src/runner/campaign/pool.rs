@@ -60,9 +60,10 @@ pub fn run<J: Send, T: Send>(
         }
     };
     std::thread::scope(|scope| {
-        for worker in 0..workers {
+        for worker in 1..workers {
             scope.spawn(move || run_worker(worker));
         }
+        run_worker(0);
     });
     if let Some(panic) = queue.into_inner().unwrap_or_else(PoisonError::into_inner).panic {
         resume_unwind(panic);

@@ -16,6 +16,12 @@ const MOST_AT_ONCE: usize = 32;
 /// From this many items on, leaving out single ones waits until the plan has become smaller.
 const FEW: usize = 24;
 
+/// Up to this many items, most are needed, so removing groups first does not save runs.
+const HANDFUL: usize = 8;
+
+/// How long a run continues past the time of the violation after a removal.
+const SLACK_US: u64 = 10_000;
+
 /// Something that can be left out of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Item {
@@ -46,6 +52,14 @@ fn without(plan: &Plan, seen: &Seen, left_out: &BTreeSet<Item>) -> Vec<Plan> {
     let mut rest = plan.clone();
     rest.actions.retain(|action| !left_out.contains(&Item::Action(action.id)));
     rest.faults.retain(|fault| !left_out.contains(&Item::Fault(fault.id)));
+    // If the violation comes after the planned end, an item could seem necessary only because it keeps the run draining.
+    if let Some(broken) = &seen.broken
+        && SimTime::from_us(plan.end_us) < broken.at
+        && broken.at < seen.covered
+        && !left_out.is_empty()
+    {
+        rest.end_us = broken.at.as_us() + SLACK_US;
+    }
     let mut right = rest.clone();
     let gone: Vec<&Fault> =
         plan.faults.iter().filter(|fault| left_out.contains(&Item::Fault(fault.id))).collect();
@@ -73,7 +87,9 @@ fn earlier_lives(fault: &mut Fault, gone: &[&Fault], seen: &Seen) {
 /// Cheap steps that leave out much: once, at the beginning.
 pub(super) fn roughly(search: &mut Search<'_>) -> Result<(), Over> {
     // Signatures by keyed hash: the same verdicts for the same plan, in a tenth of the time.
-    search.try_one(Plan { crypto: Crypto::KeyedHash, ..search.best.clone() })?;
+    if !search.best.protection.is_external() {
+        search.try_one(Plan { crypto: Crypto::KeyedHash, ..search.best.clone() })?;
+    }
     times::end_after_failure(search)?;
     let never = search.best.faults.iter().filter(|fault| !search.seen.began.contains_key(&fault.id));
     let never = never.map(|fault| Item::Fault(fault.id)).collect();
@@ -83,6 +99,9 @@ pub(super) fn roughly(search: &mut Search<'_>) -> Result<(), Over> {
         if leave_out(search, &away)? {
             nodes::fewer(search)?;
         }
+    }
+    if search.best.protection.is_external() {
+        return frugally(search);
     }
     let faults = search.best.faults.iter().map(|fault| Item::Fault(fault.id)).collect();
     leave_out(search, &faults)?;
@@ -95,14 +114,47 @@ pub(super) fn roughly(search: &mut Search<'_>) -> Result<(), Over> {
     times::end_after_failure(search)
 }
 
+/// Cuts in few runs, assuming that the failure needs about one item of each kind. Faults go first, because every crash starts
+/// another process.
+fn frugally(search: &mut Search<'_>) -> Result<(), Over> {
+    let faults = search.best.faults.iter().map(|fault| Item::Fault(fault.id)).collect();
+    for group in std::iter::once(faults).chain(kinds(&search.best).into_iter().rev()) {
+        while keep_half(search, &group)? {}
+    }
+    let all = items(&search.best, &search.seen).len();
+    if all > HANDFUL {
+        chunks(search, all.div_ceil(2))?;
+    }
+    nodes::fewer(search)
+}
+
+/// Keeps only the later or the earlier half of what remains of `group`.
+fn keep_half(search: &mut Search<'_>, group: &BTreeSet<Item>) -> Result<bool, Over> {
+    let mut remaining = items(&search.best, &search.seen);
+    remaining.retain(|item| group.contains(item));
+    if remaining.len() < 2 {
+        return Ok(false);
+    }
+    let halves = remaining.chunks(remaining.len().div_ceil(2));
+    let candidates = halves
+        .flat_map(|half| without(&search.best, &search.seen, &half.iter().copied().collect()))
+        .collect();
+    Ok(search.try_any(candidates)?.is_some())
+}
+
 /// Everything that can be left out in small parts: items, nodes and links with all that needs them, and injected bugs.
 pub(super) fn finely(search: &mut Search<'_>) -> Result<(), Over> {
-    times::end_after_failure(search)?;
     let all = items(&search.best, &search.seen).len();
     chunks(search, if all > FEW { all.div_ceil(2) } else { 4.min(all) })?;
     first_of_bursts(search)?;
     one_by_one_with_aims(search)?;
     nodes::fewer(search)?;
+    single_parts(search)
+}
+
+/// Removes each action, fault, node, link and injected bug on its own.
+pub(super) fn single_parts(search: &mut Search<'_>) -> Result<(), Over> {
+    chunks(search, 1)?;
     whole_nodes(search)?;
     whole_links(search)?;
     for place in (0..search.best.bugs.len()).rev() {

@@ -22,6 +22,34 @@ pub(super) fn bursts(search: &mut Search<'_>) -> Result<(), Over> {
     }
 }
 
+/// Replaces an action that is not a burst, such as a replay, with one more message of an earlier burst of its node.
+pub(super) fn into_bursts(search: &mut Search<'_>) -> Result<(), Over> {
+    let plan = &search.best;
+    if plan.actions.len() > MOST_BURSTS {
+        return Ok(());
+    }
+    let indices = || 0..plan.actions.len();
+    let candidates =
+        indices().flat_map(|burst| indices().filter_map(move |other| extended(plan, burst, other))).collect();
+    search.try_any(candidates).map(drop)
+}
+
+fn extended(plan: &Plan, burst_index: usize, other_index: usize) -> Option<Plan> {
+    let burst = &plan.actions[burst_index];
+    let other = &plan.actions[other_index];
+    if other.node != burst.node || other.act.number("count") > 0 {
+        return None;
+    }
+    let count = burst.act.number("count");
+    let mut fields = burst.act.fields();
+    *fields.get_mut("every_us")? = other.at_us.checked_sub(burst.at_us)?.checked_div(count)?.into();
+    *fields.get_mut("count")? = count.checked_add(1)?.into();
+    let mut plan = plan.clone();
+    plan.actions[burst_index].act = Entry::of(&fields);
+    plan.actions.remove(other_index);
+    Some(plan)
+}
+
 /// The plans in which the burst at place `first` does what the one at `second` does too: in its own time between two, or
 /// with the second's first when it was due before. A number that both have is the greater one.
 fn merged(plan: &Plan, first: usize, second: usize) -> Vec<Plan> {

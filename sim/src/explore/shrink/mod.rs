@@ -249,29 +249,53 @@ fn whole(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<Seen, 
     }
 }
 
-/// Big cheap steps first, then everything again and again until nothing changes: under the plan's own schedule seed, and
-/// then under all of them.
+/// Schedule seeds under which merges and removals of several items are tried. Single removals get [`SCHEDULE_SEEDS`].
+const COMPOUND_SCHEDULE_SEEDS: usize = 3;
+
+/// Makes large cuts first, then repeats all passes until none makes progress.
 fn reduce(search: &mut Search<'_>) -> Result<(), Over> {
-    cut::roughly(search)?;
+    search.pass(cut::roughly)?;
+    while search.is_costly() && search.pass(remove_work)? {}
     // An external program has one task per node, so other schedules rarely justify their cost.
-    let breadths: &[usize] = if search.best.protection.is_external() { &[1] } else { &[1, SCHEDULE_SEEDS] };
-    for &breadth in breadths {
-        search.breadth = breadth;
-        loop {
-            let before = search.steps;
-            cut::finely(search)?;
-            merge::bursts(search)?;
-            nodes::merged(search)?;
-            times::simpler_triggers(search)?;
-            times::gaps(search)?;
-            values::simpler(search)?;
-            if search.steps == before {
-                break;
-            }
-        }
-        if breadth == 1 {
-            search.small_schedule_seed()?;
+    if search.best.protection.is_external() {
+        return Ok(());
+    }
+    loop {
+        while !search.is_costly() && search.pass(refine)? {}
+        if !search.pass(remove_under_other_schedules)? {
+            return Ok(());
         }
     }
-    Ok(())
+}
+
+/// The passes that are worthwhile even if runs are costly.
+fn remove_work(search: &mut Search<'_>) -> Result<(), Over> {
+    merge::bursts(search)?;
+    values::lower_counts(search)?;
+    cut::single_parts(search)?;
+    nodes::merged(search)
+}
+
+fn remove_parts(search: &mut Search<'_>) -> Result<(), Over> {
+    cut::finely(search)?;
+    merge::bursts(search)?;
+    nodes::merged(search)
+}
+
+fn refine(search: &mut Search<'_>) -> Result<(), Over> {
+    times::end_after_failure(search)?;
+    remove_parts(search)?;
+    times::simpler_triggers(search)?;
+    times::gaps(search)?;
+    values::simpler(search)
+}
+
+/// Other schedules multiply the cost, so they are tried last, and only to remove something.
+fn remove_under_other_schedules(search: &mut Search<'_>) -> Result<(), Over> {
+    search.small_schedule_seed()?;
+    if !search.is_costly() {
+        search.with_schedules(COMPOUND_SCHEDULE_SEEDS, merge::into_bursts)?;
+        search.with_schedules(COMPOUND_SCHEDULE_SEEDS, remove_parts)?;
+    }
+    search.with_schedules(SCHEDULE_SEEDS, cut::single_parts)
 }

@@ -1,18 +1,18 @@
-//! The smallest plan so far, and the one way to a smaller one: candidates are run, and the first that breaks the same
-//! invariant takes its place.
+//! Holds the smallest plan so far, and replaces it with candidates that violate the same invariant.
 //!
-//! Promise: every accepted candidate is lighter than the plan before it, keeps to the original's premises, and, where the
-//! original held without its injected bugs, holds without them too. Nothing is run twice.
+//! An accepted candidate is lighter than its predecessor and keeps the original's assumptions. If the original passes without its
+//! injected bugs, so does the result of every pass. A candidate that passed is not run again with the same schedule.
 
 use super::values::{Size, Weight};
 use super::{Over, Runner, SCHEDULE_SEEDS, Seen, schedule_seeds};
 use crate::plan::Plan;
 use crate::units::SimTime;
 use crate::world::clock;
-use indexmap::IndexMap;
-use rustc_hash::FxBuildHasher;
 use sha2::{Digest, Sha256};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+
+/// A plan with more messages costs as much as a hundred typical minimal cases.
+const COSTLY_MESSAGES: u64 = 5_000;
 
 /// How long a run goes on after quiescence, and after the last message.
 fn patience_us(plan: &Plan) -> [u64; 2] {
@@ -45,12 +45,16 @@ pub(super) struct Search<'r> {
     /// Whether the original has injected bugs and held without them.
     pub(super) needs_bugs: bool,
     /// Schedule seeds that are tried now.
-    pub(super) breadth: usize,
-    /// How many schedule seeds a plan held under, by its digest.
-    held: BTreeMap<[u8; 32], usize>,
+    breadth: usize,
+    /// Whether each candidate is also run without the injected bugs, and not only the result of each pass.
+    checks_each_step: bool,
+    /// The digests and schedule seeds of the candidates that did not violate the invariant.
+    passed: BTreeSet<(PlanDigest, u64)>,
+    /// The candidates that violate the invariant even without the injected bugs.
+    unrelated: BTreeSet<PlanDigest>,
     pub(super) runs: u64,
     /// How many candidates were accepted.
-    pub(super) steps: u64,
+    steps: u64,
 }
 
 impl<'r> Search<'r> {
@@ -65,7 +69,9 @@ impl<'r> Search<'r> {
             patience_us: None,
             needs_bugs: false,
             breadth: 1,
-            held: BTreeMap::new(),
+            checks_each_step: false,
+            passed: BTreeSet::new(),
+            unrelated: BTreeSet::new(),
             runs: 2,
             steps: 0,
             seen,
@@ -76,7 +82,45 @@ impl<'r> Search<'r> {
         let at_the_end = search.seen.broken.as_ref().is_some_and(|broken| broken.at >= end);
         // A plan that must hold without its injected bugs needs no other proof that it gave messages time enough.
         search.patience_us = (at_the_end && !search.needs_bugs).then(|| patience_us(plan));
+        // Merely shortening such a run can violate the invariant.
+        search.checks_each_step = at_the_end;
         search
+    }
+
+    /// Runs a pass and returns whether it made progress.
+    ///
+    /// Few candidates fail without the injected bugs, so only the result is checked for that. If it does fail, the pass is
+    /// undone and repeated with a check of each step.
+    pub(super) fn pass(&mut self, pass: fn(&mut Self) -> Result<(), Over>) -> Result<bool, Over> {
+        let steps = self.steps;
+        let plan = self.best.clone();
+        let seen = self.seen.clone();
+        let mut result = pass(self);
+        if self.steps > steps && self.needs_bugs && !self.checks_each_step && !self.best_needs_bugs() {
+            self.replace_best(plan, seen);
+            self.steps = steps;
+            self.checks_each_step = true;
+            result = result.and_then(|()| pass(self));
+        }
+        result.map(|()| self.steps > steps)
+    }
+
+    /// Runs `pass`, trying each of its candidates with `count` schedule seeds.
+    pub(super) fn with_schedules(
+        &mut self,
+        count: usize,
+        pass: fn(&mut Self) -> Result<(), Over>,
+    ) -> Result<(), Over> {
+        self.breadth = count;
+        let result = pass(self);
+        self.breadth = 1;
+        result
+    }
+
+    /// Whether the best plan is too slow for the hundreds of runs that simplify times and settings. This depends only on the
+    /// plan, so that the result does not depend on the machine.
+    pub(super) fn is_costly(&self) -> bool {
+        self.best.protection.is_external() || Size::of(&self.best).messages > COSTLY_MESSAGES
     }
 
     /// Tries one candidate.
@@ -84,39 +128,60 @@ impl<'r> Search<'r> {
         self.try_any(vec![candidate]).map(drop)
     }
 
-    /// Tries candidates, all under the plan's own schedule seed first and then under others, and takes the first that
-    /// breaks the invariant; gives its place.
+    /// Accepts the first candidate that violates the invariant, and returns its index. All candidates are tried with the
+    /// plan's own schedule before any is tried with another.
     pub(super) fn try_any(&mut self, candidates: Vec<Plan>) -> Result<Option<usize>, Over> {
-        // Equal ones once: by their digest, with the place of the first.
-        let mut plans = IndexMap::<[u8; 32], (usize, Plan), FxBuildHasher>::default();
-        for (place, plan) in candidates.into_iter().enumerate() {
-            if self.may_be(&plan) {
-                plans.entry(digest(&plan)).or_insert((place, plan));
+        let mut digests = BTreeSet::new();
+        let mut distinct = Vec::new();
+        for (index, plan) in candidates.iter().enumerate().filter(|(_, plan)| self.may_be(plan)) {
+            let digest = digest(plan);
+            if digests.insert(digest) {
+                distinct.push((index, digest));
             }
         }
-        let mut runs = Vec::new();
-        for (nth, seed) in schedule_seeds(self.best.schedule_seed).take(self.breadth).enumerate() {
-            let is_new = |digest: &&[u8; 32]| self.held.get(*digest).is_none_or(|held| *held <= nth);
-            runs.extend(plans.keys().filter(is_new).map(|digest| (digest, seed)));
+        let mut trials = Vec::new();
+        for schedule_seed in schedule_seeds(self.best.schedule_seed).take(self.breadth) {
+            trials.extend(distinct.iter().map(|&(index, digest)| Trial { index, digest, schedule_seed }));
         }
-        let plan = |(digest, schedule_seed): &(&[u8; 32], u64)| Plan {
-            schedule_seed: *schedule_seed,
-            ..plans[*digest].1.clone()
+        let plan =
+            |trial: &Trial| Plan { schedule_seed: trial.schedule_seed, ..candidates[trial.index].clone() };
+        loop {
+            trials.retain(|trial| {
+                !self.passed.contains(&trial.key()) && !self.unrelated.contains(&trial.digest)
+            });
+            let found = self.first_broken(trials.iter().map(plan))?;
+            let passed = found.as_ref().map_or(trials.len(), |(number, _)| *number);
+            self.passed.extend(trials[..passed].iter().map(Trial::key));
+            let Some((number, seen)) = found else { return Ok(None) };
+            let trial = &trials[number];
+            if self.accepts(plan(trial), seen)? {
+                return Ok(Some(trial.index));
+            }
+            self.unrelated.insert(trial.digest);
+        }
+    }
+
+    /// Searches `count` candidates that are ordered from the largest change to the smallest, and returns whether one was
+    /// accepted. Most values are either irrelevant or already minimal, so both ends are tried before bisecting.
+    pub(super) fn bisect(
+        &mut self,
+        count: usize,
+        candidate: impl Fn(usize) -> Option<Plan>,
+    ) -> Result<bool, Over> {
+        let eligible = |index| candidate(index).filter(|plan| self.may_be(plan)).map(|plan| (index, plan));
+        let Some((mut rejected, boldest)) = (0..count).find_map(eligible) else { return Ok(false) };
+        let Some((mut accepted, mildest)) = (rejected + 1..count).rev().find_map(eligible) else {
+            return Ok(self.try_any(vec![boldest])?.is_some());
         };
-        while let Some((number, seen)) = self.first_broken(runs.iter().map(plan))? {
-            let (digest, _) = runs[number];
-            if self.accepts(plan(&runs[number]), seen)? {
-                return Ok(Some(plans[digest].0));
+        let found = self.try_any(vec![boldest, mildest])?;
+        while found == Some(1) && accepted - rejected > 1 {
+            let middle = rejected.midpoint(accepted);
+            match self.try_any(candidate(middle).into_iter().collect())? {
+                Some(_) => accepted = middle,
+                None => rejected = middle,
             }
-            self.held.insert(*digest, usize::MAX);
-            runs.drain(..=number);
-            runs.retain(|(of, _)| *of != digest);
         }
-        for digest in plans.keys() {
-            let held = self.held.entry(*digest).or_default();
-            *held = self.breadth.max(*held);
-        }
-        Ok(None)
+        Ok(found.is_some())
     }
 
     /// A schedule seed that is a small number, where the invariant breaks under one.
@@ -136,7 +201,8 @@ impl<'r> Search<'r> {
     /// is no finding.
     fn may_be(&self, candidate: &Plan) -> bool {
         let is_patient = |least| patience_us(candidate).iter().zip(least).all(|(now, least)| *now >= least);
-        candidate.check().is_ok()
+        !(self.needs_bugs && candidate.bugs.is_empty())
+            && candidate.check().is_ok()
             && self.weight.exceeds(candidate)
             && self.patience_us.is_none_or(is_patient)
             && (!self.clocks_within_tolerance || clocks_within_tolerance(candidate))
@@ -161,20 +227,50 @@ impl<'r> Search<'r> {
         Ok(self.first_broken(std::iter::once(without))?.is_some())
     }
 
-    /// Takes a candidate that broke the invariant; not one that needs no injected bug for that, where the original did.
+    /// Whether the best plan passes without its injected bugs. This is checked even after the deadline.
+    fn best_needs_bugs(&mut self) -> bool {
+        let without = Plan { bugs: Vec::new(), ..self.best.clone() };
+        match self.breaks_without_bugs(&without) {
+            Ok(breaks) => !breaks,
+            Err(Over) => self.runner.run(self.invariant, &without).is_ok_and(|seen| !seen.breaks()),
+        }
+    }
+
+    /// Accepts a violating candidate, unless it is found not to need the injected bugs that the original needs.
     fn accepts(&mut self, candidate: Plan, seen: Seen) -> Result<bool, Over> {
-        if self.needs_bugs && (candidate.bugs.is_empty() || self.breaks_without_bugs(&candidate)?) {
+        if self.needs_bugs && self.checks_each_step && self.breaks_without_bugs(&candidate)? {
             return Ok(false);
         }
-        self.weight = Weight::of(&candidate);
-        self.best = candidate;
-        self.seen = seen;
+        self.replace_best(candidate, seen);
         self.steps += 1;
-        self.runner.at(Size::of(&self.best), self.runs);
         Ok(true)
+    }
+
+    fn replace_best(&mut self, plan: Plan, seen: Seen) {
+        self.weight = Weight::of(&plan);
+        self.best = plan;
+        self.seen = seen;
+        self.runner.at(Size::of(&self.best), self.runs);
     }
 }
 
-fn digest(plan: &Plan) -> [u8; 32] {
-    Sha256::digest(serde_json::to_vec(plan).expect("a plan has a form in JSON")).into()
+/// One run of a candidate.
+struct Trial {
+    index: usize,
+    digest: PlanDigest,
+    schedule_seed: u64,
+}
+
+impl Trial {
+    const fn key(&self) -> (PlanDigest, u64) {
+        (self.digest, self.schedule_seed)
+    }
+}
+
+/// Identifies a plan apart from its schedule seed.
+type PlanDigest = [u8; 32];
+
+fn digest(plan: &Plan) -> PlanDigest {
+    let plan = Plan { schedule_seed: 0, ..plan.clone() };
+    Sha256::digest(serde_json::to_vec(&plan).expect("a plan serializes to JSON")).into()
 }

@@ -264,6 +264,29 @@ fn two_bursts_of_one_pair_become_one_where_that_is_enough() {
 }
 
 #[test]
+fn a_long_burst_is_minimised_exactly_in_few_runs() {
+    for (needed, max_runs) in [(737, 400), (16_385, 150)] {
+        let mut long = plan();
+        long.actions.truncate(1);
+        long.actions[0].act.change(|act: &mut serde_json::Value| act["count"] = 19_161.into());
+        let breaks = |plan: &Plan| (Size::of(plan).messages >= needed).then_some(INVARIANT);
+        let shrunk = shrink(&long, INVARIANT, &mut Fake::new(&breaks), None).expect("it shrinks");
+        assert_eq!((shrunk.to.messages, shrunk.one_minimal), (needed, true));
+        assert!(shrunk.runs <= max_runs, "{} runs for {needed} messages", shrunk.runs);
+    }
+}
+
+#[test]
+fn the_result_needs_its_injected_bug_at_any_deadline() {
+    let buggy = Plan { bugs: vec!["early-release".to_owned()], ..plan() };
+    let breaks = |plan: &Plan| (!has(plan, &[3], &[]) || !plan.bugs.is_empty()).then_some(INVARIANT);
+    for most_runs in 3..20 {
+        let shrunk = shrink(&buggy, INVARIANT, &mut Fake { most_runs, ..Fake::new(&breaks) }, None);
+        assert!(has(&shrunk.expect("it shrinks").plan, &[3], &[]), "after {most_runs} runs");
+    }
+}
+
+#[test]
 fn a_burst_loses_the_messages_that_came_too_early() {
     let mut late = plan();
     late.actions[0].act.change(|act: &mut Act| {

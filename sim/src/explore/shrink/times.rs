@@ -12,12 +12,19 @@ use std::collections::BTreeSet;
 /// Gaps that are closed, at most: what has more of them is still to be cut.
 const MOST_GAPS: usize = 64;
 
+/// The factors by which a whole plan is sped up, and by which one gap is shortened.
+const SPEEDUPS: [u64; 5] = [1_000, 100, 10, 5, 2];
+const GAP_DIVISORS: [u64; 8] = [1_000_000_000, 1_000, 100, 30, 10, 5, 3, 2];
+
 /// Nothing after the failure: the run ends at it, or as soon after it as the invariant is still broken.
 pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), Over> {
     let Some(broken) = &search.seen.broken else { return Ok(()) };
     let at_us = broken.at.0.div_ceil(1_000);
     let plan = &search.best;
     let mut candidates = vec![cut::until(plan, at_us), cut::until(plan, at_us.saturating_add(1))];
+    if broken.at < search.seen.covered && at_us.saturating_add(1) >= plan.end_us {
+        return search.try_any(candidates).map(drop);
+    }
     // An invariant that is judged when the run ends breaks at its end, wherever that is.
     let last_us = instants(plan).into_iter().rfind(|us| *us < plan.quiesce_us).unwrap_or(0);
     let (settle_us, idle_us) = (plan.end_us - plan.quiesce_us, plan.quiesce_us - last_us);
@@ -88,18 +95,15 @@ fn faster(plan: &Plan, times: u64) -> Plan {
 
 /// Everything happens sooner; then time in which nothing new happens becomes shorter, the earliest first.
 pub(super) fn gaps(search: &mut Search<'_>) -> Result<(), Over> {
-    for times in [1_000, 100, 10, 5, 2] {
-        let candidate = faster(&search.best, times);
-        search.try_one(candidate)?;
-    }
+    let plan = search.best.clone();
+    search.bisect(SPEEDUPS.len(), |index| Some(faster(&plan, SPEEDUPS[index])))?;
     let mut before_us = 0;
     for _ in 0..MOST_GAPS {
-        let plan = &search.best;
+        let plan = &search.best.clone();
         let Some(next_us) = instants(plan).into_iter().find(|us| *us > before_us) else { return Ok(()) };
         let gap_us = next_us - before_us;
-        let shorter = |share: u64| moved(plan, next_us, gap_us - gap_us / share);
-        let candidates = [1_000_000_000, 1_000, 100, 30, 10, 5, 3, 2].map(shorter).to_vec();
-        search.try_any(candidates)?;
+        let shorter = |index: usize| Some(moved(plan, next_us, gap_us - gap_us / GAP_DIVISORS[index]));
+        search.bisect(GAP_DIVISORS.len(), shorter)?;
         let after = |us: &u64| *us > before_us;
         before_us = instants(&search.best).into_iter().find(after).unwrap_or(u64::MAX);
     }
@@ -182,7 +186,16 @@ pub(super) fn aimed_elsewhere(plan: &Plan, seen: &Seen) -> Vec<Plan> {
         let began = seen.began.get(&fault.id).into_iter().flat_map(|began| times(*began));
         found.extend(nearby(fault.at).chain(began).map(|at| with(plan, place, at)));
     }
+    found.extend((0..plan.faults.len()).filter_map(|index| one_operation_earlier(plan, index)));
     found
+}
+
+/// The plan in which a disk fault skips one operation fewer.
+fn one_operation_earlier(plan: &Plan, index: usize) -> Option<Plan> {
+    let mut plan = plan.clone();
+    let FaultKind::Disk { skip, .. } = &mut plan.faults[index].kind else { return None };
+    *skip = skip.checked_sub(1)?;
+    Some(plan)
 }
 
 /// Places in a life near one, the nearest first and earlier ones before later.

@@ -15,6 +15,9 @@ use std::collections::BTreeSet;
 /// Plans with more actions and faults than this are cut first.
 const FEW: usize = 40;
 
+/// Larger numbers of repetitions are only rounded.
+const MAX_EXACT_REPETITIONS: i128 = 100_000;
+
 /// What of a plan is made simpler value by value, beside its limits.
 const WALKED: [&str; 8] =
     ["crypto", "profile", "nodes", "links", "actions", "faults", "quiesce_us", "end_us"];
@@ -121,41 +124,99 @@ pub(super) fn simpler(search: &mut Search<'_>) -> Result<(), Over> {
     if search.best.actions.len() + search.best.faults.len() > FEW {
         return Ok(());
     }
-    all_usual(search)?;
-    // Fields that are never missing, as far as was seen.
+    reset_groups(search)?;
+    simplify_fields(search, |_| true)
+}
+
+/// Lowers the number of messages in each burst.
+pub(super) fn lower_counts(search: &mut Search<'_>) -> Result<(), Over> {
+    // A burst cannot become shorter than the number of a packet that is replayed from it.
+    simplify_fields(search, |field| field == "number")?;
+    simplify_fields(search, |field| field == "count")
+}
+
+fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Result<(), Over> {
     let mut required = BTreeSet::new();
-    let (mut values, mut place) = (values_of(&search.best), 0);
-    while let Some((field, value)) = values.get(place) {
-        let (usual, vocabulary) =
-            (Usual::of(&search.best).value(field, value), search.best.protection.vocabulary());
-        let with = |other: &Value| replaced(&search.best, place, other);
-        let mut candidates = Vec::new();
-        if !value.is_null() && !required.contains(field) {
-            candidates.extend(with(&Value::Null));
-            if candidates.is_empty() {
-                required.insert(field.clone());
-            }
-        }
-        match (number(value), number(&usual)) {
-            (Some(number), Some(usual)) => {
-                let mut simpler = simpler_than(number, usual);
-                simpler.retain(|other| *other == usual || !vocabulary.settings.contains(&field.as_str()));
-                let simpler = simpler.into_iter().filter_map(Number::from_i128);
-                candidates.extend(simpler.filter_map(|other| with(&other.into())));
-            }
-            _ if usual != *value => candidates.extend(with(&usual)),
-            _ => {}
-        }
-        if search.try_any(candidates)?.is_some() {
+    let mut values = values_of(&search.best);
+    let mut index = 0;
+    while let Some((field, value)) = values.get(index) {
+        if is_wanted(field) && simplify_value(search, index, field, value, &mut required)? {
             values = values_of(&search.best);
         }
-        place += 1;
+        index += 1;
     }
     Ok(())
 }
 
-/// One sort of things after the other as they are where nothing is special about them.
-fn all_usual(search: &mut Search<'_>) -> Result<(), Over> {
+/// Tries to drop, reset, lower or round one value. `required` collects the fields that cannot be dropped.
+fn simplify_value(
+    search: &mut Search<'_>,
+    index: usize,
+    field: &str,
+    value: &Value,
+    required: &mut BTreeSet<String>,
+) -> Result<bool, Over> {
+    let plan = search.best.clone();
+    let usual = Usual::of(&plan).value(field, value);
+    let with = |other: &Value| replaced(&plan, index, other);
+    let mut candidates = Vec::new();
+    if !value.is_null() && !required.contains(field) {
+        candidates.extend(with(&Value::Null));
+        if candidates.is_empty() {
+            required.insert(field.to_owned());
+        }
+    }
+    if usual != *value {
+        candidates.extend(with(&usual));
+    }
+    if search.try_any(candidates)?.is_some() {
+        return Ok(true);
+    }
+    match (number(value), number(&usual)) {
+        (Some(value), Some(usual)) if !plan.protection.vocabulary().settings.contains(&field) => {
+            simplify_number(search, value, usual, &|other| with(&Number::from_i128(other)?.into()))
+        }
+        _ => Ok(false),
+    }
+}
+
+fn simplify_number(
+    search: &mut Search<'_>,
+    value: i128,
+    usual: i128,
+    with: &dyn Fn(i128) -> Option<Plan>,
+) -> Result<bool, Over> {
+    let (mut lower, rounded_up): (Vec<i128>, Vec<i128>) =
+        simpler_than(value, usual).into_iter().partition(|other| other.abs() < value.abs());
+    lower.sort_by_key(|other| other.abs());
+    if usual == 1 && value <= MAX_EXACT_REPETITIONS {
+        return lower_repetitions(search, value, &lower, with);
+    }
+    Ok(search.bisect(lower.len(), |index| with(lower[index]))?
+        || search.try_any(rounded_up.into_iter().filter_map(with).collect())?.is_some())
+}
+
+/// Fewer repetitions make a cheaper run, so the small `lower` values are tried in ascending order before bisecting.
+fn lower_repetitions(
+    search: &mut Search<'_>,
+    value: i128,
+    lower: &[i128],
+    with: &dyn Fn(i128) -> Option<Plan>,
+) -> Result<bool, Over> {
+    let (counts, candidates): (Vec<i128>, Vec<Plan>) = lower
+        .iter()
+        .filter(|count| **count <= value / 2)
+        .filter_map(|count| Some((*count, with(*count)?)))
+        .unzip();
+    let found = search.try_any(candidates)?;
+    let least = counts[..found.unwrap_or(counts.len())].last().map_or(1, |rejected| rejected + 1);
+    let accepted = found.map_or(value, |index| counts[index]);
+    let between = usize::try_from(accepted - least).unwrap_or(0);
+    Ok(search.bisect(between, |index| with(least + index as i128))? || found.is_some())
+}
+
+/// Resets whole groups of values to their defaults.
+fn reset_groups(search: &mut Search<'_>) -> Result<(), Over> {
     let plan = &search.best;
     let mut usual = Plan { config: plan.protection.vocabulary().config.clone(), ..plan.clone() };
     usual.deviations.clear();
