@@ -138,6 +138,7 @@ pub fn extend(cli: Command) -> Command {
         sweep
             .mut_arg("depth", |depth| depth.default_value("0"))
             .mut_arg("most_images", |images| images.default_value("4").hide(false))
+            .mut_arg("allow_sampling", |allow| allow.hide(false))
     })
     .mut_subcommand("nightly", |nightly| nightly.mut_arg("random_runs", |runs| runs.default_value("0")))
 }

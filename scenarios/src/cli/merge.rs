@@ -7,12 +7,13 @@ use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::run_identity::Share;
 use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, Shown};
+use crate::support::external::with_program;
 use crate::support::print::text;
 use crate::support::simulate::Manner;
 use crate::support::{Result, target};
 use clap::Args;
 use groundhog_reports::Exit;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 #[derive(Args)]
 pub struct Arguments {
@@ -60,6 +61,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     shards.sort_by_key(|(saved, _)| saved.share.shards.first().copied());
     let shares: Vec<_> = shards.iter().map(|(saved, folder)| (&saved.share, *folder)).collect();
     let share = Share::join(&shares)?;
+    shares.iter().try_for_each(|(share, folder)| check_program(share, folder))?;
     let targets = share.night.targets()?;
     let bugs = share.night.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
     let monitor = Monitor::listen(arguments.limits)?;
@@ -89,4 +91,18 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         results.write_failing(&Manner::stopped_by(&monitor.stop), &monitor);
     });
     Ok(results.finish(monitor.reason().as_ref()))
+}
+
+/// Failing seeds are run again for the report, which needs the external program that the shard tested.
+fn check_program(share: &Share, folder: &Path) -> Result<()> {
+    if share.program == with_program(String::new()) {
+        return Ok(());
+    }
+    let folder = folder.display();
+    Err(match share.program.trim_start() {
+        "" => format!("{folder} did not test an external program; remove `-- COMMAND`").into(),
+        program => {
+            format!("{folder} was run with `{program}`; merge and all shards need the same command").into()
+        }
+    })
 }

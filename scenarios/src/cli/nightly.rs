@@ -168,7 +168,8 @@ fn requested_share(arguments: &Arguments, now_s: u64) -> Result<Share> {
     let Shard { number, of } = arguments.shard;
     let warn = |error: &_| text::err(format_args!("warning: cannot identify this build: {error}\n"));
     let build = executable::build_id().inspect_err(warn).ok();
-    Ok(Share { night, whole, shards: [number].into(), of, started_s: Some(now_s), build })
+    let program = with_program(String::new());
+    Ok(Share { night, whole, shards: [number].into(), of, started_s: Some(now_s), build, program })
 }
 
 /// Whether this call continues the unfinished run in its output folder. Prints the reason if it does not.

@@ -8,6 +8,7 @@ use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally};
 use crate::runner::results::Results;
 use crate::support::Result;
 use crate::support::durations::YEAR;
+use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
@@ -146,14 +147,20 @@ impl NightlyPhase {
         let give_up = &|| results.give_up(monitor);
         let Results { targets, bugs, .. } = *results;
         let progress = Progress::new(remaining, "runs with random settings");
-        RandomRuns { targets, bugs, jobs, deadline, monitor, give_up, command }.run(
-            seeds,
-            |seed, _, verdict| {
-                results.with_random(|tally| tally.record(seed, verdict));
-                progress.step(|| results.with_random(|tally| tally.failed_runs()));
-                results.write_so_far();
-            },
-        );
+        RandomRuns {
+            targets,
+            bugs,
+            jobs,
+            deadline,
+            monitor,
+            give_up,
+            command: |words| with_program(command(words)),
+        }
+        .run(seeds, |seed, _, verdict| {
+            results.with_random(|tally| tally.record(seed, verdict));
+            progress.step(|| results.with_random(|tally| tally.failed_runs()));
+            results.write_so_far();
+        });
         progress.finish();
     }
 }

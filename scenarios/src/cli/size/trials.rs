@@ -157,7 +157,7 @@ impl<'a> Runner<'a> {
     }
 
     fn failures(&self, lane: &Lane, name: &str, settings: &[Setting]) -> Vec<Failure> {
-        let repeat = |seed| format!("{} --seed {seed}", run_command(name, settings));
+        let repeat = |seed| run_command(name, settings, &format!(" --seed {seed}"));
         let is_stopped = self.monitor.is_stopped();
         let mut found = failures::of_lane(lane, is_stopped, &repeat);
         for (invariant, cause) in &lane.totals.causes {
@@ -177,12 +177,12 @@ pub fn stopped(monitor: &Monitor, name: &str) -> Failure {
     Failure::new(Exit::Incomplete, what, saw).repeat(this_call())
 }
 
-fn run_command(name: &str, settings: &[Setting]) -> String {
+fn run_command(name: &str, settings: &[Setting], seed_options: &str) -> String {
     let mut line = command(["run", name]) + &given(&RUN_OPTIONS);
     for setting in settings {
         line += &format!(" --set {}", quote(&assignment(setting)));
     }
-    with_program(line)
+    with_program(line + seed_options)
 }
 
 /// Why a search ended without an answer.
@@ -255,7 +255,7 @@ impl Oracle for Simulation<'_> {
             let violated = lane.totals.causes.keys().next().copied();
             let passed = violated.is_none() && self.record.checks.iter().all(|check| check.holds(&metrics));
             let repeat =
-                format!("{}{} --seeds {seeds}", run_command(experiment.name, &settings), given(&["from"]));
+                run_command(experiment.name, &settings, &format!("{} --seeds {seeds}", given(&["from"])));
             let adjusted = adjustment_lines(&lane.totals.adjustments());
             verdicts.push(passed);
             self.series.trials.push(Trial {

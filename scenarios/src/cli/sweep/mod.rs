@@ -69,6 +69,9 @@ pub struct Arguments {
     /// Maximum number of disk images to run for one crash.
     #[arg(long, value_name = "N", hide = true, default_value_t = sweep::MOST_IMAGES as u32, value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
     most_images: u32,
+    /// Pass even if some crashes have more disk images than were run.
+    #[arg(long, hide = true)]
+    allow_sampling: bool,
     /// Stop at the first violation.
     #[arg(long)]
     first: bool,

@@ -106,10 +106,11 @@ impl Sweep<'_> {
             broken.iter().for_each(|broken| incomplete(what, first_of(broken), &again));
         }
         let beyond: u64 = tally.levels.iter().map(|level| level.beyond).sum();
-        // The images of an external program are sampled by design, which the summary states.
-        if beyond > 0 && !self.plan.protection.is_external() {
+        if beyond > 0 && !self.arguments.allow_sampling {
             let most = count(self.settings.most_images as u64);
-            let saw = format!("{} crashes have more than {most} possible disk images", count(beyond));
+            let advice = "raise --most-images, or accept a sample with --allow-sampling";
+            let saw =
+                format!("{} crashes have more than {most} possible disk images; {advice}", count(beyond));
             incomplete("images", saw, &again);
         }
         match (&known.stopped, reason) {
@@ -172,8 +173,10 @@ impl Sweep<'_> {
         let (done, of) = (count(known.points), count(survey.points()));
         let seed = self.target.drawn().map_or_else(String::new, |_| format!("   seed {}", self.plan.seed));
         let scenario = self.target.scenario();
+        let is_sampled = tally.levels.iter().any(|level| level.beyond > 0);
+        let sampled = if is_sampled { ", images sampled" } else { "" };
         let mut lines =
-            format!("{verdict}   {scenario}{seed}   {done} of {of} crash points{of_nodes} tried\n");
+            format!("{verdict}   {scenario}{seed}   {done} of {of} crash points{of_nodes} tried{sampled}\n");
         let mut item = |label: &str, text: String| lines += &labelled(label, &text, 18, text::width());
         if !self.plan.bugs.is_empty() {
             item("injected bugs", self.plan.bugs.join(", "));

@@ -29,6 +29,9 @@ pub struct Share {
     /// Identifies the executable. Older files do not have it.
     #[serde(default)]
     pub build: Option<String>,
+    /// The end of `whole` that names an external program, or empty. It is only compared and printed, never executed.
+    #[serde(default)]
+    pub program: String,
 }
 
 impl Share {

@@ -151,9 +151,11 @@ impl Results<'_> {
 
     /// Shards of which not everything is here, and why. Each is repeated alone.
     pub fn add_unfinished(&self, shards: impl Iterator<Item = u32>, of: u32, why: &str) {
+        let program = self.share.as_ref().map_or("", |share| &share.program);
+        let options = self.whole.strip_suffix(program).unwrap_or(&self.whole);
         let failure = |number| {
             let saw = format!("shard {number} of {of} {why}");
-            let repeat = format!("{} --shard {number}/{of}", self.whole);
+            let repeat = format!("{options} --shard {number}/{of}{program}");
             Failure::new(Exit::Incomplete, "night", saw).repeat(repeat)
         };
         self.more().add_failures(shards.map(failure).collect());

@@ -34,6 +34,34 @@ fn a_sweep_finds_a_missing_fsync() {
 
 #[test]
 #[ignore = "needs strace"]
+fn a_sampled_sweep_passes_only_on_request() {
+    let project = Project::new();
+    let sweep = "sweep exec-sweep --most-images 1";
+    project.expect(&format!("{sweep} -- sh markers.sh sync"), 3, "--allow-sampling");
+    project.expect(&format!("{sweep} --allow-sampling -- sh markers.sh sync"), 0, "images sampled");
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn merge_needs_the_command_of_its_shards() {
+    let project = Project::new();
+    project.expect("nightly exec-sweep --seeds 2 --shard 1/2 --out first -- sh markers.sh sync", 0, "PASSED");
+    project.expect("merge first -- sh markers.sh sync", 3, "--shard 2/2 -- sh markers.sh sync");
+    for other in ["merge first", "merge first -- sh markers.sh nosync"] {
+        project.expect(other, 2, "was run with `-- sh markers.sh sync`");
+    }
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn size_prints_options_before_the_command() {
+    let size = "size exec-sweep --vary exec.parameter=1..2 --require undelivered<=0% --json";
+    let text = Project::new().expect(&format!("{size} -- sh markers.sh sync"), 0, " --seeds ");
+    assert!(!text.contains("sync --seed"), "{text}");
+}
+
+#[test]
+#[ignore = "needs strace"]
 fn a_group_guarantee_needs_packets_bound_to_their_receiver() {
     let project = Project::new();
     let scenario = "format = 1\nname = 'group'\nnodes = 3\n[load]\nbursts = 3\nmessages = 2\n[guarantee]\nscope = 'group'\n";
