@@ -9,7 +9,7 @@ use crate::plan::Plan;
 use crate::units::SimTime;
 use crate::world::clock;
 use sha2::{Digest, Sha256};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A plan with more messages costs as much as a hundred typical minimal cases.
 const COSTLY_MESSAGES: u64 = 5_000;
@@ -52,6 +52,8 @@ pub(super) struct Search<'r> {
     passed: BTreeSet<(PlanDigest, u64)>,
     /// The candidates that violate the invariant even without the injected bugs.
     unrelated: BTreeSet<PlanDigest>,
+    /// How often simpler triggers were sought, by the number of actions and faults at the time.
+    pub(super) trigger_rounds: BTreeMap<usize, u32>,
     pub(super) runs: u64,
     /// How many candidates were accepted.
     steps: u64,
@@ -72,6 +74,7 @@ impl<'r> Search<'r> {
             checks_each_step: false,
             passed: BTreeSet::new(),
             unrelated: BTreeSet::new(),
+            trigger_rounds: BTreeMap::new(),
             runs: 2,
             steps: 0,
             seen,
@@ -99,6 +102,7 @@ impl<'r> Search<'r> {
         if self.steps > steps && self.needs_bugs && !self.checks_each_step && !self.best_needs_bugs() {
             self.replace_best(plan, seen);
             self.steps = steps;
+            self.trigger_rounds.clear();
             self.checks_each_step = true;
             result = result.and_then(|()| pass(self));
         }

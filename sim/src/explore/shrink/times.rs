@@ -119,8 +119,17 @@ const MOST_LIVES: usize = 4;
 /// How far a number that is aimed at may have moved because something before it is gone.
 const NEARBY: i32 = 4;
 
+/// A crash has dozens of possible triggers, so they are tried only before and after times are first simplified.
+const TRIGGER_ROUNDS: u32 = 2;
+
 /// Simpler instants for every fault.
 pub(super) fn simpler_triggers(search: &mut Search<'_>) -> Result<(), Over> {
+    let rounds =
+        search.trigger_rounds.entry(search.best.actions.len() + search.best.faults.len()).or_default();
+    if *rounds == TRIGGER_ROUNDS {
+        return Ok(());
+    }
+    *rounds += 1;
     for place in 0..search.best.faults.len() {
         let fault = &search.best.faults[place];
         let began = search.seen.began.get(&fault.id).copied();
