@@ -4,7 +4,7 @@
 //! candidate as it would be read, and the one put right, are both tried.
 
 use super::search::Search;
-use super::{Over, Seen, nodes, times};
+use super::{Over, Seen, nodes, times, values};
 use crate::plan::{Crypto, Entry, Fault, FaultKind, Plan, When};
 use crate::units::{ActionId, FaultId, Life, NodeId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
@@ -248,7 +248,11 @@ fn one_by_one_with_aims(search: &mut Search<'_>) -> Result<(), Over> {
     }
     for item in all.into_iter().rev() {
         let rest = without(&search.best, &search.seen, &BTreeSet::from([item]));
-        let aimed = rest.iter().flat_map(|plan| times::aimed_elsewhere(plan, &search.seen)).collect();
+        let mut aimed: Vec<Plan> =
+            rest.iter().flat_map(|plan| times::aimed_elsewhere(plan, &search.seen)).collect();
+        if let Some(action) = search.best.actions.iter().find(|action| item == Item::Action(action.id)) {
+            aimed.extend(rest.iter().filter_map(|plan| values::renumbered(plan, action.act.number("count"))));
+        }
         search.try_any(aimed)?;
     }
     Ok(())

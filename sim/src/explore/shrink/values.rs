@@ -18,6 +18,9 @@ const FEW: usize = 40;
 /// Larger numbers of repetitions are only rounded.
 const MAX_EXACT_REPETITIONS: i128 = 100_000;
 
+/// The fields by which a replay names a packet of an earlier burst.
+const PACKET_NUMBERS: [&str; 2] = ["number", "sequence"];
+
 /// What of a plan is made simpler value by value, beside its limits.
 const WALKED: [&str; 8] =
     ["crypto", "profile", "nodes", "links", "actions", "faults", "quiesce_us", "end_us"];
@@ -131,8 +134,21 @@ pub(super) fn simpler(search: &mut Search<'_>) -> Result<(), Over> {
 /// Lowers the number of messages in each burst.
 pub(super) fn lower_counts(search: &mut Search<'_>) -> Result<(), Over> {
     // A burst cannot become shorter than the number of a packet that is replayed from it.
-    simplify_fields(search, |field| field == "number")?;
+    simplify_fields(search, |field| PACKET_NUMBERS.contains(&field))?;
     simplify_fields(search, |field| field == "count")
+}
+
+/// The plan in which replays name the same packets after `removed` earlier ones are gone.
+pub(super) fn renumbered(plan: &Plan, removed: u64) -> Option<Plan> {
+    let mut tree = tree(plan);
+    each_in(&["actions"], &mut tree, &[], &mut |field, value| {
+        if PACKET_NUMBERS.contains(&field)
+            && let Some(lower) = value.as_u64().and_then(|number| number.checked_sub(removed))
+        {
+            *value = lower.into();
+        }
+    });
+    read(plan, tree)
 }
 
 fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Result<(), Over> {
