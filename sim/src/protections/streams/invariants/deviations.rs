@@ -48,7 +48,7 @@ deviations! {
         from "streams/slots" "streams/refusal-ends" "streams/bad-records" "streams/mail"
             "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/old-or-new"
             "streams/refusal-true" "streams/available" "streams/delivered" "streams/lease" "store/markers"
-            "commit/release";
+            "commit/release" "streams/stall-ends";
     "damaged-record", under Damage,
         "A stream whose record was damaged on disk is refused until an operator clears it.",
         from "streams/slots" "streams/old-or-new" "streams/available" "streams/refusal-true" "streams/lease"

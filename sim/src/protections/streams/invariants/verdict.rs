@@ -263,10 +263,14 @@ fn may_exhaust_budget(node: NodeId, now: &Now<'_>) -> bool {
     now.budget.may_exceed(node, lowered.fold(now.plan.config.store_budget_bytes, u64::min), now.view)
 }
 
-/// The node of which any record may change while this fault is on: its disk puts sectors into files that nobody names.
+/// The node whose records this fault may damage after they have been read.
 fn overwrites(fault: &Fault) -> Option<NodeId> {
     match fault.kind {
-        FaultKind::Disk { node, fault: DiskFault::MisdirectedWrite, .. } => Some(node),
+        FaultKind::Disk {
+            node,
+            fault: DiskFault::MisdirectedWrite | DiskFault::FlippedBit | DiskFault::BadSector,
+            ..
+        } => Some(node),
         _ => None,
     }
 }
