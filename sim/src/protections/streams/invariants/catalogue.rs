@@ -36,6 +36,7 @@ macro_rules! invariants {
         $($(
             impl $file::$Invariant {
                 /// Its id.
+                #[allow(dead_code, reason = "only tests name the private invariants")]
                 pub const ID: &'static str = $id;
             }
         )?)*
@@ -112,6 +113,8 @@ invariants! {
         "A record that is incomplete, unreadable, misfiled, invalid or missing makes only its own stream unavailable, and is kept as it \
          is. Other streams are not affected, and the store is read only once, when it is opened.",
         detects BadRecordFailsTheStore LostRecordBeginsAnew UndecodableRecordDiscarded MisfiledRecordServed VanishedRootRecreated;
+    authentic::Authentic, Outcome, "streams/authentic",
+        "A transaction never reaches admission if the signature of its origin, its last hop or its delegation is forged.";
     universal::OfAll<NoPanic>;
     universal::OfAll<NoThread>;
     link_local::LinkLocal, Outcome, "streams/link-local",
@@ -171,6 +174,12 @@ invariants! {
         "A carrier keeps the newest 64 mails of each inbox until they are fetched or expire, and refuses mail exactly when its budget \
          would be exceeded. A running node dispatches the mail that it admits, and does not admit it again while it waits to be taken.",
         detects RelayInboxEvicts;
+    tables::Tables, Mechanism, "streams/tables",
+        "Every reservation, admission and take matches an exact model of the tables and of custody. A call is refused exactly when a \
+         limit is reached, streams and mail expire to the millisecond, a failed batch leaves no trace, the reported usage is correct, \
+         and a result names the records that it depends on.";
+    restore::Restore, Mechanism, "streams/restore",
+        "When a store is opened, each bad record is reported once, in order of name. The reason for an invalid value is the true one.";
     // What is reported of the other mistakes with quotas agrees with itself.
     quota::Quota, Mechanism, "streams/quota",
         "Quotas work as exact token buckets: a refused message uses nothing, a failed batch gives back what it used, and the clock \

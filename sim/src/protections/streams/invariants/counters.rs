@@ -11,10 +11,10 @@ use super::stall_ends::CUSTODY_FULL;
 use groundhog_engine::streams::Counters as Counted;
 
 /// The engine's reason for a reservation whose sequences would wrap.
-const EXHAUSTED: &str = "sequence-exhausted";
+pub(super) const EXHAUSTED: &str = "sequence-exhausted";
 
 /// The engine's reason for mail that is to be taken and is not in custody.
-const NOT_IN_CUSTODY: &str = "not-in-custody";
+pub(super) const NOT_IN_CUSTODY: &str = "not-in-custody";
 
 /// The engine's reason for what failed with its batch.
 const FAILED: &str = "persistence";

@@ -52,7 +52,8 @@ deviations! {
     "damaged-record", under Damage,
         "A stream whose record was damaged on disk is refused until an operator clears it.",
         from "streams/slots" "streams/old-or-new" "streams/available" "streams/refusal-true" "streams/lease"
-            "commit/release" "streams/delivered" "streams/bad-records" "streams/stall-ends" "commit/undo-digest";
+            "commit/release" "streams/delivered" "streams/bad-records" "streams/stall-ends" "commit/undo-digest"
+            "streams/restore";
     "unreadable-record", under FailedRead,
         "A stream whose record could not be read when the store was opened is refused until the node restarts.",
         from "streams/slots" "streams/available" "streams/delivered" "streams/bad-records" "streams/stall-ends";

@@ -5,9 +5,8 @@
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
-use groundhog_engine::host::observe::TransitionNumber;
-use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge, encode_record};
-use groundhog_engine::units::MonotonicNs;
+use groundhog_engine::host::observe::{TransitionNumber, number};
+use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 
 /// The specified minimum charge of a message whose message limit is delegated.
 const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
@@ -75,10 +74,7 @@ impl ReferenceQuota {
 
     /// Every record as an engine's digest takes it; `None` where they are not known.
     pub fn encoded(&self) -> Option<impl Iterator<Item = Vec<u8>>> {
-        let encode = |(stream, buckets): (&StreamKey, &Buckets)| {
-            encode_record(stream, MonotonicNs(buckets.last_refill), buckets.messages, buckets.bytes)
-        };
-        (!self.unknown).then(|| self.records.iter().map(encode))
+        (!self.unknown).then(|| self.records.iter().map(|(stream, buckets)| digest_input(stream, buckets)))
     }
 
     /// A transition is decided: what it charged is taken back with the latest batch that is pending.
@@ -150,6 +146,17 @@ impl ReferenceQuota {
         let full = self.of_class(class).filter(|(_, buckets)| is_full(**buckets));
         full.map(|(stream, buckets)| (buckets.last_refill, *stream)).min().map(|(_, stream)| stream)
     }
+}
+
+/// Does not use the engine's encoder, because a field that it omits would then be missing from both digests.
+fn digest_input(stream: &StreamKey, buckets: &Buckets) -> Vec<u8> {
+    let mut input = b"q".to_vec();
+    number(stream.network_id.0.into(), &mut input);
+    input.extend([stream.origin.0, stream.destination.0].as_flattened());
+    input.push(stream.class as u8);
+    number(buckets.last_refill, &mut input);
+    input.extend([buckets.messages, buckets.bytes].map(u128::to_le_bytes).as_flattened());
+    input
 }
 
 fn full(now: u64, limits: &Quota) -> Buckets {

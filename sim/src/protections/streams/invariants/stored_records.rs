@@ -2,8 +2,8 @@
 //! code with the engine's.
 
 use super::prelude::*;
+use super::record_format::{parse, storage_key};
 use groundhog_engine::store::name::record_name;
-use groundhog_engine::streams::record::{decode, storage_key};
 use groundhog_engine::streams::window::Window;
 
 /// Slots of a window.
@@ -109,7 +109,7 @@ pub fn record_name_of(table: Table, stream: &StreamKey) -> RecordName {
 /// What a record's image holds; `None` where there is no whole record.
 pub fn read_record(image: &RecordImage) -> Option<Stored> {
     let RecordImage::Whole { value, .. } = image else { return None };
-    decode(value).ok()
+    parse(value).ok()
 }
 
 /// Whether the image is a whole record of this name.

@@ -65,6 +65,8 @@ fn with_acts() -> Scenario {
         "store.cleared_senders",
         "store.without_charge",
         "store.shared_snapshots",
+        "store.records_malformed",
+        "store.leases_exhausted",
     ] {
         scenario.draws.insert(acts, Draw::Between(0, 1));
     }
@@ -222,6 +224,8 @@ fn reach(kind: Kind) -> Reach {
         | "cleared-receivers"
         | "cleared-senders"
         | "records-without-charge"
+        | "records-malformed"
+        | "leases-exhausted"
         | "shared-snapshots" => Reach::Stores,
         _ => unreachable!("{kind} is new: say what it may change"),
     }

@@ -1,6 +1,7 @@
 //! Validates the streams-specific parts of a plan.
 
 use super::acts::At;
+use super::rewrites::Rewrite;
 use crate::plan::PlanError;
 use crate::plan::check::{MAX_RUN_US, MAX_WAIT_US, TOO_MANY, ensure, within};
 use crate::plan::message_limits::MessageTotal;
@@ -105,6 +106,10 @@ impl Plan {
     }
 
     fn check_faults(&self) -> Result<(), PlanError> {
+        for fault in &self.faults {
+            Rewrite::of(&fault.kind)
+                .map_err(|what| PlanError::wrong(format!("fault {}", fault.id.0), what))?;
+        }
         for (id, fault) in &self.own_faults {
             let place = format_args!("fault {}", id.0);
             let (node, records) = match fault {

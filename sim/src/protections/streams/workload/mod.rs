@@ -13,6 +13,7 @@ pub(super) mod load;
 pub(crate) mod lost_mail;
 pub(super) mod mail;
 pub(super) mod overtaking;
+pub(super) mod rewrites;
 pub(super) mod ring;
 pub(crate) mod settle_time;
 pub(super) mod steady;

@@ -5,6 +5,7 @@
 //! replayed.
 
 use super::draft::prelude::*;
+use super::rewrites::Rewrite;
 use crate::plan::{DiskFault, DiskOperation, Span};
 use crate::words::{count, kebab};
 use groundhog_engine::streams::key::Table;
@@ -212,6 +213,10 @@ section! {
         without_charge = 0, COUNT => "records-without-charge" x 2;
         /// Snapshots of all streams, written by an older build.
         shared_snapshots = 0, COUNT => "shared-snapshots" x 2;
+        /// Records that are rewritten with a valid checksum and an invalid value, if the store's budget has room for it.
+        records_malformed = 0, COUNT => "records-malformed" x 2 "Records with a valid checksum and an invalid value.";
+        /// Sender records whose lease is moved to the last sequence number.
+        leases_exhausted = 0, COUNT => "leases-exhausted" x 2;
         /// Downtime of a node while its store is modified, in microseconds.
         stopped_us = 20_000, 1..=3_600_000_000;
     }
@@ -252,35 +257,62 @@ const DEEDS: [(&Key, &str, Option<Table>, Deed); 14] = [
     (&STORE.budgets_lowered, "budget-lowered", None, |_, _, _| StoreAct::LowerBudget { to_bytes: 64 }),
 ];
 
+/// The same for the acts that rewrite a record's value, each with the rewrites that it chooses from.
+const REWRITES: [(&Key, &str, Option<Table>, &[Rewrite]); 2] = [
+    (&STORE.leases_exhausted, "lease-exhausted", Some(Table::Sender), &[Rewrite::ExhaustedLease]),
+    (&STORE.records_malformed, "malformed", None, Rewrite::MALFORMED),
+];
+
 pub(crate) fn draw(draft: &mut Draft<'_>) {
     let mut struck = Vec::new();
     for (key, purpose, table, deed) in DEEDS {
-        let struck_before = struck.len();
-        for mut dice in draft.each_fault(key, purpose) {
-            let either = if dice.per_mille(700) { Table::Receiver } else { Table::Sender };
-            let table = table.unwrap_or(either);
-            let Some((used, other)) = pick(draft, table, &mut dice, &mut struck) else { continue };
-            let of = record(used.route(), table);
-            let act = deed(&mut dice, of, record(other.route(), table));
-            let sent_us = used.at_us.max(other.at_us) + u64::from(used.burst.count) * used.burst.every_us;
-            let at_us =
-                dice.between(sent_us + MARGIN_US, sent_us + 4 * MARGIN_US).min(draft.chaos_us * 3 / 4);
-            let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
-            let stopped_us = draft.at_most(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
-            let lasts = matches!(act, StoreAct::LowerBudget { .. });
-            let until_us = lasts.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
-            let kind = OwnFault::Store { node: of.holder(), act, stopped_us };
-            draft.fault(When::Time { us: at_us }, until_us, kind.into());
-            let after_us = until_us.unwrap_or(at_us + stopped_us) + MARGIN_US;
-            again(draft, &used, after_us, &mut dice);
-            again(draft, &other, after_us, &mut dice);
-        }
-        report_shortfall(draft, key, purpose, struck.len() - struck_before);
+        draw_acts(draft, (key, purpose, table, deed), &[], &mut struck);
+    }
+    for (key, purpose, table, rewrites) in REWRITES {
+        draw_acts(
+            draft,
+            (key, purpose, table, |_, of, _| StoreAct::WithoutCharge { of }),
+            rewrites,
+            &mut struck,
+        );
     }
     if struck.is_empty() {
         draft.unused(&[STORE.stopped_us.path], "no node is stopped; set store.records_removed");
     }
     whole_stores(draft, &mut struck);
+}
+
+/// Generates the acts of one kind.
+fn draw_acts(
+    draft: &mut Draft<'_>,
+    (key, purpose, table, deed): (&Key, &'static str, Option<Table>, Deed),
+    rewrites: &[Rewrite],
+    struck: &mut Vec<NodeId>,
+) {
+    let struck_before = struck.len();
+    for mut dice in draft.each_fault(key, purpose) {
+        let either = if dice.per_mille(700) { Table::Receiver } else { Table::Sender };
+        let table = table.unwrap_or(either);
+        let Some((used, other)) = pick(draft, table, &mut dice, struck) else { continue };
+        let of = record(used.route(), table);
+        let act = deed(&mut dice, of, record(other.route(), table));
+        let sent_us = used.at_us.max(other.at_us) + u64::from(used.burst.count) * used.burst.every_us;
+        let at_us = dice.between(sent_us + MARGIN_US, sent_us + 4 * MARGIN_US).min(draft.chaos_us * 3 / 4);
+        let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
+        let stopped_us = draft.at_most(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
+        let lasts = matches!(act, StoreAct::LowerBudget { .. });
+        let until_us = lasts.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
+        let kind = OwnFault::Store { node: of.holder(), act, stopped_us };
+        let kind = match dice.pick(rewrites) {
+            Some(rewrite) => rewrite.attach_to(&kind),
+            None => kind.into(),
+        };
+        draft.fault(When::Time { us: at_us }, until_us, kind);
+        let after_us = until_us.unwrap_or(at_us + stopped_us) + MARGIN_US;
+        again(draft, &used, after_us, &mut dice);
+        again(draft, &other, after_us, &mut dice);
+    }
+    report_shortfall(draft, key, purpose, struck.len() - struck_before);
 }
 
 /// Reports if fewer faults of a kind found a store to strike than the seed has.

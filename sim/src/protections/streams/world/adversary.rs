@@ -75,11 +75,9 @@ impl Minted<'_> {
         let &Flood { keys, class, sequence, bytes, forgery, .. } = self.flood;
         // Signing for another network produces a well-formed but invalid signature.
         let network_of = |forged| NetworkId(plan.config.network_id ^ u32::from(forgery == Some(forged)));
-        let words = [plan.seed, keys.into(), self.number.into()].map(u64::to_le_bytes);
-        let account = sha256(&[b"groundhog minted key", b"account", &words[0], &words[1], &words[2]]);
         let issued = WallMs(EPOCH_MS - SET_UP_BEFORE_MS);
         let span = (issued, issued.plus_ms(plan.config.delegation_lifetime_ms.max(2 * SET_UP_BEFORE_MS)));
-        let account = KeyPair::from_seed(&account);
+        let account = self.flood.account(plan.seed, self.number);
         let network_id = network_of(Forgery::Delegation);
         let delegation = Delegation::sign(&account, *delegatee.public(), span, network_id, crypto);
         let signer = Signer::new(delegatee.clone(), delegation);

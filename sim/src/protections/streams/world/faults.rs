@@ -5,6 +5,7 @@
 
 use super::prelude::*;
 use crate::plan::Death;
+use crate::protections::streams::workload::rewrites::Rewrite;
 use crate::protections::streams::{OwnFault, RecordOf, StoreAct};
 use crate::world::disk::Disk;
 use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
@@ -34,7 +35,8 @@ impl StreamsWorld<'_> {
             }
             self.crash_for_fault(index, node, Death::Process, stopped_us);
         }
-        self.tamper_with_store(node, act);
+        let rewrite = Rewrite::of(&fault.kind).expect("the plan was checked").map(|(rewrite, _)| rewrite);
+        self.tamper_with_store(node, act, rewrite);
         if !stops && !lasts {
             self.end_fault(index);
         }
@@ -100,7 +102,8 @@ impl StreamsWorld<'_> {
         }
     }
 
-    fn tamper_with_store(&mut self, node: NodeId, act: &StoreAct) {
+    fn tamper_with_store(&mut self, node: NodeId, act: &StoreAct, rewrite: Option<Rewrite>) {
+        let budget_bytes = self.streams().plan.config.store_budget_bytes;
         let root = super::node::store_root();
         let network_id = NetworkId(self.streams().plan.config.network_id);
         let name = |of: &RecordOf| {
@@ -150,10 +153,10 @@ impl StreamsWorld<'_> {
                 store.remove(&paths[0]);
             }
             StoreAct::WithoutCharge { .. } => {
-                let whole = store.disk.visible(&paths[0]).and_then(|bytes| frame::decode(&bytes).ok());
-                if let Some(older) = whole.and_then(without_charge) {
-                    store.write(&paths[0], older);
-                }
+                store.replace_value(&paths[0], budget_bytes, |value| match rewrite {
+                    Some(rewrite) => rewrite.apply(value),
+                    None => without_charge(value),
+                })
             }
             StoreAct::SharedSnapshot => {
                 let value = Bytes::from_static(b"all streams");
@@ -166,12 +169,10 @@ impl StreamsWorld<'_> {
 }
 
 /// Converts a record to the older format, which ends before the charge.
-fn without_charge(frame::Frame { header, record }: frame::Frame) -> Option<Bytes> {
-    let Record { storage_key, value } = record;
+fn without_charge(value: &[u8]) -> Option<Vec<u8>> {
     let is_older = |end: &usize| decode(&value[..*end]) == Err(RecordError::WithoutCharge);
     let end = (1..value.len()).rev().find(is_older)?;
-    let older = Record { storage_key, value: value.slice(..end) };
-    Some(frame::encode(header.generation, header.durable, &older))
+    Some(value[..end].to_vec())
 }
 
 /// Modifies a store directly, as an operator would.
@@ -208,6 +209,23 @@ impl StoreEditor<'_> {
         self.apply(DiskRequest::Flush { file });
         self.disk.close(file);
         self.flush();
+    }
+
+    /// Replaces the value in an intact file, unless the store would outgrow its budget and never open again.
+    fn replace_value(
+        &mut self,
+        path: &DiskPath,
+        budget_bytes: u64,
+        edit: impl FnOnce(&[u8]) -> Option<Vec<u8>>,
+    ) {
+        let Some(old) = self.disk.visible(path) else { return };
+        let Ok(frame::Frame { header, record }) = frame::decode(&old) else { return };
+        let Some(value) = edit(&record.value) else { return };
+        let new = frame::encode(header.generation, header.durable, &Record { value: value.into(), ..record });
+        let (_, used_bytes) = self.disk.counted_files();
+        if new.len() as u64 <= old.len() as u64 + budget_bytes.saturating_sub(used_bytes) {
+            self.write(path, new);
+        }
     }
 
     fn remove_all(&mut self) {

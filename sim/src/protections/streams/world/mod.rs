@@ -38,6 +38,7 @@ use super::event::{LANES, kinds};
 use super::invariants::{Names, catalogue};
 use super::metrics::instrument::StreamsInstrument;
 use super::workload::hostile::{describe as describe_hostile, is_hostile};
+use super::workload::rewrites::Rewrite;
 use super::workload::{draft, lost_mail, overtaking, settle_time};
 use super::{Act, Own, OwnFault, Streams, VOCABULARY, config};
 use crate::invariants::InvariantSelection;
@@ -230,7 +231,11 @@ impl Protection for Streams {
 
     fn told_fault(&self, plan: &plan::Plan, fault: &Fault, own: &Entry) -> Told {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
-        own.read::<OwnFault>().expect("the plan was checked").told(&until)
+        let description = own.read::<OwnFault>().expect("the plan was checked").told(&until);
+        match Rewrite::of(&fault.kind) {
+            Ok(Some((rewrite, record))) => rewrite.describe(record, description),
+            _ => description,
+        }
     }
 
     fn link(&self, plan: &plan::Plan, one: NodeId, other: NodeId) -> Option<LinkPlan> {

@@ -1,0 +1,71 @@
+//! `streams/restore`: an open reports each bad record once, in order of name, with the true reason.
+
+use super::prelude::*;
+use super::record_format::{Defect, SNAPSHOT_KEY, parse};
+use groundhog_engine::store::name::record_name;
+
+/// Reasons that concern the file, whatever its value is.
+const FILE_REASONS: [&str; 3] = ["unreadable", "misfiled", "missing"];
+
+#[derive(Default)]
+pub struct Restore {
+    last_reported: PerNode<Option<(Life, RecordName)>>,
+}
+
+/// What is wrong with the value in a complete file.
+fn value_defect(record: RecordName, image: &RecordImage) -> Option<&'static str> {
+    let RecordImage::Whole { value, .. } = image else { return None };
+    if record == record_name(SNAPSHOT_KEY) {
+        return Some("shared-snapshot");
+    }
+    parse(value).err().map(Defect::id)
+}
+
+impl Monitor for Restore {
+    reads!(Engine { Unrestorable });
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        let Event::Engine { node, life, event } = *event else { return };
+        let Report::Own(EngineEvent::Unrestorable { record, reason, .. }) = event else { return };
+        found.checked();
+        if self.last_reported.at(node).replace((life, record)) >= Some((life, record)) {
+            found.broken(node, format!("{node} reported bad record {record} twice or out of order"));
+        }
+        if !FILE_REASONS.contains(&reason)
+            && let Some(defect) = value_defect(record, &now.view.visible_image(node, record))
+            && defect != reason
+        {
+            found.broken(node, format!("{node} reported record {record} as {reason} instead of {defect}"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::invariants::fake::{Image, Ledger, record};
+
+    /// Reports complete files with empty values.
+    fn violations(reports: &[(RecordName, &'static str)]) -> usize {
+        let mut ledger = Ledger::over(Restore::ID, Ledger::plan());
+        for &(record, reason) in reports {
+            ledger.view.certain(3, record, Image::Generation(1));
+            ledger.engine(3, Report::Own(EngineEvent::Unrestorable { record, reason, spells: None }));
+        }
+        ledger.finish().len()
+    }
+
+    #[test]
+    fn the_reason_must_match_the_value() {
+        assert_eq!(violations(&[(record(1), "undecodable"), (record(2), "unreadable")]), 0);
+        assert_eq!(violations(&[(record(1), "invalid-window")]), 1);
+        assert_eq!(violations(&[(record_name(SNAPSHOT_KEY), "shared-snapshot")]), 0);
+        assert_eq!(violations(&[(record_name(SNAPSHOT_KEY), "undecodable")]), 1);
+    }
+
+    #[test]
+    fn records_are_reported_once_and_in_order() {
+        assert_eq!(violations(&[(record(1), "missing"), (record(1), "missing")]), 1);
+        assert_eq!(violations(&[(record(2), "missing"), (record(1), "missing")]), 1);
+    }
+}

@@ -1,0 +1,113 @@
+//! What a node's tables should contain, with a journal for rolling back failed batches.
+
+use crate::protections::streams::invariants::prelude::*;
+use groundhog_engine::streams::record::CustodyEntry;
+use std::collections::VecDeque;
+
+#[derive(Clone, Copy)]
+pub struct Receiver {
+    pub introducer: Introducer,
+    pub spent: WallMs,
+}
+
+/// One mail in custody. Ordered by expiry.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct HeldMail {
+    pub spent: WallMs,
+    pub record: RecordName,
+    pub digest: [u8; 32],
+}
+
+/// An assignment to one entry. `None` and `false` remove it.
+pub enum Write {
+    /// The last sequence that was used or skipped.
+    Sender(RecordName, Option<u64>),
+    Receiver(RecordName, Option<Receiver>),
+    Custody(HeldMail, bool),
+}
+
+/// Change the fields only through [`Contents::write`].
+#[derive(Default)]
+pub struct Contents {
+    pub senders: FxHashMap<RecordName, u64>,
+    pub receivers: FxHashMap<RecordName, Receiver>,
+    pub custody: BTreeSet<HeldMail>,
+    /// The number of receiver streams per introducer.
+    pub charged: BTreeMap<Introducer, u32>,
+    /// Counts the changes to `custody` and `charged`.
+    pub usage_version: u64,
+    by_expiry: BTreeSet<(WallMs, RecordName)>,
+    /// The inverse of each write that may still fail, with the number of its transition.
+    journal: VecDeque<(u64, Write)>,
+}
+
+impl Contents {
+    pub fn restore(&mut self, record: RecordName, stored: Stored) {
+        match stored {
+            Stored::Sender { leased, .. } => {
+                self.apply(Write::Sender(record, Some(leased.0)));
+            }
+            Stored::Receiver { custody, introducer, spent, .. } => {
+                self.apply(Write::Receiver(record, Some(Receiver { introducer, spent })));
+                for CustodyEntry { digest, spent, .. } in custody {
+                    self.apply(Write::Custody(HeldMail { spent, record, digest }, true));
+                }
+            }
+        }
+    }
+
+    pub fn write(&mut self, transition: u64, write: Write) {
+        let inverse = self.apply(write);
+        self.journal.push_back((transition, inverse));
+    }
+
+    pub fn commit_before(&mut self, transition: u64) {
+        let committed = self.journal.partition_point(|(number, _)| *number < transition);
+        self.journal.drain(..committed);
+    }
+
+    pub fn roll_back_from(&mut self, transition: u64) {
+        self.commit_before(transition);
+        while let Some((_, inverse)) = self.journal.pop_back() {
+            self.apply(inverse);
+        }
+    }
+
+    /// The receiver streams that are spent at `wall`.
+    pub fn spent_streams(&self, wall: WallMs) -> impl Iterator<Item = &Receiver> {
+        let spent = self.by_expiry.iter().take_while(move |(spent, _)| *spent < wall);
+        spent.map(|(_, record)| &self.receivers[record])
+    }
+
+    /// Returns the write that reverses this one.
+    fn apply(&mut self, write: Write) -> Write {
+        match write {
+            Write::Sender(record, last) => Write::Sender(record, assign(&mut self.senders, record, last)),
+            Write::Receiver(record, new) => {
+                let old = assign(&mut self.receivers, record, new);
+                if let Some(old) = old {
+                    self.by_expiry.remove(&(old.spent, record));
+                    *self.charged.entry(old.introducer).or_default() -= 1;
+                }
+                if let Some(new) = new {
+                    self.by_expiry.insert((new.spent, record));
+                    *self.charged.entry(new.introducer).or_default() += 1;
+                }
+                self.usage_version += u64::from(old.is_some() != new.is_some());
+                Write::Receiver(record, old)
+            }
+            Write::Custody(mail, is_held) => {
+                let was_held = if is_held { !self.custody.insert(mail) } else { self.custody.remove(&mail) };
+                self.usage_version += 1;
+                Write::Custody(mail, was_held)
+            }
+        }
+    }
+}
+
+fn assign<T>(table: &mut FxHashMap<RecordName, T>, record: RecordName, value: Option<T>) -> Option<T> {
+    match value {
+        Some(value) => table.insert(record, value),
+        None => table.remove(&record),
+    }
+}

@@ -1,0 +1,77 @@
+//! The specified shares of the receiver table, recomputed from the number of streams per introducer.
+
+use super::contents::Contents;
+use crate::protections::streams::invariants::fair_claim::{fair_share, floor_of};
+use crate::protections::streams::invariants::prelude::*;
+use groundhog_engine::streams::TableUse;
+use groundhog_engine::streams::slots::CapacityLimit;
+use std::borrow::Cow;
+
+type Charged = BTreeMap<Introducer, u32>;
+
+/// The introducers that are above their floors, each with the number of streams that it has in the pool.
+fn pool_users(charged: &Charged, limits: &SlotLimits) -> impl Iterator<Item = (Introducer, u32)> {
+    charged.iter().filter_map(|(&introducer, &streams)| {
+        let floor = floor_of(introducer, limits)? as u32;
+        (streams > floor).then(|| (introducer, streams - floor))
+    })
+}
+
+fn pool_use(charged: &Charged, limits: &SlotLimits) -> u32 {
+    pool_users(charged, limits).map(|(_, streams)| streams).sum()
+}
+
+/// The limit that one more stream would exceed. Spent streams that await retirement do not count.
+pub fn exceeded(
+    contents: &Contents,
+    introducer: Introducer,
+    wall: WallMs,
+    limits: &SlotLimits,
+) -> Option<CapacityLimit> {
+    let mut charged = Cow::Borrowed(&contents.charged);
+    for stream in contents.spent_streams(wall) {
+        *charged.to_mut().entry(stream.introducer).or_default() -= 1;
+    }
+    let wanted = charged.get(&introducer).unwrap_or(&0) + 1;
+    let SlotLimits { inbox, self_share, pool, .. } = *limits;
+    let floor = match introducer {
+        Introducer::Inbox => return (wanted > inbox).then_some(CapacityLimit::Inbox { share: inbox }),
+        Introducer::Own => {
+            return (wanted > self_share).then_some(CapacityLimit::SelfShare { share: self_share });
+        }
+        Introducer::Slot(_) => limits.floor,
+        Introducer::Slotless => 0,
+    };
+    if wanted <= floor {
+        return None;
+    }
+    if pool == 0 {
+        return Some(CapacityLimit::Floor { floor });
+    }
+    if pool_use(&charged, limits) >= pool {
+        return Some(CapacityLimit::Pool { pool });
+    }
+    let rivals = pool_users(&charged, limits).filter(|(other, _)| *other != introducer).count();
+    let over_floor = rivals as u32 + 1;
+    let claim = fair_share(limits, over_floor);
+    (wanted > floor + claim).then_some(CapacityLimit::Claim { claim, over_floor })
+}
+
+/// The usage that the engine should report.
+pub fn usage(contents: &Contents, limits: &SlotLimits) -> TableUse {
+    let mut usage = TableUse {
+        pool: pool_use(&contents.charged, limits),
+        custody: contents.custody.len() as u32,
+        ..TableUse::default()
+    };
+    for (introducer, &streams) in &contents.charged {
+        usage.streams += streams;
+        match introducer {
+            Introducer::Slot(_) => usage.fullest_slot = usage.fullest_slot.max(streams),
+            Introducer::Inbox => usage.inbox = streams,
+            Introducer::Own => usage.own = streams,
+            Introducer::Slotless => {}
+        }
+    }
+    usage
+}
