@@ -50,7 +50,7 @@ pub static CATALOGUE: LazyLock<Vec<Entry>> = LazyLock::new(|| match BROUGHT.get(
 const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "crash-mid-batch", "lane-interleaving", "skewed-clocks",
     "origin-flood", "connection-rotation", "newcomer-after-rotation", "quota-burst", "replay-storm", "two-allocators",
-    "sender-table-full",
+    "sender-table-full", "tight-tables", "tight-custody", "malformed-records",
     "retirement", "bad-records", "operator-clear", "hard-cutover",
     "link-generations", "reference-misses", "chunked-transfers", "hostile-peers", "link-limits",
     "custody-stall", "custody-churn", "mail-flood",

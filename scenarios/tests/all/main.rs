@@ -40,6 +40,7 @@ mod slow_machines;
 mod store;
 mod store_looks;
 mod sweep_plans;
+mod table_limits;
 mod traffic;
 mod unusual_settings;
 mod user_text;
