@@ -216,3 +216,20 @@ fn a_life_goes_on_from_what_its_open_read_whatever_is_done_to_its_store_since() 
         assert_eq!(ledger.finish().len(), breaks, "{told:?}");
     }
 }
+
+#[test]
+fn a_record_that_is_damaged_after_the_open_is_judged_as_it_was_read() {
+    for fault in [DiskFault::FlippedBit, DiskFault::BadSector] {
+        for (verdict, violations) in [(VerdictKind::Replay, 0), (VerdictKind::First, 1)] {
+            let mut plan = Ledger::plan();
+            let kind = FaultKind::Disk { node: NodeId(3), fault, operations: Vec::new(), skip: 0, count: 1 };
+            plan.faults.push(Fault { id: FaultId(0), at: When::Time { us: 0 }, until_us: None, kind });
+            let mut ledger = Ledger::over(Verdict::ID, plan);
+            ledger.view.certain(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(5, 5)]));
+            ledger.restarted(3);
+            ledger.view.certain(3, receiver_record(1, 3), Image::Torn);
+            ledger.admitted(3, &transaction(1, 3, 5, 5), COPY, verdict);
+            assert_eq!(ledger.finish().len(), violations, "{fault:?} {verdict:?}");
+        }
+    }
+}
