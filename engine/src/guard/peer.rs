@@ -48,6 +48,7 @@ pub(super) enum Admission {
 /// What [`Peer::undo`] needs to take an acceptance back.
 #[derive(Debug)]
 pub(super) struct PeerUndo {
+    storage_key: Arc<str>,
     window: WindowUndo,
     regime: Regime,
     accepted_at: MonotonicNs,
@@ -148,11 +149,13 @@ impl Peer {
         let (regime, accepted_at) = (self.regime, self.accepted_at);
         self.regime = if shown == Some(Shown::Durable) { Regime::Durable } else { Regime::Unproven };
         self.accepted_at = arriving.now;
-        PeerUndo { window: self.window.accept(sequence, bugs), regime, accepted_at }
+        let storage_key = Arc::clone(&self.storage_key);
+        PeerUndo { storage_key, window: self.window.accept(sequence, bugs), regime, accepted_at }
     }
 
     /// Takes the last acceptance back.
     pub(super) fn undo(&mut self, undo: PeerUndo) {
+        self.storage_key = undo.storage_key;
         self.window.undo(undo.window);
         (self.regime, self.accepted_at) = (undo.regime, undo.accepted_at);
     }

@@ -266,7 +266,9 @@ impl State for Peers {
             let value = record::encode_own(self.rules.semantics, self.own.as_ref()?.lease()?);
             return Some(Record { storage_key: OWN_KEY.into(), value });
         }
-        let peer = self.peers.get(&name)?;
+        // A damaged record whose key is unknown cannot be rewritten after a failed batch. It is removed instead, which is
+        // safe because no batch touches it until its quarantine has ended.
+        let peer = self.peers.get(&name).filter(|peer| !peer.storage_key.is_empty())?;
         let value = record::encode(self.rules.semantics, peer.regime, peer.window.highest());
         Some(Record { storage_key: Arc::clone(&peer.storage_key), value })
     }
@@ -282,7 +284,9 @@ impl State for Peers {
             Undo::Replaced { name, before: Some(before) } => _ = self.peers.insert(name, before),
             Undo::Replaced { name, before: None } => _ = self.peers.remove(&name).expect(IN_ORDER),
             Undo::Accepted { name, peer } => self.peers.get_mut(&name).expect(IN_ORDER).undo(peer),
-            Undo::Alias { name, alias } => self.peers.get_mut(&name).expect(IN_ORDER).aliases.push(alias),
+            Undo::Alias { name, alias } => {
+                self.peers.get_mut(&name).expect(IN_ORDER).aliases.insert(0, alias)
+            }
             Undo::Nothing => {}
             Undo::Reserved(counter) => self.own = Some(counter),
         }

@@ -57,3 +57,17 @@ async fn a_failed_write_leaves_both_records_as_they_were() {
     settle().await;
     assert_eq!(node.machine.content(&record_path(&root(), other)), None);
 }
+
+#[tokio::test]
+async fn a_failed_removal_of_a_record_with_an_unknown_key_is_repeated() {
+    let mut node = Node::start().await;
+    let path = record_path(&root(), record_of(ALICE));
+    node.machine.put(&path, b"damaged");
+    node.restart().await;
+    node.wait_ms(Limits::USUAL.max_peer_age_ms);
+    node.machine.fail("flush directory", "guard", DiskErrorKind::Io);
+    assert!(node.guard.clean_up().await.is_err());
+    assert_eq!(node.receives(BOB, 1).await, "accept");
+    settle().await;
+    assert_eq!(node.machine.content(&path), None);
+}
