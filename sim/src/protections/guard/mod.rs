@@ -1,10 +1,12 @@
 //! Simulates the guard. Nodes number and sign their messages, and refuse those that they have accepted
 //! before.
 
+mod inherited;
 mod invariants;
 mod limits;
 mod metrics;
 mod node;
+mod tampering;
 
 pub use node::Observed;
 
@@ -14,7 +16,9 @@ use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::program::prelude::*;
 use crate::program::settle_time::work_ms;
 use bytes::Bytes;
+use groundhog_engine::guard::record::SEMANTICS;
 use serde::Deserialize;
+use tampering::Tampering;
 
 crate::section! {
     /// The behaviour of guard nodes.
@@ -32,6 +36,21 @@ crate::section! {
     }
 }
 
+crate::section! {
+    /// Invalid and unusual input for each guard.
+    INPUTS InputKeys guard {
+        /// Attackers tamper with their replays of every Nth message of a burst; 0 disables this. They change a signed field or the sender, or use a loopback connection.
+        tampered_every = 0, 0..=1_000;
+        /// Each store starts with random records of the first N nodes, in several spellings and versions.
+        inherited_peers = 0, 0..=16;
+        /// If 1, each node first boots with too short a max_peer_age_ms, which its guard must reject.
+        misconfigured_boot = 0, 0..=1;
+    }
+}
+
+/// The record version of the legacy release.
+const EARLIER_SEMANTICS: u32 = 0;
+
 /// What the keys say.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 struct Config {
@@ -39,6 +58,12 @@ struct Config {
     again_ms: u64,
     earlier_lives: u32,
     asks_for_counter: u8,
+    #[serde(default)]
+    tampered_every: u32,
+    #[serde(default)]
+    inherited_peers: u16,
+    #[serde(default)]
+    misconfigured_boot: u8,
     #[serde(flatten)]
     limits: limits::GuardLimits,
 }
@@ -49,7 +74,24 @@ impl Config {
         life.0 < u32::from(node.0) % (self.earlier_lives + 1)
     }
 
-    /// Whether it asks others where their numbers come from.
+    fn record_version(&self, node: NodeId, life: Life) -> u32 {
+        if self.is_earlier(node, life) { EARLIER_SEMANTICS } else { SEMANTICS }
+    }
+
+    fn tampering(&self, message: MessageId, copy: u32) -> Option<Tampering> {
+        Tampering::of(message, copy, self.tampered_every)
+    }
+
+    /// Whether `node` may start with records of `peer`.
+    fn inherits(&self, node: NodeId, peer: NodeId) -> bool {
+        peer != node && peer.0 < self.inherited_peers
+    }
+
+    fn is_misconfigured(&self, life: Life) -> bool {
+        self.misconfigured_boot == 1 && life == Life(0)
+    }
+
+    /// Whether a node asks others where their numbers come from.
     fn asks(&self, node: NodeId, life: Life) -> bool {
         self.asks_for_counter == 1 && !self.is_earlier(node, life)
     }
@@ -62,13 +104,13 @@ pub struct Guard;
 impl Program for Guard {
     const ID: &'static str = "guard";
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
-    const OPTIONAL_SECTIONS: &'static [Section] = &[limits::LimitKeys::SECTION];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[limits::LimitKeys::SECTION, InputKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
-    // `guard/true-refusal` checks each of these.
+    // `guard/true-refusal` and `guard/verdict` check each of these.
     const EXPECTED_REFUSALS: &'static [&'static str] =
-        &["stale", "future", "replay", "floor", "quarantined", "full"];
+        &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
 
     /// What waits is saved together: a message waits for the record before its own, at its sender and at its receiver.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {

@@ -1,6 +1,7 @@
 //! One incarnation of a node. It signs and sends messages, and passes arriving ones to its guard.
 
-use super::Config;
+use super::tampering::Tampering;
+use super::{Config, inherited};
 use crate::ledger::event::{Copy, OfMessage, Seen};
 use crate::program::{Message, Packet, Peer, Work};
 use crate::units::{Life, MessageId, NodeId};
@@ -8,19 +9,21 @@ use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::guard::envelope::Envelope;
-use groundhog_engine::guard::record::SEMANTICS;
 use groundhog_engine::guard::regime::Shown;
-use groundhog_engine::guard::{Connection, Guard, GuardConfig, IssueError, OpenError};
+use groundhog_engine::guard::window::Place;
+use groundhog_engine::guard::{Connection, Guard, GuardConfig, IssueError, OpenError, Refused};
 use groundhog_engine::host::Work as Charge;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::{Reported, Whose};
-use groundhog_engine::identity::NetworkId;
 use groundhog_engine::identity::signing::{KeyPair, PublicKey, Signature};
+use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::fmt;
+use std::future::poll_fn;
 use std::num::NonZeroU64;
-use std::sync::Arc;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 groundhog_engine::events! {
@@ -59,25 +62,46 @@ impl Reported for Observed {
 
 const NETWORK: NetworkId = NetworkId(1);
 
-/// By which rules the earlier release stores numbers.
-pub(super) const EARLIER_SEMANTICS: u32 = 0;
+/// The input of one call to [`Guard::receive`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Call {
+    pub message: MessageId,
+    pub signer: Did,
+    pub sequence: Sequence,
+    pub stamped: WallMs,
+    pub connection: Connection,
+    pub tampering: Option<Tampering>,
+}
+
+const NEVER_POISONED: &str = "the lock is only held to copy a value";
 
 pub(super) async fn live(peer: Peer) {
     let (keys, own): (_, Config) = (peer.key_pair(), peer.config());
     let is_earlier = own.is_earlier(peer.id(), peer.life());
     let usual = GuardConfig::new(NETWORK, keys.public().did());
-    let semantics = if is_earlier { EARLIER_SEMANTICS } else { SEMANTICS };
+    let semantics = own.record_version(peer.id(), peer.life());
     // The engine has this behaviour only as an injected bug. As a setting, the invariants allow for its delays.
     let bugs =
         if own.limits.serial_flush == 1 { peer.bugs().with(Bug::OneFlushAtATime) } else { peer.bugs() };
-    let config = GuardConfig { crypto: peer.crypto(), bugs, limits: own.limits.engine(), semantics, ..usual };
+    if peer.life() == Life(0)
+        && let Err(reason) = inherited::write_records(&peer, &own).await
+    {
+        return peer.gives_up(reason);
+    }
+    let mut limits = own.limits.engine();
+    if own.is_misconfigured(peer.life()) {
+        limits.max_peer_age_ms = limits.max_age_ms + limits.max_skew_ms;
+    }
+    let config = GuardConfig { crypto: peer.crypto(), bugs, limits, semantics, ..usual };
     let guard = match Guard::open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await {
         Ok(guard) => guard.with_lease_length(own.limits.lease_length),
         Err(error) => return peer.gives_up(reason(&error)),
     };
-    peer.ready();
+    let current_call = Arc::new(Mutex::new(None));
+    let published = Arc::clone(&current_call);
+    peer.ready_to_say(move || *published.lock().expect(NEVER_POISONED));
     let in_memory = is_earlier.then(AtomicU64::default);
-    let node = Arc::new(Node { config: own, keys, guard, in_memory, peer });
+    let node = Arc::new(Node { config: own, keys, guard, in_memory, current_call, peer });
     loop {
         match node.peer.next().await {
             Work::Send(message) => node.peer.start("sender", Arc::clone(&node).send(message)),
@@ -101,6 +125,7 @@ struct Node {
     guard: Guard,
     /// The last number of the earlier release, which keeps it in memory alone.
     in_memory: Option<AtomicU64>,
+    current_call: Arc<Mutex<Option<Call>>>,
 }
 
 impl Node {
@@ -130,17 +155,34 @@ impl Node {
         }
     }
 
+    /// Publishes `call` whenever it runs. The guard's reports do not tell concurrent copies of a message apart.
+    async fn call_guard(&self, envelope: &Envelope, call: Call) -> Result<Place, Refused> {
+        let mut verdict = pin!(self.guard.receive(envelope, call.connection));
+        poll_fn(|task| {
+            *self.current_call.lock().expect(NEVER_POISONED) = Some(call);
+            verdict.as_mut().poll(task)
+        })
+        .await
+    }
+
     async fn receive(self: Arc<Self>, packet: Packet) {
         let (message, copy, now) = (packet.id(), packet.copy, self.peer.host().wall_now());
         let (node, life) = (self.peer.id(), self.peer.life());
         self.peer.see(&Observed::Arrived { message, node, life, copy, now });
-        let envelope = decode(&packet.bytes).expect("nodes send nothing else");
+        let mut envelope = decode(&packet.bytes).expect("nodes send nothing else");
+        let signer = Did::parse(&envelope.from).expect("nodes send their own name");
         let shown = self.config.asks(node, life).then(|| {
             let is_earlier = self.config.is_earlier(packet.from, packet.from_life);
             if is_earlier { Shown::Unproven } else { Shown::Durable }
         });
-        let over = Connection { peer: self.peer.account_of(packet.from), shown };
-        match self.guard.receive(&envelope, over).await {
+        let mut connection = Connection { peer: self.peer.account_of(packet.from), shown };
+        let tampering = self.config.tampering(message, copy);
+        if let Some(tampering) = tampering {
+            tampering.apply(&mut envelope, &mut connection, self.peer.account_of(node));
+        }
+        let Envelope { sequence, stamped, .. } = envelope;
+        let call = Call { message, signer, sequence, stamped, connection, tampering };
+        match self.call_guard(&envelope, call).await {
             Ok(_) => self.peer.act(packet),
             Err(refused) => {
                 if let Some(violation) = refused.violation {

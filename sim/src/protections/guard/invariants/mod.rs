@@ -1,22 +1,31 @@
-//! The guard's invariants, covering its decisions, sequence numbers and waiting times. They read observed
-//! events and the disk, never the engine's reports.
+//! The guard's invariants, covering its decisions, sequence numbers and waiting times. Those in this file read
+//! observed events and the disk, never the engine's reports.
 
+#[cfg(test)]
+mod mechanism_tests;
 mod model;
+mod reference;
+mod shared_book;
+mod standing;
 #[cfg(test)]
 mod tests;
 
 use crate::accounts::account;
 use crate::invariants::RecordImage;
 use crate::program::prelude::*;
-use crate::protections::guard::node::EARLIER_SEMANTICS;
-use crate::protections::guard::{Config, Observed};
+use crate::protections::guard::tampering::Tampering;
+use crate::protections::guard::{Config, Observed, inherited};
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::guard::record::{OWN_KEY, Row, SEMANTICS, decode, decode_own, peer_key};
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::record_name;
 use groundhog_engine::units::WallMs;
-use model::{Book, Decision, Since};
+use model::{Decision, Since};
+use reference::Verdicts;
+use rustc_hash::{FxHashMap, FxHashSet};
+use shared_book::SharedBook;
+use standing::Standings;
 
 /// The injected bugs that the world can show, each with the invariant that it breaks.
 pub(super) const BUGS: &[(Bug, &str)] = &[
@@ -47,14 +56,17 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
 
 /// The worst to break first.
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
+    let book = SharedBook::default();
     vec![
-        judged(ActedOnce::default()),
-        judged(TrueRefusal::default()),
+        judged(ActedOnce(book.clone())),
+        judged(TrueRefusal(book.clone())),
         judged(NewNumbers::default()),
         judged(DurableFirst::default()),
-        judged(BlamesNobody),
-        judged(WaitEnds::default()),
+        judged(BlamesNobody::default()),
+        judged(WaitEnds { book, ..WaitEnds::default() }),
         judged(Explained::default()),
+        judged(Verdicts::default()),
+        judged(Standings::default()),
     ]
 }
 
@@ -134,7 +146,7 @@ fn reach(decision: &Decision, found: &mut Found<'_>) {
 
 /// Nothing is acted on twice. It tells, too, which coverage points are reached.
 #[derive(Debug, Default)]
-pub struct ActedOnce(Book);
+pub struct ActedOnce(SharedBook);
 
 impl ActedOnce {
     /// Whether the guard was entitled to forget a message that is fresh only because its wall clock has lost time.
@@ -145,7 +157,9 @@ impl ActedOnce {
         // The guard measures its waits on the monotonic clock, which runs at most half again as fast as true time.
         let monotonic_ns =
             if self.0.is_untimed { elapsed_ns + elapsed_ns / 2 } else { with_drift(elapsed_ns) };
-        let forgets_after_wait = decision.is_damaged || config.earlier_lives > 0;
+        let forgets_after_wait = decision.is_damaged
+            || config.earlier_lives > 0
+            || config.inherits(decision.node, decision.signed.by);
         let remembered_ns = if forgets_after_wait {
             config.limits.quarantine_ns()
         } else {
@@ -163,7 +177,7 @@ impl Judge for ActedOnce {
     const STATES: &'static str = "A node acts on each message from another node at most once, across crashes and restarts, and never on its own messages.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.0 = Book::of(plan);
+        self.0.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -196,7 +210,21 @@ const SLACK_MS: u64 = 1_000;
 
 /// No refusal is for a reason that is not there.
 #[derive(Debug, Default)]
-pub struct TrueRefusal(Book);
+pub struct TrueRefusal(SharedBook);
+
+impl TrueRefusal {
+    /// Whether records from before the run could justify a refusal. `guard/verdict` reads those and checks it.
+    fn may_be_inherited(&self, decision: &Decision) -> bool {
+        let config = &self.0.config;
+        let inherits = config.inherits(decision.node, decision.signed.by);
+        match decision.refused {
+            Some("full") => config.inherited_peers > 0,
+            Some("floor") => inherits && decision.signed.sequence <= inherited::MAX_SEQUENCE,
+            Some("quarantined" | "unsupported" | "unproven") => inherits,
+            _ => false,
+        }
+    }
+}
 
 impl Judge for TrueRefusal {
     const ID: &'static str = "guard/true-refusal";
@@ -204,13 +232,15 @@ impl Judge for TrueRefusal {
     const STATES: &'static str = "Every refusal is justified: a replay was accepted before, a stale message is too old, and the floor after a restart does not exceed the highest sequence received.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.0 = Book::of(plan);
+        self.0.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.0.event(found.at, event) else { return };
         let Some(why) = decision.refused else { return };
-        found.checked();
+        if !found.checked_if(!self.may_be_inherited(&decision)) {
+            return;
+        }
         let Decision { node, message, signed, came_ms, before, highest_before, .. } = decision;
         let now_ms = found.view.wall_clock(node, found.at).map_or(came_ms, |wall| wall.0);
         let is_late = decision.highest_accepted > Some(signed.sequence);
@@ -268,20 +298,26 @@ impl Judge for TrueRefusal {
     }
 }
 
-/// Nobody is blamed: all nodes are honest, and attackers at their places have nothing but what these have signed.
-#[derive(Debug)]
-pub struct BlamesNobody;
+/// Only a forged envelope is penalised.
+#[derive(Debug, Default)]
+pub struct BlamesNobody(Config);
 
 impl Judge for BlamesNobody {
     const ID: &'static str = "guard/blames-nobody";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A peer is never penalised for a third party's replay, a slow network, or the receiver's own disk or clock.";
 
+    fn begin(&mut self, plan: &Plan) {
+        self.0 = plan.config.said();
+    }
+
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Seen::Refused { .. }) = event.seen::<Seen>() {
             found.checked();
         }
-        if let Some(Seen::Blamed { message, node, what, .. }) = event.seen::<Seen>() {
+        if let Some(Seen::Blamed { message, node, copy, what, .. }) = event.seen::<Seen>()
+            && matches!(self.0.tampering(message, copy), None | Some(Tampering::Loopback))
+        {
             found.did_wrong(node, format!("blamed an honest peer for {what}, because of message {message}"));
         }
     }
@@ -291,7 +327,7 @@ impl Judge for BlamesNobody {
 #[derive(Debug, Default)]
 pub struct NewNumbers {
     config: Config,
-    used: BTreeSet<(NodeId, u64)>,
+    used: FxHashSet<(NodeId, u64)>,
     rolled_back: Since,
 }
 
@@ -325,7 +361,7 @@ pub struct DurableFirst {
     /// What each node is filed under at the others.
     records: Vec<RecordName>,
     config: Config,
-    signed: BTreeMap<MessageId, (NodeId, u64, WallMs)>,
+    signed: FxHashMap<MessageId, (NodeId, u64, WallMs)>,
     rolled_back: Since,
 }
 
@@ -377,7 +413,7 @@ impl Judge for DurableFirst {
         if found.view.wall_clock(node, found.at).is_some_and(|now| now > stale_after) {
             return found.skipped();
         }
-        let semantics = if self.config.is_earlier(node, life) { EARLIER_SEMANTICS } else { SEMANTICS };
+        let semantics = self.config.record_version(node, life);
         let covered = |value: &[u8]| {
             let row = decode(value, semantics, Bugs::NONE);
             let Some(Row::Current { highest, regime, .. }) = row else { return false };
@@ -394,7 +430,7 @@ impl Judge for DurableFirst {
 /// A peer whose record cannot be believed waits, and not for ever.
 #[derive(Debug, Default)]
 pub struct WaitEnds {
-    book: Book,
+    book: SharedBook,
     /// Which life each node is in.
     lives: BTreeMap<NodeId, u64>,
     /// Whom each node has not accepted anything from since it started, though new messages came: how many, and since when.
@@ -415,11 +451,11 @@ impl WaitEnds {
         if !is_first || node == signed.by || self.served.get(&pair) == Some(&(life + 1)) {
             return;
         }
-        if refused.is_some() {
-            self.refused.entry(pair).or_insert((0, ready)).0 += 1;
-        } else {
+        if refused.is_none() {
             self.served.insert(pair, life + 1);
             self.tell(pair, at, true);
+        } else if !decision.is_replayed {
+            self.refused.entry(pair).or_insert((0, ready)).0 += 1;
         }
     }
 
@@ -444,7 +480,7 @@ impl Judge for WaitEnds {
     const STATES: &'static str = "A peer whose record is damaged is quarantined until all its earlier messages are stale, and is then accepted again.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.book = Book::of(plan);
+        self.book.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -459,8 +495,9 @@ impl Judge for WaitEnds {
         let waits = matches!(refused, Some("quarantined" | "unsupported")) && !is_replayed;
         // A slow disk can delay the refusal, so the arrival counts.
         let waited_ns = decision.came_at.0.saturating_sub(waits_since.0);
+        let may_be_permanent = refused == Some("unsupported") && self.book.config.inherits(node, signed.by);
         if waits
-            && found.checked_if(!self.book.is_untimed)
+            && found.checked_if(!self.book.is_untimed && !may_be_permanent)
             && waited_ns > with_drift(self.book.config.limits.quarantine_ns())
         {
             let (by, seconds) = (signed.by, waited_ns / 1_000_000_000);

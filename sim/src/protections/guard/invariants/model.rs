@@ -1,4 +1,4 @@
-//! A reference model of each node's peers, which pairs every decision with the history before it.
+//! Pairs every decision of a node with the observed history before it.
 
 use crate::plan::{ClockFault, DiskFault, FaultKind, When};
 use crate::program::Act;
@@ -6,6 +6,7 @@ use crate::program::prelude::*;
 use crate::program::settle_time::packet_bytes;
 use crate::protections::guard::{Config, Observed};
 use crate::world::network::REPLAYED;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// One decision: a node acts on a message, or refuses it.
 #[derive(Clone, Copy, Debug)]
@@ -71,7 +72,7 @@ pub struct Signed {
 }
 
 /// From when on something may be true of nodes.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Since(BTreeMap<NodeId, SimTime>);
 
 /// The earliest time at which a fault can begin.
@@ -91,7 +92,7 @@ impl Since {
     }
 
     /// Of nodes whose disks have a fault of some kind.
-    fn struck(plan: &Plan, strikes: impl Fn(DiskFault) -> bool) -> Self {
+    pub fn struck(plan: &Plan, strikes: impl Fn(DiskFault) -> bool) -> Self {
         let mut since = Self::default();
         for fault in &plan.faults {
             let from = earliest(fault.at);
@@ -104,7 +105,7 @@ impl Since {
     }
 
     /// A wall clock can lose time after a clock fault, or while its error is corrected once the faults have ended.
-    fn losing_time(plan: &Plan) -> Self {
+    pub fn losing_time(plan: &Plan) -> Self {
         let mut since = Self::default();
         for node in &plan.nodes {
             if node.clock.wrong_at_boot_ms != 0 {
@@ -136,17 +137,13 @@ impl Since {
 /// See the module.
 #[derive(Debug, Default)]
 pub struct Book {
-    pub(super) config: Config,
-    signed: BTreeMap<MessageId, Signed>,
-    receivers: BTreeMap<NodeId, Receiver>,
+    config: Config,
+    signed: FxHashMap<MessageId, Signed>,
+    receivers: FxHashMap<NodeId, Receiver>,
     /// An upper bound on the processor time for one message.
     work_ns: u64,
     damaged: Since,
-    /// Nodes whose wall clock may have fallen behind their monotonic clock.
-    pub may_lose_time: Since,
     rolled_back: Since,
-    /// Whether a machine is paused or its clock runs very wrong: then no time that a node waits is judged.
-    pub is_untimed: bool,
 }
 
 #[derive(Debug, Default)]
@@ -163,7 +160,7 @@ struct Receiver {
     durable_since: BTreeMap<NodeId, MigrationWait>,
     /// Senders who have waited for a change of releases.
     have_waited: BTreeSet<NodeId>,
-    messages: BTreeMap<MessageId, Copies>,
+    messages: FxHashMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
     senders: BTreeMap<NodeId, u64>,
 }
@@ -183,9 +180,9 @@ struct Numbers {
     /// The highest that came to the receiver's earlier release, and to this one.
     came_to: [Option<u64>; 2],
     came_before: Option<u64>,
-    accepted: BTreeSet<u64>,
+    highest_accepted: Option<u64>,
     /// Accepted or still undecided. The verdicts of one batch are reported in any order.
-    maybe_accepted: BTreeSet<u64>,
+    maybe_accepted: FxHashSet<u64>,
     /// The highest number so far, after each addition to `maybe_accepted`.
     running_highest: Vec<u64>,
 }
@@ -205,27 +202,43 @@ struct Copies {
     accepted_came_at: Option<SimTime>,
 }
 
+/// Whether a machine is paused or its clock drifts so much that waiting times cannot be checked.
+pub fn is_untimed(plan: &Plan) -> bool {
+    let is_off = |ppm: i32| ppm.unsigned_abs() > MOST_DRIFT_PPM;
+    let is_untimed = |kind: &FaultKind| match kind {
+        FaultKind::Clock { fault: ClockFault::Drift { ppm }, .. } => is_off(*ppm),
+        FaultKind::Clock { fault, .. } => *fault == ClockFault::Pause,
+        _ => false,
+    };
+    plan.nodes.iter().any(|node| is_off(node.clock.drift_ppm))
+        || plan.faults.iter().any(|fault| is_untimed(&fault.kind))
+}
+
 impl Book {
     /// That of a run that begins.
     pub fn of(plan: &Plan) -> Self {
-        let is_off = |ppm: i32| ppm.unsigned_abs() > MOST_DRIFT_PPM;
-        let is_untimed = |kind: &FaultKind| match kind {
-            FaultKind::Clock { fault: ClockFault::Drift { ppm }, .. } => is_off(*ppm),
-            FaultKind::Clock { fault, .. } => *fault == ClockFault::Pause,
-            _ => false,
-        };
         Self {
             config: plan.config.said(),
             work_ns: plan.profile.work_ns((1, 1), packet_bytes(plan)),
-            may_lose_time: Since::losing_time(plan),
             damaged: Since::struck(plan, |fault| {
                 !matches!(fault, DiskFault::Slow { .. } | DiskFault::WriteBack)
             }),
             rolled_back: Since::rolled_back(plan),
-            is_untimed: plan.nodes.iter().any(|node| is_off(node.clock.drift_ppm))
-                || plan.faults.iter().any(|fault| is_untimed(&fault.kind)),
             ..Self::default()
         }
+    }
+
+    /// Whether [`event`](Self::event) needs this event.
+    pub const fn reads(event: &Event<'_>) -> bool {
+        matches!(
+            event,
+            Event::Ready { .. }
+                | Event::Died { .. }
+                | Event::ClockSet { .. }
+                | Event::Intended { .. }
+                | Event::DiskAnswered { error: Some(_), .. }
+                | Event::Seen { .. }
+        )
     }
 
     /// The decision that an event is, if it is one.
@@ -249,17 +262,23 @@ impl Book {
                 let signed = Signed { by: node, sequence: sequence.0, stamped_ms: stamped.0, counter_of };
                 self.signed.insert(message, signed);
             }
-            Some(Observed::Arrived { message, node, life, now, .. }) => {
+            Some(Observed::Arrived { message, node, life, copy, now }) => {
                 let (signed, is_earlier) = (self.signed[&message], self.config.is_earlier(node, life));
                 let receiver = self.receivers.entry(node).or_default();
                 receiver.works(at, self.work_ns);
-                receiver.arrives(message, &signed, at, now.0, is_earlier);
+                if self.config.tampering(message, copy).is_none() {
+                    receiver.arrives(message, &signed, at, now.0, is_earlier);
+                }
             }
             None => {}
         }
         let seen = event.seen::<Seen>()?;
         let refused = match seen {
             Seen::Acted { .. } => None,
+            // A tampered copy must be refused, and leaves no trace.
+            Seen::Refused { message, copy, .. } if self.config.tampering(message, copy).is_some() => {
+                return None;
+            }
             Seen::Refused { why, .. } => Some(why),
             _ => return None,
         };
@@ -309,7 +328,7 @@ impl Book {
             is_first: copies.came == 1,
             is_replayed: copy == REPLAYED,
             highest_before: numbers.came_before,
-            highest_accepted: numbers.accepted.last().copied(),
+            highest_accepted: numbers.highest_accepted,
             newer,
             disk_failed: receiver.disk_failed,
             is_damaged: self.damaged.holds(node, at),
@@ -328,7 +347,7 @@ impl Book {
             if !is_earlier && (is_shown || !asks) {
                 receiver.have_waited.insert(signed.by);
             }
-            numbers.accepted.insert(signed.sequence);
+            numbers.highest_accepted = numbers.highest_accepted.max(Some(signed.sequence));
             copies.is_accepted = true;
             copies.acted = Some(at);
             copies.accepted_came_at = Some(copies.came_at);
@@ -396,7 +415,7 @@ impl Receiver {
         self.durable_since.clear();
         for numbers in self.counters.values_mut() {
             numbers.came_before = numbers.came_to[0].max(numbers.came_to[1]);
-            numbers.accepted.clear();
+            numbers.highest_accepted = None;
             numbers.maybe_accepted.clear();
             numbers.running_highest.clear();
         }

@@ -72,7 +72,7 @@ enum Step {
 use Step::{Accepts, ActsOnOwn, Blames, DiskFails, Passes, Refuses, Restarts, Signs};
 
 /// A plan with two nodes, whose receiver's disk has this fault.
-fn plan(fault: Option<DiskFault>) -> Plan {
+pub(super) fn plan(fault: Option<DiskFault>) -> Plan {
     let scenario = Scenario {
         name: "test".to_owned(),
         about: String::new(),

@@ -1,0 +1,71 @@
+//! Fills a new node's store with peer records as other releases could have left them.
+
+use super::Config;
+use crate::program::Peer;
+use crate::units::NodeId;
+use crate::world::DATA_DIRECTORY;
+use bytes::Bytes;
+use groundhog_engine::guard::record::spelled_key;
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::observe::Table;
+use groundhog_engine::identity::Did;
+use groundhog_engine::store::name::record_name;
+use groundhog_engine::store::{FileStore, Put, Record, StoreConfig};
+use std::sync::Arc;
+
+/// The highest sequence in an inherited record. It is encoded as one byte.
+pub(super) const MAX_SEQUENCE: u64 = 20;
+
+/// The storage keys under which a peer can have records, starting with the canonical one.
+pub(super) fn storage_keys(peer: Did) -> Vec<Arc<str>> {
+    let spell = |upper_case_digits: usize| {
+        let mut name = peer.to_string();
+        name["0x".len()..][..upper_case_digits].make_ascii_uppercase();
+        spelled_key(&name)
+    };
+    let mut keys = vec![spell(0), spell(20), spell(40)];
+    keys.dedup();
+    keys
+}
+
+/// Generates a record's version, regime and highest sequence, or no record.
+fn generate_value(random: u64) -> Option<Bytes> {
+    const CHOICES: u64 = 32;
+    let highest = (random / CHOICES % (MAX_SEQUENCE + 1)) as u8;
+    let value = match random % CHOICES {
+        // The three regimes: unproven, durable and migrating.
+        0..10 => vec![1, 0, highest],
+        10..16 => vec![1, 1, highest],
+        16..18 => vec![1, 2, highest],
+        // The legacy version, and a truncated value.
+        18..20 => vec![0, 0, highest],
+        20..22 => vec![1, 0],
+        // An unknown version, and an unknown regime.
+        22 => vec![9, 0, highest],
+        23 => vec![1, 9, highest],
+        _ => return None,
+    };
+    Some(value.into())
+}
+
+/// Writes the records before the guard first opens. An error is a reason for [`Peer::gives_up`].
+pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'static str> {
+    let peers = (0..config.inherited_peers).map(NodeId).filter(|peer| config.inherits(node.id(), *peer));
+    let keys = peers.flat_map(|peer| storage_keys(node.account_of(peer)));
+    let mut puts = Vec::new();
+    for (index, storage_key) in (0..).zip(keys) {
+        if let Some(value) = generate_value(node.random(index)) {
+            let name = record_name(&storage_key);
+            puts.push(Put { name, table: Table::Receiver, record: Record { storage_key, value } });
+        }
+    }
+    if puts.is_empty() {
+        return Ok(());
+    }
+    let opened = FileStore::open(node.host(), DiskPath::new(DATA_DIRECTORY), StoreConfig::default()).await;
+    let (mut store, _) = opened.map_err(|error| error.id())?;
+    store.write_batch(store.next_batch(), &puts, &[]).await.map_err(|_| "not-durable")?;
+    store.finish_batch().await;
+    store.close();
+    Ok(())
+}

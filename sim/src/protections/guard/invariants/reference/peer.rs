@@ -1,0 +1,99 @@
+//! The model of one peer. It keeps the exact accepted sequences, where the engine has Bloom filters.
+
+use crate::protections::guard::invariants::FILTER_CAPACITY;
+use crate::protections::guard::limits::GuardLimits;
+use groundhog_engine::guard::regime::{Regime, Shown};
+use groundhog_engine::host::observe::RecordName;
+
+/// What the specification requires for an authentic, fresh message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Ruling {
+    Advance,
+    Late,
+    Migrate,
+    Refuse(&'static str),
+}
+
+/// Everything about a peer but its sequences. Times are by the receiver's monotonic clock.
+#[derive(Clone, Default)]
+pub(super) struct PeerStatus {
+    pub regime: Regime,
+    pub quarantined_until_ns: u64,
+    pub idle_since_ns: u64,
+    pub is_unsupported: bool,
+    /// Whether an intact record exists, or is being written, under the canonical name.
+    pub has_record: bool,
+    /// Records under other spellings, which the next write removes.
+    pub aliases: Vec<RecordName>,
+}
+
+#[derive(Default)]
+pub(super) struct PeerModel {
+    pub status: PeerStatus,
+    restored_floor: u64,
+    /// In ascending order.
+    accepted: Vec<u64>,
+    /// The highest sequence at each rotation of the filter.
+    rotations: Vec<u64>,
+}
+
+impl PeerModel {
+    pub fn new(status: PeerStatus, restored_floor: u64) -> Self {
+        Self { status, restored_floor, ..Self::default() }
+    }
+
+    pub fn highest(&self) -> u64 {
+        self.accepted.last().copied().unwrap_or(self.restored_floor)
+    }
+
+    /// Two filters are kept, so the floor covers everything before the last rotation but one.
+    pub fn floor(&self) -> u64 {
+        self.rotations.iter().nth_back(1).copied().unwrap_or(self.restored_floor)
+    }
+
+    pub fn rule(&self, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Ruling {
+        let is_proven = self.status.regime != Regime::Unproven;
+        match advertised {
+            _ if self.status.is_unsupported => Ruling::Refuse("unsupported"),
+            _ if now_ns < self.status.quarantined_until_ns => Ruling::Refuse("quarantined"),
+            Some(Shown::Durable) if !is_proven => Ruling::Migrate,
+            Some(Shown::Unproven) if is_proven => Ruling::Refuse("unproven"),
+            _ if sequence > self.highest() => Ruling::Advance,
+            _ if sequence <= self.floor() => Ruling::Refuse("floor"),
+            _ if self.accepted.binary_search(&sequence).is_ok() => Ruling::Refuse("replay"),
+            _ => Ruling::Late,
+        }
+    }
+
+    /// Whether a cleanup has anything to discard. A proven regime is kept for good.
+    pub fn is_expired(&self, now_ns: u64, limits: &GuardLimits) -> bool {
+        let status = &self.status;
+        let expires_ns = status.idle_since_ns + limits.max_peer_age_ms * 1_000_000;
+        now_ns >= expires_ns.max(status.quarantined_until_ns)
+            && !status.is_unsupported
+            && (status.regime == Regime::Unproven || self.highest() > 0)
+    }
+
+    fn is_filter_full(&self) -> bool {
+        !self.accepted.is_empty() && self.accepted.len().is_multiple_of(FILTER_CAPACITY)
+    }
+
+    fn index_of(&self, sequence: u64) -> usize {
+        self.accepted.partition_point(|accepted| *accepted < sequence)
+    }
+
+    pub fn insert(&mut self, sequence: u64) {
+        if self.is_filter_full() {
+            self.rotations.push(self.highest());
+        }
+        self.accepted.insert(self.index_of(sequence), sequence);
+    }
+
+    /// Reverts the latest insertion.
+    pub fn remove(&mut self, sequence: u64) {
+        self.accepted.remove(self.index_of(sequence));
+        if self.is_filter_full() {
+            self.rotations.pop();
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Derives the state with which a guard must start from its disk, without the engine's decoder.
+
+use super::peer::{PeerModel, PeerStatus};
+use super::tables::{Lease, Tables};
+use super::{Mismatch, RecordNames, expect_equal};
+use crate::invariants::{RecordImage, View};
+use crate::program::prelude::*;
+use crate::protections::guard::limits::GuardLimits;
+use groundhog_engine::guard::events::Hold;
+use groundhog_engine::guard::regime::Regime;
+use groundhog_engine::host::observe::RecordName;
+
+const LEGACY_VERSION: u64 = 0;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct RestoredPeer {
+    pub floor: u64,
+    pub regime: Regime,
+    pub hold: Hold,
+}
+
+/// A guard that is opening its store.
+#[derive(Default)]
+pub(super) struct Startup {
+    /// The integers in each record, or `None` if it is damaged or missing.
+    records: BTreeMap<RecordName, Option<Vec<u64>>>,
+    pub reported: BTreeMap<RecordName, RestoredPeer>,
+    /// Whether the guard may have read something other than `records`.
+    pub is_uncertain: bool,
+}
+
+/// Decodes a series of LEB128 integers.
+fn integers(value: &[u8]) -> Vec<u64> {
+    let integer = |bytes: &[u8]| bytes.iter().rfold(0, |high, byte| high << 7 | u64::from(byte & 0x7f));
+    value.split_inclusive(|byte| *byte < 0x80).map(integer).collect()
+}
+
+/// Merges the records of one peer. None of them may weaken another.
+fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> RestoredPeer {
+    let mut highest_by_regime = [None; 3];
+    let mut is_history_lost = false;
+    let mut is_unsupported = false;
+    for record in records {
+        match *record.unwrap_or_default() {
+            [stored, regime, sequence] if stored == version => {
+                match highest_by_regime.get_mut(regime as usize) {
+                    Some(highest) => *highest = Some(sequence).max(*highest),
+                    None => is_unsupported = true,
+                }
+            }
+            [stored, ..] if stored != version && stored != LEGACY_VERSION => is_unsupported = true,
+            _ => is_history_lost = true,
+        }
+    }
+    let (regime, floor) = match highest_by_regime {
+        [unproven, None, None] => (Regime::Unproven, unproven),
+        [None, durable, None] => (Regime::Durable, durable),
+        [_, durable, migrating] => (Regime::Migrates, durable.max(migrating)),
+    };
+    let hold = if is_unsupported {
+        Hold::Unsupported
+    } else if is_history_lost || regime == Regime::Migrates {
+        Hold::Quarantine
+    } else {
+        Hold::None
+    };
+    RestoredPeer { floor: floor.unwrap_or(0), regime, hold }
+}
+
+impl Startup {
+    /// Must be called before the scan, because opening rewrites records and can damage them.
+    pub fn read_disk(&mut self, view: &dyn View, node: NodeId) {
+        let present = view.visible_records(node).into_iter().map(|(name, _)| name);
+        let read = |name| match view.visible_image(node, name) {
+            RecordImage::Whole { value, .. } => (name, Some(integers(&value))),
+            RecordImage::Absent | RecordImage::Torn => (name, None),
+        };
+        self.records = present.chain(view.visible_orphan_markers(node)).map(read).collect();
+    }
+
+    /// Builds the tables, and checks that the guard has restored the same peers.
+    pub fn finish(
+        mut self,
+        names: &RecordNames,
+        version: u64,
+        limits: GuardLimits,
+        now_ns: u64,
+    ) -> Result<Tables, Mismatch> {
+        let lease_end = match self.records.remove(&names.own).as_ref().map(Option::as_deref) {
+            None => Some(0),
+            Some(Some(&[stored, end])) if stored == version || stored == LEGACY_VERSION => Some(end),
+            Some(_) => None,
+        };
+        let mut peers = BTreeMap::new();
+        for (name, mut records) in self.records_by_peer(names) {
+            let expected = merge(records.iter().map(|record| self.records[record].as_deref()), version);
+            let what = format_args!("restored record {} as", name.short());
+            expect_equal(what, self.reported.remove(&name), Some(expected))?;
+            records.retain(|record| *record != name);
+            let quarantine_ns = if expected.hold == Hold::Quarantine { limits.quarantine_ns() } else { 0 };
+            let status = PeerStatus {
+                regime: expected.regime,
+                quarantined_until_ns: now_ns + quarantine_ns,
+                idle_since_ns: now_ns,
+                is_unsupported: expected.hold == Hold::Unsupported,
+                has_record: self.records.get(&name).is_some_and(Option::is_some),
+                aliases: records,
+            };
+            peers.insert(name, PeerModel::new(status, expected.floor));
+        }
+        if let Some(name) = self.reported.keys().next() {
+            return Err(format!(
+                "restored a peer from record {}, which no peer is filed under",
+                name.short()
+            ));
+        }
+        Ok(Tables::new(limits, peers, lease_end.map(|end| Lease { used: end, end }), now_ns))
+    }
+
+    fn records_by_peer(&self, names: &RecordNames) -> BTreeMap<RecordName, Vec<RecordName>> {
+        let mut by_peer: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (name, content) in &self.records {
+            // Damage can make the key illegible, and then the record counts as a peer of its own.
+            let is_anonymous = content.is_none() && self.reported.contains_key(name);
+            let peer = match names.canonical.get(name) {
+                Some(canonical) if !is_anonymous => canonical,
+                _ => name,
+            };
+            by_peer.entry(*peer).or_default().push(*name);
+        }
+        by_peer
+    }
+}

@@ -1,0 +1,170 @@
+//! The model of a guard's peer table and lease, with a journal of the changes that are not durable yet.
+
+use super::peer::{PeerModel, PeerStatus, Ruling};
+use crate::protections::guard::limits::GuardLimits;
+use groundhog_engine::guard::regime::{Regime, Shown};
+use groundhog_engine::host::observe::RecordName;
+use std::collections::{BTreeMap, VecDeque};
+
+const CLEANUP_INTERVAL_NS: u64 = 60_000_000_000;
+
+#[derive(Clone, Copy)]
+pub(super) struct Lease {
+    pub used: u64,
+    pub end: u64,
+}
+
+/// A change, with the state before it.
+enum Change {
+    Replaced(RecordName, Option<PeerModel>),
+    Accepted(RecordName, PeerStatus, u64),
+    Extended(Lease),
+}
+
+/// The end of the lease and each peer's highest sequence.
+pub(super) type Summary = (Option<u64>, Vec<(RecordName, u64)>);
+
+pub(super) struct Tables {
+    limits: GuardLimits,
+    pub peers: BTreeMap<RecordName, PeerModel>,
+    /// `None` if the node's own record is unreadable.
+    pub lease: Option<Lease>,
+    /// The records that the next batch must write or remove, possibly repeated.
+    pub dirty: Vec<RecordName>,
+    /// The transition to which changes are attributed.
+    pub transition: u64,
+    /// The number of changes that can no longer be rolled back.
+    pub committed_changes: u64,
+    cleaned_at_ns: u64,
+    journal: VecDeque<(u64, Change)>,
+}
+
+impl Tables {
+    pub fn new(
+        limits: GuardLimits,
+        peers: BTreeMap<RecordName, PeerModel>,
+        lease: Option<Lease>,
+        now_ns: u64,
+    ) -> Self {
+        Self {
+            limits,
+            peers,
+            lease,
+            dirty: Vec::new(),
+            transition: 0,
+            committed_changes: 0,
+            cleaned_at_ns: now_ns,
+            journal: VecDeque::new(),
+        }
+    }
+
+    /// Expires idle peers if a cleanup is due, and returns them.
+    pub fn clean_up(&mut self, now_ns: u64) -> Vec<RecordName> {
+        if now_ns < self.cleaned_at_ns + CLEANUP_INTERVAL_NS {
+            return Vec::new();
+        }
+        self.cleaned_at_ns = now_ns;
+        let expired = self.peers.iter().filter(|(_, peer)| peer.is_expired(now_ns, &self.limits));
+        let expired: Vec<_> = expired.map(|(name, _)| *name).collect();
+        for &name in &expired {
+            self.discard_sequences(name, now_ns);
+            if self.write(name).regime == Regime::Unproven {
+                self.peers.remove(&name);
+            }
+        }
+        expired
+    }
+
+    pub fn rule(&self, name: RecordName, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Ruling {
+        match self.peers.get(&name) {
+            Some(peer) => peer.rule(sequence, advertised, now_ns),
+            None if self.peers.len() < self.limits.max_peers => {
+                PeerModel::default().rule(sequence, advertised, now_ns)
+            }
+            None => Ruling::Refuse("full"),
+        }
+    }
+
+    pub fn migrate(&mut self, name: RecordName, now_ns: u64) {
+        let quarantine_ns = self.limits.quarantine_ns();
+        self.discard_sequences(name, now_ns);
+        let status = self.write(name);
+        status.regime = Regime::Migrates;
+        status.quarantined_until_ns = now_ns + quarantine_ns;
+    }
+
+    pub fn accept(&mut self, name: RecordName, sequence: u64, advertised: Option<Shown>, now_ns: u64) {
+        let peer = self.peers.entry(name).or_insert_with(|| {
+            self.journal.push_back((self.transition, Change::Replaced(name, None)));
+            PeerModel::default()
+        });
+        self.journal.push_back((self.transition, Change::Accepted(name, peer.status.clone(), sequence)));
+        peer.insert(sequence);
+        peer.status.idle_since_ns = now_ns;
+        peer.status.regime = match advertised {
+            Some(Shown::Durable) => Regime::Durable,
+            Some(Shown::Unproven) | None => Regime::Unproven,
+        };
+        if sequence == peer.highest() {
+            self.write(name);
+        }
+    }
+
+    /// Takes the node's next sequence, and extends the lease in `record` if it is used up.
+    pub fn reserve(&mut self, record: RecordName) -> Option<Lease> {
+        let lease = self.lease.as_mut()?;
+        if lease.used == lease.end {
+            self.journal.push_back((self.transition, Change::Extended(*lease)));
+            self.dirty.push(record);
+            lease.end += self.limits.lease_length.get();
+        }
+        lease.used += 1;
+        Some(*lease)
+    }
+
+    fn discard_sequences(&mut self, name: RecordName, now_ns: u64) {
+        let status = match self.peers.get(&name) {
+            Some(peer) => peer.status.clone(),
+            None => PeerStatus { idle_since_ns: now_ns, ..PeerStatus::default() },
+        };
+        let before = self.peers.insert(name, PeerModel::new(status, 0));
+        self.journal.push_back((self.transition, Change::Replaced(name, before)));
+    }
+
+    /// Adds all records of a peer to the next batch. Its previous status must be in the journal.
+    fn write(&mut self, name: RecordName) -> &mut PeerStatus {
+        let status = &mut self.peers.get_mut(&name).expect("the peer was just changed").status;
+        self.dirty.push(name);
+        self.dirty.append(&mut status.aliases);
+        status.has_record = true;
+        status
+    }
+
+    pub fn commit_through(&mut self, last: u64) {
+        while self.journal.front().is_some_and(|(transition, _)| *transition <= last) {
+            self.journal.pop_front();
+            self.committed_changes += 1;
+        }
+    }
+
+    pub fn roll_back(&mut self) {
+        self.dirty.clear();
+        while let Some((_, change)) = self.journal.pop_back() {
+            match change {
+                Change::Replaced(name, Some(peer)) => _ = self.peers.insert(name, peer),
+                Change::Replaced(name, None) => _ = self.peers.remove(&name),
+                Change::Accepted(name, status, sequence) => {
+                    let peer = self.peers.get_mut(&name).expect("later changes are already reverted");
+                    peer.status = status;
+                    peer.remove(sequence);
+                }
+                Change::Extended(lease) => self.lease = Some(lease),
+            }
+        }
+    }
+
+    pub fn summary(&self) -> Summary {
+        let peers = self.peers.iter().map(|(name, peer)| (*name, peer.highest()));
+        (self.lease.map(|lease| lease.end), peers.collect())
+    }
+}

@@ -1,0 +1,49 @@
+//! Lets several invariants use one [`Book`].
+
+use super::model::{Book, Decision, Since, is_untimed};
+use crate::program::prelude::*;
+use crate::protections::guard::Config;
+use std::sync::{Arc, Mutex};
+
+const NEVER_POISONED: &str = "a panic in an invariant ends the run";
+
+#[derive(Debug, Default)]
+struct Latest {
+    book: Book,
+    events: u64,
+    decision: Option<Decision>,
+}
+
+/// One invariant's handle. Any invariant can be deselected or stopped, so whichever clone first gets an event
+/// records it, and the others reuse the result.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SharedBook {
+    pub config: Config,
+    /// Nodes whose wall clock may have fallen behind their monotonic clock.
+    pub may_lose_time: Since,
+    pub is_untimed: bool,
+    events: u64,
+    latest: Arc<Mutex<Latest>>,
+}
+
+impl SharedBook {
+    pub fn begin(&mut self, plan: &Plan) {
+        self.config = plan.config.said();
+        self.may_lose_time = Since::losing_time(plan);
+        self.is_untimed = is_untimed(plan);
+        *self.latest.lock().expect(NEVER_POISONED) = Latest { book: Book::of(plan), ..Latest::default() };
+    }
+
+    pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
+        if !Book::reads(event) {
+            return None;
+        }
+        self.events += 1;
+        let mut latest = self.latest.lock().expect(NEVER_POISONED);
+        if latest.events < self.events {
+            latest.events = self.events;
+            latest.decision = latest.book.event(at, event);
+        }
+        latest.decision
+    }
+}

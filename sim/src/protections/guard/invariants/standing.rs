@@ -1,0 +1,69 @@
+//! Checks `guard/standing`.
+
+use crate::invariants::InvariantKind;
+use crate::program::prelude::*;
+use groundhog_engine::guard::conduct::Standing;
+use groundhog_engine::guard::events::GuardEvent;
+use groundhog_engine::identity::Did;
+
+/// A peer has up to 100 points and regains one per hour.
+const POINT_NS: u64 = 3_600_000_000_000;
+const PENALTY_POINTS: u64 = 25;
+const QUARANTINED_BELOW: u64 = 50;
+const RELEASED_AT: u64 = 60;
+
+#[derive(Default)]
+struct Reputation {
+    /// When the peer has all its points again, by the monotonic clock.
+    recovered_at_ns: u64,
+    standing: Standing,
+}
+
+impl Reputation {
+    fn score_ns(&self, now_ns: u64) -> u64 {
+        (100 * POINT_NS).saturating_sub(self.recovered_at_ns.saturating_sub(now_ns))
+    }
+
+    fn penalise(&mut self, now_ns: u64) -> Standing {
+        if self.standing == Standing::Banned {
+            return Standing::Banned;
+        }
+        if self.score_ns(now_ns) >= RELEASED_AT * POINT_NS {
+            self.standing = Standing::Good;
+        }
+        self.recovered_at_ns = self.recovered_at_ns.max(now_ns) + PENALTY_POINTS * POINT_NS;
+        if self.score_ns(now_ns) == 0 {
+            self.standing = Standing::Banned;
+        } else if self.score_ns(now_ns) < QUARANTINED_BELOW * POINT_NS {
+            self.standing = Standing::Quarantined;
+        }
+        self.standing
+    }
+}
+
+/// Compares each reported standing with the peer's history of penalties.
+#[derive(Default)]
+pub(super) struct Standings(BTreeMap<NodeId, BTreeMap<Did, Reputation>>);
+
+impl Judge for Standings {
+    const ID: &'static str = "guard/standing";
+    const STATES: &'static str = "An invalid signature costs a peer 25 of its 100 points, and it regains one per hour. \
+        Its standing becomes quarantined below 50 points, and banned at 0.";
+    const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
+    const COUNTS_CASES: bool = true;
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::Died { node, .. } = event {
+            self.0.remove(node);
+        }
+        let Some((node, &GuardEvent::Scored { peer, standing, .. })) = event.reported() else { return };
+        let Some(now) = found.view.monotonic_clock(node, found.at) else { return found.skipped() };
+        found.checked();
+        let expected = self.0.entry(node).or_default().entry(peer).or_default().penalise(now.0);
+        if standing != expected {
+            let did =
+                format!("rated peer {} as {} instead of {}", peer.short(), standing.id(), expected.id());
+            found.did_wrong(node, did);
+        }
+    }
+}
