@@ -57,7 +57,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "ring-churn", "week-of-churn",
     "custody-stall-reset",
     "restart-rejoin", "lossy-flush", "corrupt-row", "skew-at-the-edge", "frozen-snapshot",
-    "upgrade-order", "filter-rotation", "slow-shared-flush",
+    "upgrade-order", "filter-rotation", "slow-shared-flush", "idle-peers", "inherited-records", "short-leases",
     "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects", "registry-limits",
     "slow-handler", "retry-storm", "lost-receipts", "wait-table-full", "receipts-limits",
     "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",

@@ -16,6 +16,7 @@ mod exec;
 mod explained;
 mod golden;
 mod guarantees;
+mod guard_scenarios;
 mod hostile_peers;
 mod imports;
 mod input;

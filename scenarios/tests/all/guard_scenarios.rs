@@ -1,0 +1,46 @@
+//! What the guard's scenarios reach and report.
+
+use crate::common::{groundhog_in, json};
+use serde_json::Value;
+
+/// The metrics of a run that must pass.
+fn metrics(arguments: &str) -> Value {
+    let arguments: Vec<_> =
+        ["run", "--no-shrink", "--json"].into_iter().chain(arguments.split(' ')).collect();
+    let mut summary = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
+    assert_eq!(summary["verdict"], "PASSED", "{}", summary["failures"]);
+    summary["figures"].take()
+}
+
+#[test]
+fn every_refusal_reason_occurs() {
+    for (run, reasons) in [
+        ("idle-peers --seed 0", "full invalid-signature own replay stale"),
+        ("inherited-records --seed 1", "floor not-durable quarantined unproven unsupported"),
+        ("skew-at-the-edge --seed 0 --set guard.max_skew_ms=0 --set load.messages=5", "future"),
+    ] {
+        let metrics = metrics(run);
+        for reason in reasons.split(' ') {
+            assert!(metrics["refused"]["counts"][reason].as_u64() > Some(0), "{run}: {reason}");
+        }
+    }
+}
+
+#[test]
+fn a_failed_batch_restores_the_aliases_and_key_of_a_peer() {
+    let metrics = metrics("inherited-records --seed 2");
+    assert!(metrics["refused"]["counts"]["not-durable"].as_u64() > Some(0));
+}
+
+#[test]
+fn a_stale_replay_of_a_lost_message_is_not_an_outage() {
+    let metrics = metrics(
+        "restart-rejoin --seed 0 --set links.loss_per_mille=500 --set crashes.at_time=0 \
+         --set crashes.in_commit=0 --set load.messages=1 --set load.replays=100 \
+         --set load.replay_after_ms=600000 --set links.ordered_per_mille=0",
+    );
+    assert!(metrics["refused"]["counts"]["stale"].as_u64() > Some(0));
+    let table = &metrics["starts"]["table"];
+    assert_eq!(table["columns"][1], "messages refused before");
+    assert_eq!(table["rows"]["0"][1], 0);
+}
