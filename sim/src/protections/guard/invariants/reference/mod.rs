@@ -19,6 +19,7 @@ use crate::protections::guard::invariants::model::Since;
 use crate::protections::guard::node::Call;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::guard::record::OWN_KEY;
+use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::name::record_name;
@@ -85,6 +86,15 @@ impl Phase {
     fn event(&mut self, event: &Event<'_>, context: &Context<'_>) -> Result<(), Mismatch> {
         match (&mut *self, *event) {
             (Self::Running(guard), Event::Commit { event, .. }) => guard.commit(event, context.names.own)?,
+            // The cleanup after a failed batch removes files that may not exist, which does not explain the failure.
+            (
+                _,
+                Event::DiskAnswered {
+                    operation: DiskOperation::Remove,
+                    error: Some(DiskErrorKind::NotFound),
+                    ..
+                },
+            ) => {}
             (Self::Running(guard), Event::DiskAnswered { error, .. }) => {
                 guard.has_disk_error |= error.is_some()
             }
