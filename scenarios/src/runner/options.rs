@@ -94,10 +94,10 @@ impl Drawing {
     /// Rejects an invalid plan, naming the responsible setting if there is one. For an unmodified catalogue scenario,
     /// the run reports an internal error instead.
     pub fn check(&self, target: &Target, seed: u64) -> Result<()> {
-        let Err(why) = target.plan(seed, &self.bug).check() else { return Ok(()) };
         if target.pristine && !target.swarm {
             return Ok(());
         }
+        let Err(why) = target.plan(seed, &self.bug).check() else { return Ok(()) };
         let settings = self.settings();
         let is_guilty = |place: &usize| {
             let fewer = [&settings[..*place], &settings[place + 1..]].concat();

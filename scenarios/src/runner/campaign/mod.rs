@@ -23,7 +23,7 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use tally::Tally;
+use tally::{RunSummary, Tally};
 
 /// The default number of parallel runs.
 pub fn cores() -> usize {
@@ -97,6 +97,7 @@ impl Campaign {
             cut_short.fetch_or(is_stopped, Ordering::Relaxed);
             is_stopped
         };
+        let keep_run = tally.lock().is_ok_and(|tally| tally.keep_only);
         // Returns `None` if the time limit prevented a complete run.
         let run_seed = |worker, seed: u64, target: usize| {
             if is_stopped() {
@@ -113,7 +114,7 @@ impl Campaign {
                 }
                 outcome.cut = Some(told_by(monitor));
             }
-            Some((plan, ended))
+            Some((plan.seed, RunSummary::new(plan, ended, keep_run)))
         };
         let work = |worker, &(seed, target): &(u64, usize)| {
             catch_unwind(AssertUnwindSafe(|| run_seed(worker, seed, target)))
@@ -126,7 +127,7 @@ impl Campaign {
             |(seed, target), result| {
                 let mut tally = tally.lock().expect("the tally's holders do not panic");
                 match result {
-                    Ok(Some((plan, ended))) => tally.add(target, plan, ended),
+                    Ok(Some((plan_seed, summary))) => tally.add_summary(target, plan_seed, summary),
                     Ok(None) => tally.lanes[target].postpone(seed),
                     Err(panic) => {
                         let failure = panic_failure(self.targets[target].scenario(), seed, &*panic);

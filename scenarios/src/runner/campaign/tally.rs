@@ -29,11 +29,34 @@ pub struct Lane {
     pub failed: Option<(u64, Failure)>,
 }
 
+/// The part of a run that a tally needs. Workers prepare it in parallel, because the tally is updated under a lock.
+pub(super) struct RunSummary {
+    totals: Totals,
+    fingerprint: [u8; 32],
+    difference: Option<Failure>,
+    /// Whether the run was interrupted before it found anything.
+    is_inconclusive: bool,
+    run: Option<(Plan, Outcome)>,
+}
+
+impl RunSummary {
+    pub(super) fn new(plan: Plan, ended: Ended, keep_run: bool) -> Result<Self, Box<Failure>> {
+        let (outcome, difference) = ended?;
+        Ok(Self {
+            totals: Totals::of_run(&plan, &outcome, difference.is_some()),
+            fingerprint: outcome.fingerprint,
+            difference,
+            is_inconclusive: outcome.cut == Some(Cut::Interrupted) && outcome.violations.is_empty(),
+            run: keep_run.then_some((plan, outcome)),
+        })
+    }
+}
+
 pub struct Tally {
     pub lanes: Vec<Lane>,
     /// The run itself, where only one was asked for.
     pub only: Option<(Plan, Outcome)>,
-    keep_only: bool,
+    pub(super) keep_only: bool,
     /// Whether an interrupted run that found nothing is left for a resumed campaign instead of being counted.
     pub is_resumable: bool,
 }
@@ -52,26 +75,34 @@ impl Tally {
         Self { lanes: scenarios.map(lane).collect(), only: None, keep_only, is_resumable: false }
     }
 
-    /// Adds one run; those of one target come in order of seed.
+    /// Adds one run. The runs of one target must come in order of seed.
     pub fn add(&mut self, target: usize, plan: Plan, ended: Ended) {
+        let seed = plan.seed;
+        self.add_summary(target, seed, RunSummary::new(plan, ended, self.keep_only));
+    }
+
+    pub(super) fn add_summary(
+        &mut self,
+        target: usize,
+        seed: u64,
+        summary: Result<RunSummary, Box<Failure>>,
+    ) {
         let lane = &mut self.lanes[target];
-        let (outcome, difference) = match ended {
-            Ok(ended) => ended,
-            Err(failure) => return lane.fail(plan.seed, *failure),
+        let summary = match summary {
+            Ok(summary) => summary,
+            Err(failure) => return lane.fail(seed, *failure),
         };
-        if self.is_resumable && outcome.cut == Some(Cut::Interrupted) && outcome.violations.is_empty() {
-            return lane.postpone(plan.seed);
+        if self.is_resumable && summary.is_inconclusive {
+            return lane.postpone(seed);
         }
-        lane.mark_done(plan.seed);
-        lane.totals.add(Totals::of_run(&plan, &outcome, difference.is_some()));
-        lane.fingerprints.update(plan.seed.to_le_bytes());
-        lane.fingerprints.update(outcome.fingerprint);
-        if let Some(difference) = difference {
-            lane.differs.get_or_insert((plan.seed, difference));
+        lane.mark_done(seed);
+        lane.totals.add(summary.totals);
+        lane.fingerprints.update(seed.to_le_bytes());
+        lane.fingerprints.update(summary.fingerprint);
+        if let Some(difference) = summary.difference {
+            lane.differs.get_or_insert((seed, difference));
         }
-        if self.keep_only {
-            self.only = Some((plan, outcome));
-        }
+        self.only = summary.run;
     }
 
     /// Runs that were made.
