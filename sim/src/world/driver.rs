@@ -11,12 +11,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
-/// Spawned tasks leave traces in the executor until it is asked how many live; it is asked this often.
-const PRUNE_EVERY_EVENTS: u64 = 10_000;
+/// The number of events between two progress reports.
+const BATCH_EVENTS: u64 = 10_000;
+/// Removing finished tasks from the executor visits every task. It waits one batch for each this many nodes, which keeps its
+/// cost per event constant.
+const NODES_PER_PRUNE_BATCH: usize = 100;
 
 /// Runs a world to its end.
 pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -> Option<Cut> {
     let ready = shared.with(|world| Arc::clone(&world.ready));
+    let batches_per_prune = shared.with(|world| world.nodes.len()).div_ceil(NODES_PER_PRUNE_BATCH);
+    let mut batches: usize = 0;
     let mut handled: u64 = 0;
     let std_clocks = StdClocks::starting_at(SystemTime::UNIX_EPOCH + Duration::from_millis(EPOCH_MS));
     let mut last_polled_at = SimTime(0);
@@ -24,7 +29,7 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
     loop {
         // What wakes no task needs neither the executor nor the world let go of.
         let (now, ended) = shared.with(|world| {
-            while !world.ended && !ready.any() && handled < PRUNE_EVERY_EVENTS {
+            while !world.ended && !ready.any() && handled < BATCH_EVENTS {
                 handled += world.instant();
             }
             (world.now(), world.ended)
@@ -40,9 +45,12 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
         if let Some(cut) = ready.cut() {
             return Some(cut);
         }
-        if handled >= PRUNE_EVERY_EVENTS {
+        if handled >= BATCH_EVENTS {
             handled = 0;
-            executor::prune();
+            batches += 1;
+            if batches.is_multiple_of(batches_per_prune) {
+                executor::prune();
+            }
             reached_us.store(now.as_us(), Ordering::Relaxed);
         }
         if stop.load(Ordering::Relaxed) {

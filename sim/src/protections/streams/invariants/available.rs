@@ -67,9 +67,11 @@ impl Available {
         if !self.looks(node) || now.acts.values().any(is_removed) {
             return found.skipped();
         }
-        // A missing record keeps its place in both tables.
-        let missing = now.view.visible_orphan_markers(node).len() as u64;
-        let records = now.view.store_use(node).records + missing;
+        let mut records = now.view.store_use(node).records;
+        if records < needs {
+            // A missing record keeps its place in both tables. Finding those takes a scan of the store.
+            records += now.view.visible_orphan_markers(node).len() as u64;
+        }
         if found.checked_if(records >= needs || !may_have_shrunk) && records < needs {
             let saw = format!(
                 "{node} refused a new stream for lack of room, but its store holds {records} records and no limit is reached before {needs}"
