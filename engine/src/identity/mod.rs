@@ -52,17 +52,16 @@ impl Did {
 
 /// The lower-case hex digits of a DID or a record's name.
 pub(crate) fn to_hex(bytes: &[u8; 20]) -> [u8; 40] {
-    let digit = |at: usize| bytes[at / 2] >> (4 * (1 - at % 2)) & 15;
-    std::array::from_fn(|at| b"0123456789abcdef"[usize::from(digit(at))])
+    let mut digits = [0; 40];
+    const_hex::encode_to_slice(bytes, &mut digits).expect("each byte has two digits");
+    digits
 }
 
 /// Reads 40 hex digits in any case.
 pub(crate) fn from_hex(digits: &str) -> Option<[u8; 20]> {
     let digits: &[u8; 40] = digits.as_bytes().try_into().ok()?;
     let mut bytes = [0; 20];
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-        *byte = (char::from(pair[0]).to_digit(16)? << 4 | char::from(pair[1]).to_digit(16)?) as u8;
-    }
+    const_hex::decode_to_slice(digits, &mut bytes).ok()?;
     Some(bytes)
 }
 

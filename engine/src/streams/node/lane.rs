@@ -116,7 +116,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             return Err(ReceiveError::OtherDestination(destination));
         }
         if kind == MessageKind::Chunk {
-            return self.unpack_chunk(&message, tag).await;
+            // Boxed, so that the state of this rare path does not enlarge every lane.
+            return Box::pin(self.unpack_chunk(&message, tag)).await;
         }
         let bug = if route == Route::Hold { Bug::MailHeldUnadmitted } else { Bug::RequestRunsUnadmitted };
         let skips_admission = !is_signed_for_us && self.node.has(bug);
