@@ -1,4 +1,4 @@
-//! Compatibility with release 84f2efc. `docs/compatibility.md` lists what is supported.
+//! Compatibility with earlier releases. `docs/compatibility.md` lists what is supported.
 
 pub mod command_line;
 pub mod side_files;
@@ -34,5 +34,29 @@ pub fn invariant(id: &str) -> &str {
             new
         }
         _ => id,
+    }
+}
+
+/// Adds the deprecated `goal` field to the rows of `bench world --json`, with the values that it was released with.
+#[cfg(feature = "builtin")]
+pub fn with_bench_goals(mut rows: serde_json::Value) -> serde_json::Value {
+    const FIXED_GOALS: [u64; 7] = [2_500_000, 2_200_000, 1_800_000, 2_500, 220, 18, 100_000];
+    let last_goal = rows[FIXED_GOALS.len() - 1]["reached"].as_u64().map(|admissions| admissions / 2);
+    let goals = FIXED_GOALS.into_iter().chain(last_goal);
+    for (row, goal) in rows.as_array_mut().into_iter().flatten().zip(goals) {
+        row["goal"] = goal.into();
+    }
+    rows
+}
+
+#[cfg(all(test, feature = "builtin"))]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn every_row_of_bench_world_keeps_its_goal() {
+        let rows = super::with_bench_goals(json!(vec![json!({ "reached": 50 }); 8]));
+        assert_eq!(rows[0], json!({ "reached": 50, "goal": 2_500_000 }));
+        assert_eq!(rows[7], json!({ "reached": 50, "goal": 25 }));
     }
 }

@@ -1,6 +1,7 @@
 //! `groundhog bench world`: measures the simulator's speed on one core. Every run must pass and deliver all messages.
 
 use super::per_second;
+use crate::compat;
 use crate::runner::exit::{answered, at_once, print_failures};
 use crate::support::Result;
 use crate::support::invocation::command;
@@ -15,12 +16,7 @@ use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 use std::time::Duration;
 
-/// Goals by node count: messages per second, and speed relative to real time with one message per node every 10 ms.
-const MESSAGES_PER_SECOND: [(u16, u64); 3] = [(10, 2_500_000), (100, 2_200_000), (1_000, 1_800_000)];
-const TIMES_REAL: [(u16, u64); 3] = [(10, 2_500), (100, 220), (1_000, 18)];
-
-/// Durable admissions a second at ten nodes; a thousand are to reach half of what ten did.
-const ADMISSIONS_PER_SECOND: u64 = 100_000;
+const NETWORK_NODES: [u16; 3] = [10, 100, 1_000];
 
 /// Streams that leave a node in the plan of admissions, and the fewest messages of one: opening a stream is then not most of
 /// what is measured.
@@ -55,7 +51,6 @@ struct Figure {
     what: &'static str,
     nodes: u16,
     reached: u64,
-    goal: u64,
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
@@ -67,14 +62,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         Err(failure) => return Ok(print_failures(&[failure.repeat(repeat)], *json)),
     };
     if *json {
-        text::json(&figures);
+        text::json(&compat::with_bench_goals(serde_json::json!(figures)));
         return Ok(Exit::Passed);
     }
-    let row = |Figure { what, nodes, reached, goal }: &Figure| {
-        vec![(*what).to_owned(), count((*nodes).into()), count(*reached), count(*goal)]
+    let row = |Figure { what, nodes, reached }: &Figure| {
+        vec![(*what).to_owned(), count((*nodes).into()), count(*reached)]
     };
     let rows: Vec<_> = figures.iter().map(row).collect();
-    let table = table(&["what", "nodes", "reached", "goal"], &rows, text::width());
+    let table = table(&["what", "nodes", "measured"], &rows, text::width());
     answered(&format!("Simulator speed on one core of this machine\n\n{table}"))
 }
 
@@ -84,27 +79,25 @@ type Run = fn(&Plan, RunOptions) -> Result<Outcome, RunError>;
 impl Arguments {
     fn figures(&self) -> Result<Vec<Figure>, Box<Failure>> {
         let mut figures = Vec::new();
-        for (nodes, goal) in MESSAGES_PER_SECOND {
+        for nodes in NETWORK_NODES {
             let (sent, time) = self.network_alone(nodes, DENSE_EVERY_US)?;
             let what = "messages/s, the network alone";
-            figures.push(Figure { what, nodes, reached: per_second(sent, time), goal });
+            figures.push(Figure { what, nodes, reached: per_second(sent, time) });
         }
-        for (nodes, goal) in TIMES_REAL {
+        for nodes in NETWORK_NODES {
             let (sent, time) = self.network_alone(nodes, SPARSE_EVERY_US)?;
             // Exclude the idle end of the run, which would inflate the ratio.
             let simulated_s = sent / u64::from(nodes) * SPARSE_EVERY_US / 1_000_000;
             let what = "simulated over real time";
-            figures.push(Figure { what, nodes, reached: per_second(simulated_s, time), goal });
+            figures.push(Figure { what, nodes, reached: per_second(simulated_s, time) });
         }
-        let mut goal = ADMISSIONS_PER_SECOND;
         for nodes in [10, 1_000] {
             let streams = u32::from(nodes) * STREAMS_PER_NODE;
             let per_stream = (self.messages / 10 / streams).max(FEWEST_PER_STREAM);
             let plan = yardstick::admissions(nodes, per_stream, Crypto::KeyedHash);
             let (outcome, time) = self.fastest(&plan, run)?;
             let reached = per_second(outcome.dispatched, time);
-            figures.push(Figure { what: "durable admissions/s", nodes, reached, goal });
-            goal = reached / 2;
+            figures.push(Figure { what: "durable admissions/s", nodes, reached });
         }
         Ok(figures)
     }
