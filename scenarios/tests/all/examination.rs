@@ -37,6 +37,17 @@ fn detected(bugs: &[&str], starts: usize, more: &[&str]) -> Vec<Value> {
 }
 
 #[test]
+fn a_sample_of_bugs_is_detected_and_shrinks_to_small_cases() {
+    let sample =
+        ["no-directory-flush", "failed-write-accepted", "forgotten-at-expiry", "seen-without-sender"];
+    for case in detected(&sample, 2, &[]) {
+        let size = |what: &str| case["shrunk"][what].as_u64().expect("it was shrunk");
+        assert!(size("actions") + size("faults") <= 10, "{case:#}");
+    }
+}
+
+#[test]
+#[ignore = "exhaustive: takes several minutes"]
 fn every_bug_is_detected_from_every_start_by_the_invariants_named_for_it_and_shrinks_to_a_small_case() {
     let every = protection::bugs();
     let bugs: Vec<&str> = every.iter().map(|bug| bug.id()).filter(|id| !FLOODS.contains(id)).collect();

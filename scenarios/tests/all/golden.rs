@@ -12,8 +12,22 @@ fn golden() -> impl Iterator<Item = [&'static str; 3]> {
     lines.map(|line| line.split(' ').collect::<Vec<_>>().try_into().expect("scenario, seed, fingerprint"))
 }
 
+/// Scenarios that simulate a week. One seed takes as long as all other scenarios together.
+const LONG: [&str; 2] = ["week-of-churn", "all-faults"];
+
 #[test]
 fn golden_runs_have_the_fingerprints_that_were_written_down() {
+    assert_golden(|scenario| !LONG.contains(&scenario));
+}
+
+#[test]
+#[ignore = "exhaustive: simulates two weeks"]
+fn long_golden_runs_have_their_fingerprints() {
+    assert_golden(|scenario| LONG.contains(&scenario));
+}
+
+fn assert_golden(is_selected: fn(&str) -> bool) {
+    let golden = || golden().filter(|[scenario, ..]| is_selected(scenario));
     let mut now = String::new();
     for [scenario, seed, _] in golden() {
         let found = fingerprint(&groundhog(&["run", scenario, "--seed", seed]));
@@ -32,8 +46,7 @@ fn each_scenario_has_golden_runs() {
     for file in std::fs::read_dir(catalogue).expect("it is there") {
         let path = file.expect("an entry").path();
         let name = path.file_stem().expect("a name").to_string_lossy();
-        // A week takes as long as all others together.
-        let least = if ["week-of-churn", "all-faults"].contains(&&*name) { 1 } else { 2 };
+        let least = if LONG.contains(&&*name) { 1 } else { 2 };
         assert!(golden().filter(|[golden, ..]| *golden == name).count() >= least, "{name}");
     }
 }
