@@ -95,3 +95,10 @@ fn messages_behind_many_copies_on_a_slow_link_are_not_stuck() {
         time.settle_ms=100 links.spokes=1 links.bandwidth_bytes_per_s=2 registry.valid_for_s=1800";
     assert_passes("same-id-everywhere", "2081200009589", settings);
 }
+
+#[test]
+fn messages_behind_one_large_batch_on_a_slow_disk_are_not_stuck() {
+    let settings = "nodes=6 crypto=keyed-hash machines.metadata_us=411575 handlers.lasts_ms=14277 \
+        handlers.stalls=2 mail.lifetime_ms=66734750 mail.floods=186 time.settle_ms=20763";
+    assert_passes("reference-misses", "2081200001593", settings);
+}

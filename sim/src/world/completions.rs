@@ -43,6 +43,16 @@ impl<M, T> Slots<M, T> {
         SlotKey { index, generation }
     }
 
+    /// The number of slots opened so far. It wraps around.
+    pub const fn opened(&self) -> u32 {
+        self.last_generation
+    }
+
+    /// Whether any slot is open and not filled.
+    pub fn any_waiting(&self) -> bool {
+        self.slots.iter().any(|(_, slot)| slot.value.is_none())
+    }
+
     fn get(&mut self, key: SlotKey) -> Option<&mut Slot<M, T>> {
         self.slots.get_mut(key.index).filter(|slot| slot.generation == key.generation)
     }

@@ -12,6 +12,9 @@ use crate::units::SimTime;
 /// The shortest time without progress after which a backlog counts as stuck: ten minutes.
 const MIN_PATIENCE_NS: u64 = 600_000_000_000;
 
+/// One large batch on a slow disk can outlast that time, so a busy disk postpones the verdict by up to this many operations.
+const MAX_DISK_OPERATIONS_WITHOUT_PROGRESS: u32 = 1_000_000;
+
 /// The shortest interval between two counts of the backlog.
 const MIN_INTERVAL_NS: u64 = 1_000_000;
 
@@ -30,6 +33,10 @@ pub(super) struct Drain {
     lowest: u64,
     /// The time of the last progress, or the arrival of the frames that were then queued on links if that is later.
     idle_from: SimTime,
+    /// The number of disk operations at the last progress.
+    disk_operations: u32,
+    /// The latest count of disk operations, and when it was first seen.
+    last_disk_activity: (u32, SimTime),
     patience_ns: u64,
     is_abandoned: bool,
 }
@@ -65,6 +72,7 @@ impl World {
         }
         let now = self.now();
         let idle_from = now.max(self.last_arrival_due);
+        let disk_operations = self.disk_answers.opened();
         let plan = &self.plan;
         let drain = self.drain.get_or_insert_with(|| {
             // On slow machines one step can take as long as the protection's estimate for all of the work.
@@ -74,6 +82,8 @@ impl World {
                 initial_backlog: backlog,
                 lowest: unfinished,
                 idle_from,
+                disk_operations,
+                last_disk_activity: (disk_operations, now),
                 patience_ns: settle_us.saturating_mul(1_000).max(MIN_PATIENCE_NS),
                 is_abandoned: false,
             }
@@ -81,8 +91,15 @@ impl World {
         if unfinished < drain.lowest {
             drain.lowest = unfinished;
             drain.idle_from = idle_from;
+            drain.disk_operations = disk_operations;
         }
-        let is_stuck = now >= drain.idle_from.plus_ns(drain.patience_ns);
+        if disk_operations != drain.last_disk_activity.0 {
+            drain.last_disk_activity = (disk_operations, now);
+        }
+        let waits_for_disk = self.disk_answers.any_waiting()
+            && now < drain.last_disk_activity.1.plus_ns(drain.patience_ns)
+            && disk_operations.wrapping_sub(drain.disk_operations) < MAX_DISK_OPERATIONS_WITHOUT_PROGRESS;
+        let is_stuck = !waits_for_disk && now >= drain.idle_from.plus_ns(drain.patience_ns);
         drain.is_abandoned = !is_stuck && now >= TIME_LIMIT;
         if is_stuck || drain.is_abandoned {
             self.ended = true;
