@@ -1,6 +1,6 @@
 //! Tests whether one injected bug is detected.
 //!
-//! Every search must violate the bug's outcome invariant, and its mechanism invariant if it has one. The failing seeds
+//! Every search must violate the bug's outcome invariant, and its mechanism invariant if it has one. The same seeds
 //! must pass without the bug.
 
 use crate::runner::campaign::monitor::GiveUp;
@@ -60,7 +60,7 @@ pub struct Case {
     pub mechanism: Option<Trial>,
     /// Every invariant that its first failing seeds break, the named ones included.
     pub broken: BTreeSet<&'static str>,
-    /// The first seed that fails both with and without the injected bug.
+    /// The first seed that fails without the injected bug.
     pub broken_without: Option<u64>,
     /// The smallest case, where one was asked for.
     pub shrunk: Option<Shrunk>,
@@ -166,18 +166,16 @@ pub fn examine(bug: Bug, terms: &Terms<'_>, controls: &Controls) -> Result<Optio
     let mut failing = None;
     for first in (0..terms.starts).map(|start| terms.from.saturating_add(start * APART)) {
         case.trials_mut().for_each(|trial| trial.seeds.push(None));
-        let mut suspects = Vec::new();
-        // Run seeds until every expected invariant is violated, then repeat the failing ones without the bug.
+        let mut last = first;
+        // Run seeds until every expected invariant is violated, then repeat them without the bug.
         for seed in first..first.saturating_add(terms.seeds) {
             if terms.is_stopped() {
                 return Ok(None);
             }
+            last = seed;
             let (plan, outcome) = run(seed, &[bug], terms.shrinks && failing.is_none())?;
             let broken: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
             case.broken.extend(&broken);
-            if !outcome.held() {
-                suspects.push(seed);
-            }
             if broken.contains(&case.outcome.invariant) {
                 failing.get_or_insert((plan, outcome.fingerprint));
             }
@@ -189,7 +187,7 @@ pub fn examine(bug: Bug, terms: &Terms<'_>, controls: &Controls) -> Result<Optio
                 break;
             }
         }
-        for seed in suspects {
+        for seed in first..=last {
             let control = || Ok(run(seed, &[], false)?.1.held());
             if case.broken_without.is_none() && !controls.passes(scenario, seed, control)? {
                 case.broken_without = Some(seed);
