@@ -33,7 +33,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--seeds", type=positive_integer, default=100, help="seeds per scenario [default: 100]")
     add("--scenario", action="append", help="run only this scenario, or `corpus`; repeatable")
     add("--jobs", type=positive_integer, default=os.cpu_count(), help="number of parallel runs")
-    add("--excluded", action="store_true", help="also run the excluded mutants")
+    add("--excluded", action="store_true", help="fail if an excluded mutant has an effect")
     add("--list", action="store_true", help="list the mutants without building them")
     add("--no-build", action="store_true", help="reuse the last build; scenarios are read again")
     return parser.parse_args()
@@ -51,6 +51,8 @@ def read_exclusions(mutants: list[Mutant]) -> dict[str, str]:
         for mutant_id, reason in reasons.items():
             if mutant_id not in known:
                 raise MeasurementError(f"{file}: mutant {mutant_id} does not exist; see --list")
+            if mutant_id in exclusions:
+                raise MeasurementError(f"{file}: another file already excludes {mutant_id}")
             if not isinstance(reason, str) or not reason.strip():
                 raise MeasurementError(f"{file}: mutant {mutant_id} needs a reason")
         exclusions |= reasons
@@ -76,16 +78,20 @@ def measure(
     if options.scenario:
         trials = [trial for trial in trials if trial.name.split()[0] in options.scenario]
         if missing := set(options.scenario) - {trial.name.split()[0] for trial in trials}:
-            raise MeasurementError(f"{protection} has no seeds of {min(missing)!r} within --seeds")
+            raise MeasurementError(
+                f"{min(missing)!r} is not a scenario of {protection}, or its share of --seeds is 0"
+            )
     search = Search(BINARY, trials, WORK / "hints.txt")
 
     def judge(mutant: Mutant) -> Verdict:
         if mutant.id in exclusions and not options.excluded:
             return Verdict("excluded")
         verdict = search.judge(mutant)
-        if mutant.id in exclusions and verdict.kind != "killed":
-            return Verdict("excluded", f"{verdict.kind} {verdict.evidence}".strip())
-        return verdict
+        if mutant.id not in exclusions:
+            return verdict
+        if verdict.kind in ("killed", "changed"):
+            raise MeasurementError(f"{mutant} is excluded, but has an effect in {verdict.evidence}")
+        return Verdict("excluded", verdict.kind)
 
     tally: Counter[str] = Counter()
     with ThreadPoolExecutor(options.jobs) as pool:
