@@ -208,6 +208,10 @@ fn every_scenario_of_the_catalogue_gives_valid_plans_as_it_stands_and_of_1000_no
             // Days of load at so many nodes take a minute to draw, and their plans hold nothing that a part does not.
             settings.push(setting("load.bursts", "1000"));
         }
+        if entry.name == "tight-tables" {
+            // It has only enough slots for one hub, as its file states.
+            settings.push(setting("config.slots", "32"));
+        }
         let large = read(entry.name, entry.text, &settings).expect(entry.name);
         generate(&large, 1).check().expect(entry.name);
         generate_swarm(&large, 1).check().expect(entry.name);
