@@ -86,7 +86,7 @@ def scale(options: argparse.Namespace) -> Iterator[Row]:
     for nodes in (250, 10_000):
         command = ("run", "all-faults", "--set", f"nodes={nodes}", "--watchdog", "1h", "--json")
         run = measure(options.binaries[0], *command)
-        events = json.loads(run.output)["scenarios"][0]["events"]
+        events = json.loads(run.output)["events"]
         yield f"all-faults, {nodes} nodes, us/event", [run.cpu_seconds * 1e6 / events]
         yield f"all-faults, {nodes} nodes, peak MiB", [run.peak_mib]
 

@@ -46,7 +46,11 @@ fn a_sampled_sweep_passes_only_on_request() {
 fn merge_needs_the_command_of_its_shards() {
     let project = Project::new();
     project.expect("nightly exec-sweep --seeds 2 --shard 1/2 --out first -- sh markers.sh sync", 0, "PASSED");
-    project.expect("merge first -- sh markers.sh sync", 3, "--shard 2/2 -- sh markers.sh sync");
+    project.expect(
+        "merge first -- sh markers.sh sync",
+        3,
+        "--shard 2/2 --answer-timeout=120000ms -- sh markers.sh sync",
+    );
     for other in ["merge first", "merge first -- sh markers.sh nosync"] {
         project.expect(other, 2, "was run with `-- sh markers.sh sync`");
     }
