@@ -102,3 +102,12 @@ fn messages_behind_one_large_batch_on_a_slow_disk_are_not_stuck() {
         handlers.stalls=2 mail.lifetime_ms=66734750 mail.floods=186 time.settle_ms=20763";
     assert_passes("reference-misses", "2081200001593", settings);
 }
+
+#[test]
+fn a_false_positive_can_be_released_before_the_message_that_overtook_it() {
+    let settings = "nodes=2 crypto=keyed-hash clocks.drifts_ppm=-146439 clocks.corrected_after_us=604800000000 \
+        network.loss_per_mille=566 network.losses=256 network.stalled_channels=0 crashes.in_commit=256 \
+        crashes.in_open_per_mille=1 disks.misdirected=16 disks.read_only=16 deviations.taken-for-copy=11";
+    // The other ten are lost messages that are replayed after the filter has rotated past them.
+    assert_passes("filter-rotation", "2081200000632", settings);
+}

@@ -243,7 +243,7 @@ impl Judge for TrueRefusal {
         }
         let Decision { node, message, signed, came_ms, before, highest_before, .. } = decision;
         let now_ms = found.view.wall_clock(node, found.at).map_or(came_ms, |wall| wall.0);
-        let is_late = decision.highest_accepted > Some(signed.sequence);
+        let is_late = decision.is_overtaken;
         let limits = self.0.config.limits;
         // With serial flushes, a message is judged only when its turn comes.
         let queued_ms = if limits.serial_flush == 1 {

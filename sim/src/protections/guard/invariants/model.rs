@@ -44,7 +44,8 @@ pub struct Decision {
     /// The highest number out of the same counter that came to earlier lives of the receiver, and to this one if it was
     /// accepted.
     pub highest_before: Option<u64>,
-    pub highest_accepted: Option<u64>,
+    /// Whether a higher number has been accepted, or has arrived and its verdict is not released yet.
+    pub is_overtaken: bool,
     /// Numbers out of the same counter that this boot may have accepted since this one was overtaken. They can be lower ones.
     pub newer: usize,
     /// Whether an operation of the receiver's disk has failed in this life.
@@ -310,6 +311,10 @@ impl Book {
         copies.open = copies.open.saturating_sub(1);
         let overtaken_at = numbers.running_highest.partition_point(|highest| *highest < signed.sequence);
         let newer = (numbers.running_highest.len() - overtaken_at).min(numbers.maybe_accepted.len());
+        let is_overtaken = numbers.highest_accepted > Some(signed.sequence)
+            || numbers.running_highest[overtaken_at..]
+                .iter()
+                .any(|highest| *highest > signed.sequence && numbers.maybe_accepted.contains(highest));
         let decision = Decision {
             node,
             message,
@@ -328,7 +333,7 @@ impl Book {
             is_first: copies.came == 1,
             is_replayed: copy == REPLAYED,
             highest_before: numbers.came_before,
-            highest_accepted: numbers.highest_accepted,
+            is_overtaken,
             newer,
             disk_failed: receiver.disk_failed,
             is_damaged: self.damaged.holds(node, at),
