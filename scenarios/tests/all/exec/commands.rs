@@ -52,7 +52,7 @@ fn merge_needs_the_command_of_its_shards() {
         "--shard 2/2 --answer-timeout=120000ms -- sh markers.sh sync",
     );
     for other in ["merge first", "merge first -- sh markers.sh nosync"] {
-        project.expect(other, 2, "was run with `-- sh markers.sh sync`");
+        project.expect(other, 2, "was run with `--answer-timeout=120000ms -- sh markers.sh sync`");
     }
 }
 
