@@ -58,6 +58,7 @@ pub mod receipts;
 pub mod registry;
 #[doc(hidden)]
 pub mod reserve;
+mod self_assert;
 #[doc(hidden)]
 pub mod store;
 pub mod streams;
@@ -67,6 +68,7 @@ pub mod units;
 #[expect(deprecated, reason = "this exports the deprecated name")]
 pub use compat::flaws;
 pub(crate) use named::named;
+pub(crate) use self_assert::self_assert;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

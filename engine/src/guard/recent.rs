@@ -55,7 +55,7 @@ impl Filter {
 
     fn clear(&mut self, places: &Places, set: u16) {
         for (hash, place) in places.iter().enumerate().filter(|(hash, _)| set & (1 << hash) != 0) {
-            debug_assert!(hash < HASHES);
+            crate::self_assert!(hash < HASHES);
             self.0[*place as usize / 64] &= !(1 << (place % 64));
         }
     }

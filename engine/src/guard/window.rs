@@ -81,7 +81,7 @@ impl Window {
 
     /// Accepts a sequence that was judged so. Where the memory of older ones is given up for it, the floor covers them.
     pub fn accept(&mut self, sequence: Sequence, bugs: Bugs) -> WindowUndo {
-        debug_assert!(self.judge(sequence).is_ok(), "{sequence} was refused");
+        crate::self_assert!(self.judge(sequence).is_ok(), "{sequence} was refused");
         let (highest, floor) = (self.highest, self.floor);
         let (inserted, given_up) = self.recent.insert(sequence, highest, bugs);
         if !bugs.has(Bug::FloorNotRaised) {

@@ -32,7 +32,7 @@ impl DiskPath {
     /// Appends one component.
     pub fn join(&self, name: &str) -> Self {
         assert!(
-            !name.is_empty() && !name.contains('/') && !matches!(name, "." | ".."),
+            !name.is_empty() && !name.as_bytes().contains(&b'/') && !matches!(name, "." | ".."),
             "not a name: {name:?}"
         );
         Self(Arc::from(self.text_of(name)))

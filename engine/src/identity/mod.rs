@@ -67,8 +67,7 @@ pub(crate) fn from_hex(digits: &str) -> Option<[u8; 20]> {
 
 impl fmt::Display for Did {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("0x")?;
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        f.write_str(std::str::from_utf8(&self.to_hex()).expect("hex digits are UTF-8"))
     }
 }
 

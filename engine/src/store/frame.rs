@@ -116,10 +116,19 @@ pub fn peek(bytes: &[u8]) -> Result<Header, FrameError> {
 /// # Errors
 /// [`FrameError`] where the bytes are not a whole record.
 pub fn decode(bytes: &Bytes) -> Result<Frame, FrameError> {
+    let (header, key, value) = split(bytes)?;
+    Ok(Frame { header, record: Record { storage_key: Arc::from(key), value: bytes.slice_ref(value) } })
+}
+
+/// The header, storage key and value of a whole record, without copying.
+///
+/// # Errors
+/// [`FrameError`] if the bytes are not a whole record.
+#[doc(hidden)]
+pub fn split(bytes: &[u8]) -> Result<(Header, &str, &[u8]), FrameError> {
     let header = check(bytes)?;
-    let value_at = OVERHEAD_BYTES + usize::from(header.key_bytes);
-    let key = std::str::from_utf8(&bytes[OVERHEAD_BYTES..value_at]).map_err(|_| FrameError::StorageKey)?;
-    Ok(Frame { header, record: Record { storage_key: Arc::from(key), value: bytes.slice(value_at..) } })
+    let (key, value) = bytes[OVERHEAD_BYTES..].split_at(usize::from(header.key_bytes));
+    Ok((header, std::str::from_utf8(key).map_err(|_| FrameError::StorageKey)?, value))
 }
 
 /// The storage key that the start of damaged bytes spells, where it is still there. The caller must find it filed

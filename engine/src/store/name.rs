@@ -35,8 +35,7 @@ impl FileName {
         let Some((digits, rest)) = text.split_at_checked(DIGITS) else {
             return FileName::Foreign;
         };
-        let Some(name) = from_hex(digits).filter(|_| !digits.bytes().any(|digit| digit.is_ascii_uppercase()))
-        else {
+        let Some(name) = from_hex(digits).filter(|name| to_hex(name) == digits.as_bytes()) else {
             return FileName::Foreign;
         };
         let name = RecordName(name);

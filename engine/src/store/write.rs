@@ -27,7 +27,7 @@ impl FileStore {
         puts: &[Put],
         removals: &[Removal],
     ) -> Result<(), BatchError> {
-        debug_assert!(puts.iter().all(|put| put.name == record_name(&put.record.storage_key)));
+        crate::self_assert!(puts.iter().all(|put| put.name == record_name(&put.record.storage_key)));
         let temporaries: Vec<DiskPath> =
             puts.iter().map(|put| temporary_path(&self.root, put.name, batch)).collect();
         // How many are renamed; `None` as long as no record can stand in its place.
@@ -250,7 +250,7 @@ impl FileStore {
                 self.unremoved.insert(removal.name);
             }
         }
-        debug_assert!(self.used_bytes <= self.capacity_bytes);
+        crate::self_assert!(self.used_bytes <= self.capacity_bytes);
     }
 
     /// The batch failed after its names were touched. Its owner rewrites the records that it still has; what is left

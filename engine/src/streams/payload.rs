@@ -37,7 +37,7 @@ impl Payload {
         out.extend_from_slice(PAYLOAD_MARKER);
         out.extend_from_slice(transaction.encoded());
         seal.put(&mut out);
-        debug_assert!(out.len() <= length);
+        crate::self_assert!(out.len() <= length);
         Self { encoded: Bytes::from(out), transaction, seal }
     }
 

@@ -251,7 +251,6 @@ fn put_key(out: &mut Vec<u8>, key: &StreamKey) {
 
 /// What a stream's record is filed under: prefix, table, and the encoded key in lower-case hex.
 pub fn storage_key(table: Table, key: &StreamKey) -> Arc<str> {
-    const HEX: &[u8; 16] = b"0123456789abcdef";
     let table = match table {
         Table::Sender => ":sender:",
         Table::Receiver => ":receiver:",
@@ -261,10 +260,7 @@ pub fn storage_key(table: Table, key: &StreamKey) -> Arc<str> {
     let mut text = String::with_capacity(STORAGE_KEY_PREFIX.len() + table.len() + 2 * encoded.len());
     text.push_str(STORAGE_KEY_PREFIX);
     text.push_str(table);
-    for byte in encoded {
-        text.push(char::from(HEX[usize::from(byte >> 4)]));
-        text.push(char::from(HEX[usize::from(byte & 15)]));
-    }
+    text.push_str(&const_hex::encode(encoded));
     text.into()
 }
 

@@ -98,7 +98,7 @@ impl Transaction {
         network_id: NetworkId,
         crypto: Crypto,
     ) -> Result<Self, DraftError> {
-        MessageKind::of(draft.data)?;
+        let kind = MessageKind::of(draft.data)?;
         if draft.lifetime_ms > LIFETIME_MAX_MS {
             return Err(DraftError::LifetimeTooLong { lifetime_ms: draft.lifetime_ms });
         }
@@ -117,12 +117,15 @@ impl Transaction {
             out.extend_from_slice(&via.0);
         }
         put_slice(&mut out, data);
+        let data_range = out.len() - data.len()..out.len();
         put_number(&mut out, issued.0);
         put_number(&mut out, lifetime_ms);
-        Seal::sign(signer, crypto, &statement).put(&mut out);
-        debug_assert!(out.len() <= ENCODED_AROUND_DATA_MAX_BYTES + data.len());
+        let seal = Seal::sign(signer, crypto, &statement);
+        seal.put(&mut out);
+        crate::self_assert!(out.len() <= ENCODED_AROUND_DATA_MAX_BYTES + data.len());
         let encoded = Bytes::from(out);
-        Ok(Self::read(&encoded, &mut Reader::new(&encoded, 0)).expect("what was written is read"))
+        let data = encoded.slice(data_range);
+        Ok(Self { encoded, data, kind, destination, id, sequence, reply_via, issued, lifetime_ms, seal })
     }
 
     /// Reads a transaction from `bytes` at the reader's place. Nothing is copied but the fixed fields.

@@ -30,12 +30,19 @@ impl Occupancy {
     pub fn take(&self, peer: Did, used: impl FnOnce() -> Vec<u32>) -> Result<SlotLease, NoFreeSlot> {
         let mut taken = locked(&self.0);
         let slots = u16::try_from(taken.len()).expect("slots are numbered in 16 bits");
-        let free = (0..slots).zip(used()).filter(|(slot, _)| !taken[usize::from(*slot)]);
-        let (slot, _) = free.min_by_key(|(slot, used)| (*used, *slot)).ok_or(NoFreeSlot { slots })?;
+        let used = used();
+        let free = (0..slots).zip(used.iter().copied()).filter(|(slot, _)| !taken[usize::from(*slot)]);
+        let slot = cleanest(free).ok_or(NoFreeSlot { slots })?;
         taken[usize::from(slot)] = true;
         let link = Arc::new(Link::authenticated(peer));
         Ok(SlotLease { slot: SlotIndex::new(slot), link, occupancy: self.clone() })
     }
+}
+
+/// The first of the slots with the fewest streams. Most slots have none, which ends the search.
+fn cleanest(free: impl Iterator<Item = (u16, u32)> + Clone) -> Option<u16> {
+    let unused = free.clone().find(|(_, used)| *used == 0);
+    unused.or_else(|| free.min_by_key(|(_, used)| *used)).map(|(slot, _)| slot)
 }
 
 /// The slot of one admitted connection. Dropping it retires the connection: the slot is free for another, and what is
