@@ -1,9 +1,6 @@
 //! The command `groundhog`.
 
-/// Every run has its own thread. glibc would keep the memory of a large run in that thread's arena, so that a nightly run
-/// would grow by one such run per arena. mimalloc shares freed memory between threads, and is faster.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use groundhog_allocator as _;
 
 fn main() -> std::process::ExitCode {
     groundhog_scenarios::main()
