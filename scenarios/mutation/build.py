@@ -44,7 +44,9 @@ def compile_tree(work: Path, mutants: list[Mutant]) -> set[str]:
     """Returns the ids of the mutants that the compiler rejected."""
     command = [os.environ.get("CARGO", "cargo"), "build", "--quiet", "--workspace"]
     command += ["--message-format=json", f"--target-dir={work / 'target'}"]
-    result = subprocess.run(command, cwd=work / "tree", check=False, stdout=subprocess.PIPE)
+    # The wrapper only affects tests, and its copy is not executable.
+    environment = os.environ | {"RUSTC_WORKSPACE_WRAPPER": ""}
+    result = subprocess.run(command, cwd=work / "tree", env=environment, check=False, stdout=subprocess.PIPE)
     messages = [json.loads(line).get("message") for line in result.stdout.splitlines()]
     errors = [message for message in messages if message and message["level"] == "error"]
     places = {(span["file_name"], span["line_start"]) for e in errors for span in e["spans"]}

@@ -116,7 +116,7 @@ fn an_injected_bug_from_outside_is_found_and_is_none_of_the_engines() {
 
 #[test]
 fn a_crate_elsewhere_is_built_and_documented_with_the_flags_of_this_one() {
-    let flags = |file: &'static str| file.lines().filter(|line| line.starts_with("rust")).collect::<Vec<_>>();
+    let flags = |file: &'static str| file.lines().filter(|line| line.contains("flags =")).collect::<Vec<_>>();
     let elsewhere = flags(include_str!("../../../scenarios/own/vpn-window/.cargo/config.toml"));
     assert_eq!(elsewhere, flags(include_str!("../../../.cargo/config.toml")));
 }
