@@ -5,14 +5,47 @@
 use crate::units::NodeId;
 use groundhog_engine::identity::Did;
 use groundhog_engine::identity::signing::{KeyPair, sha256};
+use std::sync::{Mutex, PoisonError};
+
+const CACHED_KEYS: usize = 4_096;
+
+type CachedKey = Option<([u8; 32], KeyPair)>;
+
+/// Deriving a key costs as much as a signature. A run needs each of its keys several times, and the runs of a shrink or a
+/// sweep all need the same ones. A key depends only on its secret, so sharing it cannot make one run affect another.
+static KEY_CACHE: [Mutex<CachedKey>; CACHED_KEYS] = [const { Mutex::new(None) }; CACHED_KEYS];
+
+/// The key pair whose secret is the hash of `parts`.
+pub(crate) fn derive_key(parts: &[&[u8]]) -> KeyPair {
+    let secret = sha256(parts);
+    let index = usize::from(u16::from_le_bytes([secret[0], secret[1]])) % CACHED_KEYS;
+    let mut slot = KEY_CACHE[index].lock().unwrap_or_else(PoisonError::into_inner);
+    slot.take_if(|(cached, _)| *cached != secret);
+    slot.get_or_insert_with(|| (secret, KeyPair::from_seed(&secret))).1.clone()
+}
 
 /// A key of a node: 0 is its account's, and its delegatees' follow.
 pub fn key_pair(seed: u64, node: NodeId, number: u64) -> KeyPair {
     let words = [seed.to_le_bytes(), u64::from(node.0).to_le_bytes(), number.to_le_bytes()];
-    KeyPair::from_seed(&sha256(&[b"groundhog simulated key", &words[0], &words[1], &words[2]]))
+    derive_key(&[b"groundhog simulated key", &words[0], &words[1], &words[2]])
 }
 
 /// The DID of a node's account.
 pub fn account(seed: u64, node: NodeId) -> Did {
     key_pair(seed, node, 0).public().did()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cached_key_equals_the_derived_one_even_if_secrets_share_a_slot() {
+        // Among 400 secrets about 20 pairs collide.
+        for number in (0..400_u16).chain(0..400) {
+            let bytes = number.to_le_bytes();
+            let parts = [&bytes[..]];
+            assert_eq!(derive_key(&parts).public(), KeyPair::from_seed(&sha256(&parts)).public());
+        }
+    }
 }

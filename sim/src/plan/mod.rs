@@ -13,6 +13,7 @@ pub mod draw;
 mod exact_seeds;
 mod extensions;
 pub(crate) mod fault;
+mod json_text;
 pub(crate) mod message_limits;
 mod notation;
 mod options;
@@ -51,6 +52,7 @@ pub use scenario::{Key, Scenario, Section};
 
 use crate::protection::Protected;
 use crate::units::{ActionId, NodeId};
+use json_text::JsonText;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
@@ -144,7 +146,7 @@ pub struct Action<A = Entry> {
 /// A protection-specific JSON object in a plan, such as `{"do": "send", "to": 3}`. Field order is preserved.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Entry {
-    text: Arc<str>,
+    text: JsonText,
     /// Set only in [`Plan::own`], and invisible to protections. It is stored here because [`Plan`] cannot gain a field.
     disk_model: Option<Arc<disk_model::DiskModel>>,
     /// Stored here for the same reason.
@@ -159,7 +161,7 @@ impl Entry {
     pub fn of(said: &impl Serialize) -> Self {
         let text = serde_json::to_string(said).expect("it has a form in JSON");
         assert!(text.starts_with('{'), "an entry is an object, not {text}");
-        Self { text: text.into(), disk_model: None, adjustments: Arc::default() }
+        Self { text: JsonText::new(&text), disk_model: None, adjustments: Arc::default() }
     }
 
     /// Deserializes the entry.
@@ -171,6 +173,15 @@ impl Entry {
         serde_json::from_str(&self.text)
             .or_else(|_| serde_json::from_value(self.fields().into()))
             .or_else(|error| self.read_without_options().ok_or(error))
+    }
+
+    /// Like [`read`](Self::read), but parses only once, however often the plan is cloned, checked and run.
+    #[cfg_attr(not(any(test, feature = "streams")), expect(dead_code, reason = "only streams uses it"))]
+    pub(crate) fn read_cached<T>(&self) -> Result<T, serde_json::Error>
+    where
+        T: DeserializeOwned + Clone + json_text::Cacheable,
+    {
+        self.text.cached(|| self.read())
     }
 
     /// Like [`read`](Self::read), for an entry that has been validated.
@@ -205,7 +216,7 @@ impl Entry {
 /// It says nothing.
 impl Default for Entry {
     fn default() -> Self {
-        Self { text: "{}".into(), disk_model: None, adjustments: Arc::default() }
+        Self { text: JsonText::new("{}"), disk_model: None, adjustments: Arc::default() }
     }
 }
 

@@ -37,7 +37,6 @@ use crate::protection::Vocabulary;
 use crate::recovery::READY;
 use crate::units::{ActionId, FaultId, NodeId};
 use groundhog_engine::streams::Tuning;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -128,7 +127,8 @@ impl Plan {
     /// [`PlanError`] at the first entry that says nothing that streams knows.
     pub fn of(plan: &Arc<crate::plan::Plan>) -> Result<Self, PlanError> {
         let actions = plan.actions.iter().map(|action| {
-            let act = read(&action.act, || format!("action {}", action.id.0))?;
+            let wrong = |error| PlanError::wrong(format_args!("action {}", action.id.0), error);
+            let act = action.act.read_cached().map_err(wrong)?;
             Ok::<_, PlanError>(Action { id: action.id, at_us: action.at_us, node: action.node, act })
         });
         let own_faults = plan.faults.iter().filter_map(|fault| {
@@ -136,8 +136,8 @@ impl Plan {
             let wrong = |error: serde_json::Error| unknown_fault(fault.id, own, &error.to_string());
             Some(own.read().map(|own| (fault.id, own)).map_err(wrong))
         });
-        let Own { ring } = read(&plan.own, || "plan".to_owned())?;
-        let config = read(&plan.config, || "config".to_owned())?;
+        let Own { ring } = plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
+        let config = plan.config.read_cached().map_err(|error| PlanError::wrong("config", error))?;
         let actions: Vec<_> = actions.collect::<Result<_, _>>()?;
         Ok(Self {
             hostilities: workload::hostile::read(plan, &actions, &config)?,
@@ -163,8 +163,4 @@ impl Plan {
             OwnFault::StallHandler { .. } => None,
         })
     }
-}
-
-fn read<T: DeserializeOwned>(entry: &Entry, place: impl FnOnce() -> String) -> Result<T, PlanError> {
-    entry.read().map_err(|error| PlanError::wrong(place(), error))
 }

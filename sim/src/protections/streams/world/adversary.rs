@@ -6,9 +6,10 @@
 use super::node::SET_UP_BEFORE_MS;
 use super::prelude::*;
 use super::traffic::Queued;
+use crate::accounts::derive_key;
 use crate::protections::streams::{Act, Flood, Forgery, Replay};
 use crate::world::clock::EPOCH_MS;
-use groundhog_engine::identity::signing::{KeyPair, sha256};
+use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::units::{Sequence, WallMs};
@@ -141,7 +142,7 @@ impl StreamsWorld<'_> {
     /// Signs and encodes one transaction of a flood, using the clock of `node`.
     pub(super) fn mint(&mut self, node: NodeId, flood: &Flood, ordinal: u32) -> Bytes {
         let issued = WallMs(self.wall_now(node).0.saturating_add_signed(flood.stamp_ms));
-        let key = || KeyPair::from_seed(&sha256(&[b"groundhog minted delegatee", &flood.keys.to_le_bytes()]));
+        let key = || derive_key(&[b"groundhog minted delegatee", &flood.keys.to_le_bytes()]);
         let delegatee = self.streams_mut().minted_delegatees.entry(flood.keys).or_insert_with(key).clone();
         let destination = self.did(flood.to);
         let minted = Minted { flood, number: flood.first_key + ordinal, issued };

@@ -1,10 +1,11 @@
 //! Transactions of accounts that nobody knows, each free to mint.
 
 use super::{At, IN_A_FRAME, is_zero};
+use crate::accounts::derive_key;
 use crate::plan::PlanError;
 use crate::units::NodeId;
 use crate::words::{apart, counted, kebab};
-use groundhog_engine::identity::signing::{KeyPair, sha256};
+use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::streams::key::Class;
 use serde::{Deserialize, Serialize};
 
@@ -78,7 +79,7 @@ impl Flood {
     /// Derives one of the party's accounts from the plan's seed.
     pub(crate) fn account(&self, seed: u64, number: u32) -> KeyPair {
         let words = [seed, self.keys.into(), number.into()].map(u64::to_le_bytes);
-        KeyPair::from_seed(&sha256(&[b"groundhog minted key", b"account", &words[0], &words[1], &words[2]]))
+        derive_key(&[b"groundhog minted key", b"account", &words[0], &words[1], &words[2]])
     }
 
     pub(super) fn check(&self, at: &At<'_>) -> Result<(), PlanError> {

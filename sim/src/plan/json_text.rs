@@ -1,0 +1,81 @@
+//! The JSON text of an [`Entry`](super::Entry), with a cache of its deserialized value.
+
+use std::any::Any;
+use std::ops::Deref;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::{Arc, OnceLock};
+
+/// What can be cached without changing the auto traits of a plan.
+pub(crate) trait Cacheable: Any + Send + Sync + UnwindSafe + RefUnwindSafe {}
+
+impl<T: Any + Send + Sync + UnwindSafe + RefUnwindSafe> Cacheable for T {}
+
+/// Immutable text. Clones share the cache, so the candidates of a shrink parse only the entries that differ.
+#[derive(Clone)]
+pub(super) struct JsonText(Arc<Shared>);
+
+struct Shared {
+    text: Box<str>,
+    value: OnceLock<Box<dyn Cacheable>>,
+}
+
+impl JsonText {
+    pub fn new(text: &str) -> Self {
+        Self(Arc::new(Shared { text: text.into(), value: OnceLock::new() }))
+    }
+
+    /// Returns the cached value if it is a `T`, and calls `parse` otherwise. Only the first value is cached.
+    pub fn cached<T: Cacheable + Clone, E>(&self, parse: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+        let cached = self.0.value.get().and_then(|value| (&**value as &dyn Any).downcast_ref::<T>());
+        if let Some(value) = cached {
+            return Ok(value.clone());
+        }
+        let value = parse()?;
+        self.0.value.get_or_init(|| Box::new(value.clone()));
+        Ok(value)
+    }
+}
+
+impl Deref for JsonText {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.0.text
+    }
+}
+
+impl PartialEq for JsonText {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0) || **self == **other
+    }
+}
+
+impl Eq for JsonText {}
+
+#[cfg(test)]
+mod tests {
+    use crate::plan::Entry;
+    use serde_json::{Value, json};
+    use std::collections::BTreeMap;
+
+    type Counts = BTreeMap<String, u8>;
+
+    #[test]
+    fn an_edit_does_not_return_or_change_the_cached_value_of_a_clone() {
+        let original = Entry::of(&json!({"count": 1}));
+        assert_eq!(original.read_cached::<Counts>().unwrap()["count"], 1);
+        let mut edited = original.clone();
+        edited.change(|counts: &mut Counts| _ = counts.insert("count".to_owned(), 2));
+        assert_eq!(edited.read_cached::<Counts>().unwrap()["count"], 2);
+        assert_eq!(original.read_cached::<Counts>().unwrap()["count"], 1);
+    }
+
+    #[test]
+    fn an_entry_can_be_read_as_several_types() {
+        let entry = Entry::of(&json!({"count": 300}));
+        assert!(entry.read_cached::<Counts>().is_err());
+        assert_eq!(entry.read_cached::<Value>().unwrap()["count"], 300);
+        assert_eq!(entry.read_cached::<BTreeMap<String, u16>>().unwrap()["count"], 300);
+        assert!(entry.read_cached::<Counts>().is_err());
+    }
+}
