@@ -21,15 +21,11 @@ pub(crate) trait Checker {
     /// The time and the state that accompany an event.
     type Context<'a>;
 
-    /// The number by which [`Checker::reads`] selects an event. By default all events are of one kind.
-    fn kind(_event: &Self::Event<'_>) -> u8 {
-        0
-    }
+    /// The number by which [`Checker::reads`] selects an event.
+    fn kind(event: &Self::Event<'_>) -> u8;
 
     /// The kinds of events to pass to this checker.
-    fn reads(&self) -> EventMask {
-        EventMask::ALL
-    }
+    fn reads(&self) -> EventMask;
 
     fn check(
         &mut self,
@@ -160,6 +156,15 @@ fn exceeded_guarantee(known: &[Deviation], id: &str, count: u64, ceiling: u64) -
 impl Checker for Box<dyn Invariant> {
     type Event<'a> = Event<'a>;
     type Context<'a> = (SimTime, &'a dyn View);
+
+    #[inline]
+    fn kind(event: &Event<'_>) -> u8 {
+        event.kind() as u8
+    }
+
+    fn reads(&self) -> EventMask {
+        self.event_kinds()
+    }
 
     fn check(&mut self, event: &Event<'_>, &(at, view): &Self::Context<'_>, violations: &mut Vec<Violation>) {
         self.event(at, event, view, violations);

@@ -16,6 +16,7 @@ pub use universal::{NoPanic, NoThread};
 use crate::cases::CaseCounts;
 use crate::figures::Figure;
 use crate::ledger::event::Event;
+use crate::ledger::mask::EventMask;
 use crate::outcome::Violation;
 use crate::plan::Plan;
 use crate::units::{NodeId, SimTime};
@@ -66,6 +67,11 @@ pub struct Point {
 pub trait Invariant: Send {
     /// Its id and statement.
     fn about(&self) -> &'static About;
+    /// The [`EventKind`](crate::ledger::event::EventKind)s that it needs. The default is all.
+    #[doc(hidden)]
+    fn event_kinds(&self) -> EventMask {
+        EventMask::ALL
+    }
     /// Called before the first event.
     fn begin(&mut self, _plan: &Plan) {}
     /// Checks one event, and appends any violations to `broken`.

@@ -3,10 +3,11 @@
 use super::{About, Invariant, InvariantKind, View};
 use crate::cases::CaseCounts;
 use crate::ledger::event::Event;
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::outcome::Violation;
 use crate::units::SimTime;
 
-/// Adds case counts to an invariant that watches whole incarnations: each boot is one case.
+/// Adds case counts to [`NoPanic`] or [`NoThread`]: each boot is one case.
 #[derive(Default)]
 pub(crate) struct PerBoot<I> {
     invariant: I,
@@ -16,6 +17,10 @@ pub(crate) struct PerBoot<I> {
 impl<I: Invariant> Invariant for PerBoot<I> {
     fn about(&self) -> &'static About {
         self.invariant.about()
+    }
+
+    fn event_kinds(&self) -> EventMask {
+        event_kinds![Booted, Panicked, ThreadStarted]
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {

@@ -3,6 +3,14 @@
 /// How many numbers a kind of event may have: every kind's number is below this.
 pub const KIND_NUMBERS: usize = 64;
 
+/// The mask of these variants of [`EventKind`](super::event::EventKind).
+macro_rules! event_kinds {
+    ($($kind:ident),+) => {
+        $crate::ledger::mask::EventMask::of(&[$($crate::ledger::event::EventKind::$kind as u8),+])
+    };
+}
+pub(crate) use event_kinds;
+
 /// A set of kinds, by their numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EventMask(u64);

@@ -3,6 +3,7 @@
 use super::prelude::*;
 use crate::cases::CaseCounts;
 use crate::invariants::{InvariantKind, View};
+use crate::ledger::mask::EventMask;
 use crate::outcome::Violation;
 use std::any::Any;
 
@@ -43,6 +44,10 @@ pub trait Judge: Send + 'static {
 
     /// Whether it calls [`Found::checked`] and [`Found::skipped`]. If so, reports list it even if it met no case.
     const COUNTS_CASES: bool = false;
+
+    /// The [`EventKind`](crate::ledger::event::EventKind)s that it needs. Naming fewer only saves time.
+    #[doc(hidden)]
+    const EVENT_KINDS: EventMask = EventMask::ALL;
 
     /// Called before the first event.
     fn begin(&mut self, _plan: &Plan) {}
@@ -131,6 +136,10 @@ pub fn judged<J: Judge>(judge: J) -> Box<dyn Invariant> {
 impl<J: Judge> Invariant for Judged<J> {
     fn about(&self) -> &'static About {
         &J::ABOUT
+    }
+
+    fn event_kinds(&self) -> EventMask {
+        J::EVENT_KINDS
     }
 
     fn begin(&mut self, plan: &Plan) {

@@ -1,12 +1,14 @@
 //! Checks `program/explained`.
 
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::prelude::*;
 use crate::world::network::REPLAYED;
+use rustc_hash::FxHashSet;
 
 /// Checks that every message is acted on, refused, or lost for a known cause.
 #[derive(Debug, Default)]
-pub struct Explained(BTreeSet<MessageId>);
+pub struct Explained(FxHashSet<MessageId>);
 
 impl Explained {
     /// Updates the set of messages that are neither decided nor lost.
@@ -36,6 +38,7 @@ impl Explained {
 
 impl Judge for Explained {
     const ID: &'static str = "program/explained";
+    const EVENT_KINDS: EventMask = event_kinds![Intended, NotSent, FrameLost, Seen];
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Each message is acted on, refused for a reason, or lost for a known cause.";
 
@@ -47,7 +50,7 @@ impl Judge for Explained {
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        if let Some(first) = self.0.first() {
+        if let Some(first) = self.0.iter().min() {
             let total = self.0.len();
             let text =
                 format!("message {first} was not acted on, refused or lost ({total} unresolved in total)");

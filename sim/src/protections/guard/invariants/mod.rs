@@ -12,6 +12,7 @@ mod tests;
 
 use crate::accounts::account;
 use crate::invariants::RecordImage;
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::guard::tampering::Tampering;
 use crate::protections::guard::{Config, Observed, inherited};
@@ -21,11 +22,12 @@ use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::record_name;
 use groundhog_engine::units::WallMs;
-use model::{Decision, Since};
+use model::{Book, Decision, Since};
 use reference::Verdicts;
 use rustc_hash::{FxHashMap, FxHashSet};
 use shared_book::SharedBook;
 use standing::Standings;
+use std::sync::LazyLock;
 
 /// The injected bugs that the world can show, each with the invariant that it breaks.
 pub(super) const BUGS: &[(Bug, &str)] = &[
@@ -173,6 +175,7 @@ impl ActedOnce {
 
 impl Judge for ActedOnce {
     const ID: &'static str = "guard/acted-once";
+    const EVENT_KINDS: EventMask = Book::EVENT_KINDS;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node acts on each message from another node at most once, across crashes and restarts, and never on its own messages.";
 
@@ -228,6 +231,7 @@ impl TrueRefusal {
 
 impl Judge for TrueRefusal {
     const ID: &'static str = "guard/true-refusal";
+    const EVENT_KINDS: EventMask = Book::EVENT_KINDS;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Every refusal is justified: a replay was accepted before, a stale message is too old, and the floor after a restart does not exceed the highest sequence received.";
 
@@ -304,6 +308,7 @@ pub struct BlamesNobody(Config);
 
 impl Judge for BlamesNobody {
     const ID: &'static str = "guard/blames-nobody";
+    const EVENT_KINDS: EventMask = event_kinds![Seen];
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A peer is never penalised for a third party's replay, a slow network, or the receiver's own disk or clock.";
 
@@ -333,6 +338,7 @@ pub struct NewNumbers {
 
 impl Judge for NewNumbers {
     const ID: &'static str = "guard/new-numbers";
+    const EVENT_KINDS: EventMask = event_kinds![Seen];
     const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "A node with a durable counter never reuses a sequence number, even after a crash.";
@@ -354,6 +360,8 @@ impl Judge for NewNumbers {
         }
     }
 }
+
+static OWN_RECORD: LazyLock<RecordName> = LazyLock::new(|| record_name(OWN_KEY));
 
 /// What a node acts on and what it sends is covered by its records, whatever a power failure takes.
 #[derive(Debug, Default)]
@@ -387,6 +395,7 @@ impl DurableFirst {
 
 impl Judge for DurableFirst {
     const ID: &'static str = "guard/durable-first";
+    const EVENT_KINDS: EventMask = event_kinds![Seen];
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A sequence is sent or accepted only after a durable record covers it.";
 
@@ -401,7 +410,7 @@ impl Judge for DurableFirst {
             let is_in_memory = self.config.is_earlier(node, life);
             self.signed.insert(message, (node, sequence.0, stamped));
             let covered = |value: &[u8]| decode_own(value, SEMANTICS) >= Some(sequence.0);
-            if !is_in_memory && !self.covers(found, node, record_name(OWN_KEY), covered) {
+            if !is_in_memory && !self.covers(found, node, *OWN_RECORD, covered) {
                 let did = format!("signed #{sequence}, which it could use again after a power failure");
                 found.did_wrong(node, did);
             }
@@ -476,6 +485,7 @@ impl WaitEnds {
 
 impl Judge for WaitEnds {
     const ID: &'static str = "guard/wait-ends";
+    const EVENT_KINDS: EventMask = Book::EVENT_KINDS;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A peer whose record is damaged is quarantined until all its earlier messages are stale, and is then accepted again.";
 

@@ -1,5 +1,6 @@
 //! Pairs every decision of a node with the observed history before it.
 
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::plan::{ClockFault, DiskFault, FaultKind, When};
 use crate::program::Act;
 use crate::program::prelude::*;
@@ -229,18 +230,8 @@ impl Book {
         }
     }
 
-    /// Whether [`event`](Self::event) needs this event.
-    pub const fn reads(event: &Event<'_>) -> bool {
-        matches!(
-            event,
-            Event::Ready { .. }
-                | Event::Died { .. }
-                | Event::ClockSet { .. }
-                | Event::Intended { .. }
-                | Event::DiskAnswered { error: Some(_), .. }
-                | Event::Seen { .. }
-        )
-    }
+    /// The events that [`event`](Self::event) reads.
+    pub const EVENT_KINDS: EventMask = event_kinds![Ready, Died, ClockSet, Intended, DiskAnswered, Seen];
 
     /// The decision that an event is, if it is one.
     pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {

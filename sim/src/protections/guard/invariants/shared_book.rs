@@ -35,7 +35,8 @@ impl SharedBook {
     }
 
     pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
-        if !Book::reads(event) {
+        // Most disk operations succeed, which tells the book nothing.
+        if let Event::DiskAnswered { error: None, .. } = event {
             return None;
         }
         self.events += 1;

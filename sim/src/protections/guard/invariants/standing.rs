@@ -1,6 +1,7 @@
 //! Checks `guard/standing`.
 
 use crate::invariants::InvariantKind;
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use groundhog_engine::guard::conduct::Standing;
 use groundhog_engine::guard::events::GuardEvent;
@@ -51,6 +52,7 @@ impl Judge for Standings {
         Its standing becomes quarantined below 50 points, and banned at 0.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
+    const EVENT_KINDS: EventMask = event_kinds![Died, Engine];
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
