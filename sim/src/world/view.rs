@@ -4,11 +4,11 @@ use super::disk::Disk;
 use super::lifecycle::NodeState;
 use crate::invariants::{RecordImage, StoreUse, View};
 use crate::units::{NodeId, SimTime};
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::frame;
-use groundhog_engine::store::name::{FileName, marker_path, record_path, with_record_path};
+use groundhog_engine::store::name::{FileName, with_record_path};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
 
@@ -28,17 +28,32 @@ impl<'a> DiskView<'a> {
     fn disk(&self, node: NodeId) -> &Disk {
         &self.disks[node.index()]
     }
+
+    /// The sorted names of the visible records, and those of the visible markers.
+    fn records_and_markers(&self, node: NodeId) -> (Vec<RecordName>, Vec<RecordName>) {
+        let mut records = Vec::new();
+        let mut markers = Vec::new();
+        let name_offset = self.root.as_str().len() + usize::from(!self.root.as_str().is_empty());
+        for (path, kind) in self.disk(node).visible_names(self.root) {
+            match (kind, FileName::parse(&path.as_str()[name_offset..])) {
+                (EntryKind::File, FileName::Record(name)) => records.push(name),
+                (EntryKind::File, FileName::Marker(name)) => markers.push(name),
+                _ => {}
+            }
+        }
+        records.sort_unstable();
+        markers.sort_unstable();
+        (records, markers)
+    }
 }
 
 /// What a file holds: `None` where there is none, `Some(None)` where it cannot be read.
 fn image_of(content: Option<Option<Bytes>>) -> RecordImage {
-    let Some(bytes) = content else { return RecordImage::Absent };
-    match bytes.and_then(|bytes| frame::decode(&bytes).ok()) {
-        Some(whole) => {
-            RecordImage::Whole { generation: whole.header.generation.0, value: whole.record.value }
-        }
-        None => RecordImage::Torn,
-    }
+    let Some(readable) = content else { return RecordImage::Absent };
+    let Some(mut bytes) = readable else { return RecordImage::Torn };
+    let Ok((header, _, value)) = frame::split(&bytes) else { return RecordImage::Torn };
+    bytes.advance(bytes.len() - value.len());
+    RecordImage::Whole { generation: header.generation.0, value: bytes }
 }
 
 impl View for DiskView<'_> {
@@ -49,36 +64,28 @@ impl View for DiskView<'_> {
     }
 
     fn surviving_images(&self, node: NodeId, record: RecordName) -> Vec<RecordImage> {
-        self.disk(node).surviving(&record_path(self.root, record)).into_iter().map(image_of).collect()
+        let contents = with_record_path(self.root, record, |path| self.disk(node).surviving_at(path));
+        contents.into_iter().map(image_of).collect()
     }
 
     fn visible_image(&self, node: NodeId, record: RecordName) -> RecordImage {
-        image_of(self.disk(node).readable(&record_path(self.root, record)))
+        image_of(with_record_path(self.root, record, |path| self.disk(node).readable_at(path)))
     }
 
     fn visible_records(&self, node: NodeId) -> Vec<(RecordName, bool)> {
-        let mut records = Vec::new();
-        for (path, kind) in self.disk(node).visible_names(self.root) {
-            if let (EntryKind::File, FileName::Record(name)) = (kind, FileName::parse(path.name())) {
-                let marked = self.disk(node).visible(&marker_path(self.root, name)).is_some();
-                records.push((name, marked));
-            }
-        }
-        records.sort_unstable();
-        records
+        let (records, markers) = self.records_and_markers(node);
+        let mut markers = markers.into_iter().peekable();
+        let with_marker = |record| {
+            while markers.next_if(|marker| *marker < record).is_some() {}
+            (record, markers.peek() == Some(&record))
+        };
+        records.into_iter().map(with_marker).collect()
     }
 
     fn visible_orphan_markers(&self, node: NodeId) -> Vec<RecordName> {
-        let mut orphans = Vec::new();
-        for (path, _) in self.disk(node).visible_names(self.root) {
-            if let FileName::Marker(name) = FileName::parse(path.name())
-                && self.disk(node).visible(&record_path(self.root, name)).is_none()
-            {
-                orphans.push(name);
-            }
-        }
-        orphans.sort_unstable();
-        orphans
+        let (records, mut markers) = self.records_and_markers(node);
+        markers.retain(|marker| records.binary_search(marker).is_err());
+        markers
     }
 
     fn store_use(&self, node: NodeId) -> StoreUse {

@@ -32,8 +32,12 @@ impl Disk {
     /// Every distinct content that the path could have after a power failure now, in order: `None` where no file has
     /// that name, `Some(None)` where it cannot be read. Enumerated as [`Disk::certain`] does.
     pub fn surviving(&self, path: &DiskPath) -> Vec<Option<Option<Bytes>>> {
+        self.surviving_at(path.as_str())
+    }
+
+    pub(crate) fn surviving_at(&self, path: &str) -> Vec<Option<Option<Bytes>>> {
         let mut contents = Vec::new();
-        self.each_survivor(path.as_str(), &mut |inode, whole_up_to| match inode {
+        self.each_survivor(path, &mut |inode, whole_up_to| match inode {
             None => contents.push(None),
             Some(inode) if self.is_directory(inode) => {}
             Some(inode) => {
@@ -49,7 +53,7 @@ impl Disk {
 
     /// The file's bytes as a reader sees them now, bad sectors aside; `None` where no file has that name.
     pub fn visible(&self, path: &DiskPath) -> Option<Bytes> {
-        self.visible_file(path).map(|content| content.now.clone())
+        self.visible_file(path.as_str()).map(|content| content.now.clone())
     }
 
     /// From now on, names that `counts` says yes to are counted where they come up in the directory.
@@ -66,6 +70,10 @@ impl Disk {
 
     /// What a reader gets of the file now: `None` where no file has that name, `Some(None)` where it cannot be read.
     pub fn readable(&self, path: &DiskPath) -> Option<Option<Bytes>> {
+        self.readable_at(path.as_str())
+    }
+
+    pub(crate) fn readable_at(&self, path: &str) -> Option<Option<Bytes>> {
         self.visible_file(path).map(|content| content.is_readable().then(|| content.now.clone()))
     }
 
@@ -88,8 +96,8 @@ impl Disk {
         snapshot
     }
 
-    fn visible_file(&self, path: &DiskPath) -> Option<&FileContent> {
-        self.inodes[self.inode_at(path)?].file.as_ref()
+    fn visible_file(&self, path: &str) -> Option<&FileContent> {
+        self.inodes[self.entries[self.entry_id(path)?].now?].file.as_ref()
     }
 
     /// The paths in a directory that a reader sees now, in no order.
@@ -105,7 +113,7 @@ impl Disk {
     /// Gives `each` every inode that the path could lead to, and up to which operation the file is whole if it does;
     /// some more than once.
     fn each_survivor(&self, path: &str, each: &mut dyn FnMut(Option<u32>, u64)) {
-        if !self.may_lose_directory(path) {
+        if self.directory_changes == 0 || !self.may_lose_directory(path) {
             return self.each_survivor_of(self.entry_id(path), each);
         }
         let mut directories: SmallVec<[Option<u32>; 4]> = SmallVec::new();

@@ -25,7 +25,7 @@ impl Disk {
         self.lost.clear();
         let mut report = PowerLossReport::default();
         // A directory that is lost while names are decided keeps its own names until all are.
-        let is_one_pending = self.changes.values().any(|change| self.is_directory(change.inode));
+        let is_one_pending = self.directory_changes > 0;
         let directories = self.inodes.iter().filter(|(_, inode)| is_one_pending && inode.file.is_none());
         let directories: Vec<u32> = directories.map(|(id, _)| id).collect();
         directories.iter().for_each(|directory| self.refer(*directory));
@@ -109,6 +109,7 @@ impl Disk {
         let mut whole_up_to = BTreeMap::new();
         let mut journal_runs = true;
         let pending = std::mem::take(&mut self.changes);
+        self.directory_changes = 0;
         for (operation, change) in &pending {
             let survives = journal_runs && choose(Choice::Name { operation: *operation });
             if self.profile == DiskProfile::Ordered {

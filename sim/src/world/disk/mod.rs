@@ -107,6 +107,8 @@ pub struct Disk {
     entries: Slab<Entry>,
     /// Pending name changes, by the operations that made them.
     changes: BTreeMap<u64, NameChange>,
+    /// How many of them create or remove a directory.
+    directory_changes: usize,
     /// Open files and locks of the current life.
     handles: BTreeMap<FileHandle, OpenFile>,
     last_handle: u64,
@@ -140,6 +142,7 @@ impl Disk {
             names: IndexMap::default(),
             entries: Slab::new(),
             changes: BTreeMap::new(),
+            directory_changes: 0,
             handles: BTreeMap::new(),
             last_handle: 0,
             written: None,

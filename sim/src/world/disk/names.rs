@@ -160,6 +160,7 @@ impl Disk {
         let change = NameChange { inode, from, to, directories, before, creates, clean: false, over };
         self.refer(inode);
         self.changes.insert(self.operation, change);
+        self.directory_changes += usize::from(self.is_directory(inode));
         for (entry, now) in change.leads() {
             self.entries[entry].changes.push(self.operation);
             self.set_now(entry, now);
@@ -268,6 +269,7 @@ impl Disk {
         }
         if let NameChange { inode, from: None, to: None, over, .. } = *change {
             self.changes.remove(&operation);
+            self.directory_changes -= usize::from(self.is_directory(inode));
             if over {
                 self.content_mut(inode).renamed_over.retain(|pending| *pending != operation);
             }

@@ -181,9 +181,11 @@ impl Network {
 
     /// Whether a fault cuts either direction of a link between two nodes, or keeps them from being connected.
     pub fn is_cut(&self, one: NodeId, other: NodeId) -> bool {
-        self.between(one, other).any(|(_, link)| {
-            link.is_torn_down() || link.directions.iter().any(|direction| direction.effective.partition)
-        })
+        self.faults_at[one.index()] > 0
+            && self.faults_at[other.index()] > 0
+            && self.between(one, other).any(|(_, link)| {
+                link.is_torn_down() || link.directions.iter().any(|direction| direction.effective.partition)
+            })
     }
 
     /// The connections that stand between two nodes, as the first sees them, in order of their links.

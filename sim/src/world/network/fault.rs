@@ -32,6 +32,9 @@ impl Network {
             let mut touches = [true; 2];
             touches[1 - link.side(from, link.generation)] = !one_way;
             link.faults.push(ActiveFault { id, touches, fault });
+            for end in [link.plan.a, link.plan.b] {
+                self.faults_at[end.index()] += 1;
+            }
             for side in [0, 1] {
                 link.directions[side].effective = link.effective(side);
             }
@@ -46,6 +49,9 @@ impl Network {
         for index in self.faults.remove(&id).unwrap_or_default() {
             let (link, frames) = (&mut self.links[index as usize], &mut self.frames);
             link.faults.retain(|active| active.id != id);
+            for end in [link.plan.a, link.plan.b] {
+                self.faults_at[end.index()] -= 1;
+            }
             // Both directions come to the faults that are still on. What is due earlier by that is scheduled anew.
             for side in [0, 1] {
                 let effective = link.effective(side);

@@ -90,6 +90,8 @@ pub struct Network {
     next_number: u64,
     /// The links that each fault touches.
     faults: BTreeMap<FaultId, Vec<u32>>,
+    /// For each node, the number of active faults on its links. It saves looking at links that cannot be cut.
+    faults_at: Vec<u32>,
 }
 
 impl Network {
@@ -103,6 +105,7 @@ impl Network {
             frames: Frames::new(),
             next_number: 0,
             faults: BTreeMap::new(),
+            faults_at: vec![0; nodes],
         };
         plan.iter().for_each(|link| network.add(Link::new(link.clone())));
         network
