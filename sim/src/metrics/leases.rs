@@ -3,8 +3,7 @@
 use super::{Gauge, Metrics};
 use crate::figures::{ByName, Figure, Shape};
 use crate::units::NodeId;
-use indexmap::IndexMap;
-use rustc_hash::FxBuildHasher;
+use rustc_hash::FxHashMap;
 use std::hash::Hash;
 use std::ops::RangeInclusive;
 
@@ -13,7 +12,7 @@ pub(crate) const LEASE: Gauge = Gauge::new("lease", "lease skipped", "sequences"
 
 /// Counts reservations. `C` distinguishes the counters of one node.
 pub(crate) struct Leases<C> {
-    last_reserved: IndexMap<(NodeId, C), u64, FxBuildHasher>,
+    last_reserved: FxHashMap<(NodeId, C), u64>,
     sequences: u64,
     writes: u64,
     skipped: u64,
@@ -21,7 +20,7 @@ pub(crate) struct Leases<C> {
 
 impl<C: Hash + Eq> Leases<C> {
     pub fn new() -> Self {
-        Self { last_reserved: IndexMap::default(), sequences: 0, writes: 0, skipped: 0 }
+        Self { last_reserved: FxHashMap::default(), sequences: 0, writes: 0, skipped: 0 }
     }
 
     /// Records a reservation, and returns whether it is the counter's first.

@@ -4,8 +4,7 @@ use super::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT,
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::units::{MessageId, SimTime};
-use indexmap::IndexMap;
-use rustc_hash::FxBuildHasher;
+use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -29,7 +28,7 @@ pub(super) struct Messages {
     window: Option<Range<SimTime>>,
     /// From the first to the last change of the backlog.
     activity: Option<Range<SimTime>>,
-    undelivered: IndexMap<MessageId, Undelivered, FxBuildHasher>,
+    undelivered: FxHashMap<MessageId, Undelivered>,
     offered: u64,
     delivered: u64,
     completed: u64,
@@ -89,7 +88,7 @@ impl Messages {
     }
 
     pub fn deliver(&mut self, now: SimTime, message: MessageId) -> Option<u64> {
-        let state = self.undelivered.swap_remove(&message)?;
+        let state = self.undelivered.remove(&message)?;
         self.set_backlog(now, self.backlog - u64::from(!state.has_failed));
         if !state.has_failed {
             self.settled.push(Settled { message, is_delivered: true });

@@ -68,7 +68,8 @@ pub struct Found {
     pub(super) pending: Vec<Violation>,
     pub(super) deviations: BTreeMap<&'static str, u64>,
     pub(super) cases: CaseCounts,
-    reached: [u64; COVERAGE_POINTS.len()],
+    /// Boxed, so that the fields that every event touches share cache lines with those of the other monitors.
+    reached: Box<[u64; COVERAGE_POINTS.len()]>,
 }
 
 impl Found {
@@ -79,7 +80,7 @@ impl Found {
             pending: Vec::new(),
             deviations: BTreeMap::new(),
             cases: CaseCounts::default(),
-            reached: [0; COVERAGE_POINTS.len()],
+            reached: Box::new([0; COVERAGE_POINTS.len()]),
         }
     }
 
@@ -124,7 +125,7 @@ impl Found {
 
     /// How often each coverage point was reached; those never reached are absent.
     pub(super) fn coverage(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        let reached = COVERAGE_POINTS.iter().zip(self.reached).filter(|(_, count)| *count > 0);
+        let reached = COVERAGE_POINTS.iter().zip(*self.reached).filter(|(_, count)| *count > 0);
         reached.map(|(point, count)| (point.id, count))
     }
 }

@@ -80,7 +80,7 @@ impl Node {
             ("not-in-custody", custody.not_in_custody, others(NOT_IN_CUSTODY), untaken),
             ("persistence-failure", counted.persistence_failure, others(FAILED).min(1), u64::MAX),
         ];
-        let rows = rows.map(|(name, counted, told, above)| (name.to_owned(), counted, told, above));
+        let rows = rows.map(|(name, counted, told, above)| ((name, None), counted, told, above));
         let of_quota = [
             ("message-rate-exhausted", quota.message_rate_exhausted),
             ("byte-rate-exhausted", quota.byte_rate_exhausted),
@@ -88,13 +88,13 @@ impl Node {
             ("quota-clock-regressed", quota.arithmetic_failure),
         ];
         let of_quota = of_quota.into_iter().flat_map(|(name, lanes)| {
-            let of_lane =
-                move |(lane, count)| (format!("{name} of {lane}"), count, told(name, Some(lane)), untold);
+            let of_lane = move |(lane, count)| ((name, Some(lane)), count, told(name, Some(lane)), untold);
             Class::ALL.into_iter().zip(lanes).map(of_lane)
         });
         let mut rows = rows.into_iter().chain(of_quota);
-        let (name, counted, told, _) =
+        let ((name, lane), counted, told, _) =
             rows.find(|(_, counted, told, above)| counted < told || *counted > told.saturating_add(*above))?;
+        let name = lane.map_or_else(|| name.to_owned(), |lane| format!("{name} of {lane}"));
         Some(format!(
             "counts {counted} for {name}, but returned {told} such results, and at most {untold} admissions have no result yet"
         ))

@@ -5,8 +5,8 @@ use super::prelude::*;
 /// See the module.
 #[derive(Default)]
 pub struct OneDigest {
-    /// By sequence.
-    exposed: Each<StreamNumber, FxHashMap<u64, (DigestKey, SimTime)>>,
+    /// Sorted by sequence. Sequences nearly always rise, so this grows at its end.
+    exposed: Each<StreamNumber, Vec<(u64, DigestKey, SimTime)>>,
 }
 
 impl Monitor for OneDigest {
@@ -15,9 +15,16 @@ impl Monitor for OneDigest {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let Event::Seen(Seen::Exposed { node, transaction, .. }) = event else { return };
         let (digest, at) = (DigestKey::of(&transaction.digest), now.at);
-        let exposed = self.exposed.at(now.numbers.stream()).entry(transaction.sequence.0);
-        let (first, before) = *exposed.or_insert((digest, at));
+        let sequence = transaction.sequence.0;
+        let exposed = self.exposed.at(now.numbers.stream());
         found.checked();
+        if exposed.last().is_none_or(|(highest, ..)| *highest < sequence) {
+            return exposed.push((sequence, digest, at));
+        }
+        let (_, first, before) = match exposed.binary_search_by_key(&sequence, |(sequence, ..)| *sequence) {
+            Ok(index) => exposed[index],
+            Err(index) => return exposed.insert(index, (sequence, digest, at)),
+        };
         if first != digest {
             let name = now.names.transaction(transaction);
             let saw = format!("{node} signed two different transactions as {name} (t={before}, t={at})");

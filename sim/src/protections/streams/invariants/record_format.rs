@@ -11,7 +11,7 @@ use super::prelude::*;
 use super::stored_records::WINDOW_SLOTS;
 use groundhog_engine::host::observe::number;
 use groundhog_engine::identity::{Did, NetworkId};
-use groundhog_engine::streams::record::CustodyEntry;
+use groundhog_engine::streams::record::{CustodyEntry, KEY_MAX_BYTES};
 use groundhog_engine::streams::slots::SlotIndex;
 use groundhog_engine::streams::window::Window;
 use groundhog_engine::units::Sequence;
@@ -51,12 +51,11 @@ impl Defect {
 }
 
 fn append_hex(bytes: &[u8], out: &mut Vec<u8>) {
-    let digit = |nibble: u8| b"0123456789abcdef"[usize::from(nibble)];
-    out.extend(bytes.iter().flat_map(|byte| [digit(byte / 16), digit(byte % 16)]));
+    out.extend_from_slice(const_hex::encode(bytes).as_bytes());
 }
 
 pub fn encode_key(stream: &StreamKey) -> Vec<u8> {
-    let mut key = Vec::new();
+    let mut key = Vec::with_capacity(KEY_MAX_BYTES);
     number(stream.network_id.0.into(), &mut key);
     for account in [stream.origin, stream.destination] {
         key.extend(ACCOUNT_PREFIX);
@@ -115,18 +114,9 @@ impl Parser<'_> {
         Err(Defect::Undecodable)
     }
 
-    fn hex_digit(&mut self) -> Result<u8, Defect> {
-        let digit = char::from(self.byte()?).to_digit(16).ok_or(Defect::Undecodable)?;
-        Ok(digit as u8)
-    }
-
     fn account(&mut self) -> Result<Did, Defect> {
         require(self.bytes()? == ACCOUNT_PREFIX, Defect::Undecodable)?;
-        let mut account = Did([0; 20]);
-        for byte in &mut account.0 {
-            *byte = self.hex_digit()? * 16 + self.hex_digit()?;
-        }
-        Ok(account)
+        const_hex::decode_to_array(self.bytes::<40>()?).map(Did).or(Err(Defect::Undecodable))
     }
 
     fn key(&mut self) -> Result<StreamKey, Defect> {

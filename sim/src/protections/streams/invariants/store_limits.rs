@@ -48,11 +48,10 @@ impl StoreLimits {
     /// A record that was there when the node was ready, and is gone though no admission's clock was past what it accepted.
     fn evicted(&self, node: NodeId, now: &Now<'_>) -> Option<RecordName> {
         let before = self.at_ready.get(node)?.as_ref()?;
-        let visible = now.view.visible_records(node).into_iter();
-        let visible: BTreeSet<RecordName> = visible.map(|(name, _)| name).collect();
+        let visible = now.view.visible_records(node);
+        let is_visible = |name| visible.binary_search_by_key(&name, |(name, _)| *name).is_ok();
         let may_be_retired = |name| now.lifespans.may_be_retired(node, now.numbers.of_name(node, name));
-        let gone =
-            before.iter().find(|(name, ages)| !(visible.contains(name) || *ages && may_be_retired(*name)));
+        let gone = before.iter().find(|(name, ages)| !(is_visible(*name) || *ages && may_be_retired(*name)));
         gone.map(|(name, _)| *name)
     }
 }
@@ -67,7 +66,7 @@ impl Monitor for StoreLimits {
                 self.look(*node, now, found);
                 // A receiver's record may have been damaged after the open read it.
                 let admitted = now.numbers.receiver_records(*node);
-                let admitted: BTreeSet<_> = admitted.map(|(record, _)| now.numbers.name(record)).collect();
+                let admitted: FxHashSet<_> = admitted.map(|(record, _)| now.numbers.name(record)).collect();
                 let ages = |name| {
                     admitted.contains(&name) || window_in(&now.view.visible_image(*node, name)).is_some()
                 };

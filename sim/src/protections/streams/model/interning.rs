@@ -94,21 +94,19 @@ struct Named {
 #[derive(Debug, Default)]
 pub struct Numbers {
     streams: IndexSet<StreamKey, FxBuildHasher>,
-    records: IndexMap<(NodeId, Table, StreamNumber), RecordName, FxBuildHasher>,
+    records: FxHashMap<(NodeId, Table, StreamKey), (StreamNumber, RecordNumber)>,
+    names: Vec<RecordName>,
+    receiver_records: PerNode<Vec<(RecordNumber, StreamNumber)>>,
     by_name: FxHashMap<(NodeId, RecordName), RecordNumber>,
-    transactions: FxHashMap<(NodeId, DigestKey), Named>,
+    transactions: FxHashMap<(NodeId, DigestKey), (StreamNumber, RecordNumber, TransactionNumber)>,
     named: Named,
 }
 
 impl Numbers {
     /// The receiver records that events have named at a node, with their streams.
     pub(crate) fn receiver_records(&self, node: NodeId) -> impl Iterator<Item = (RecordNumber, &StreamKey)> {
-        let records = self
-            .records
-            .keys()
-            .enumerate()
-            .filter(move |(_, (of, table, _))| *of == node && *table == Table::Receiver);
-        records.map(|(index, (.., stream))| (RecordNumber::nth(index), self.key(*stream)))
+        let records = self.receiver_records.get(node).into_iter().flatten();
+        records.map(|(record, stream)| (*record, self.key(*stream)))
     }
 
     /// Reads one event: what it names is asked for until the next.
@@ -136,26 +134,32 @@ impl Numbers {
 
     fn received(&mut self, node: NodeId, transaction: &Transaction) -> Named {
         let key = (node, DigestKey::of(&transaction.digest));
-        if let Some(named) = self.transactions.get(&key) {
-            return *named;
-        }
-        let number = TransactionNumber::nth(self.transactions.len());
-        let of_record = self.of_record(node, Table::Receiver, &transaction.stream);
-        let named = Named { transaction: Some(number), ..of_record };
-        self.transactions.insert(key, named);
-        named
+        let (stream, record, transaction) = self.transactions.get(&key).copied().unwrap_or_else(|| {
+            let (stream, record) = self.intern_record(node, Table::Receiver, &transaction.stream);
+            let numbers = (stream, record, TransactionNumber::nth(self.transactions.len()));
+            self.transactions.insert(key, numbers);
+            numbers
+        });
+        Named { stream: Some(stream), record: Some(record), transaction: Some(transaction) }
     }
 
     fn of_record(&mut self, node: NodeId, table: Table, key: &StreamKey) -> Named {
-        let stream = StreamNumber::nth(self.streams.insert_full(*key).0);
-        let entry = self.records.entry((node, table, stream));
-        let record = RecordNumber::nth(entry.index());
-        entry.or_insert_with(|| {
-            let name = record_name_of(table, key);
-            self.by_name.insert((node, name), record);
-            name
-        });
+        let (stream, record) = self.intern_record(node, table, key);
         Named { stream: Some(stream), record: Some(record), transaction: None }
+    }
+
+    fn intern_record(&mut self, node: NodeId, table: Table, key: &StreamKey) -> (StreamNumber, RecordNumber) {
+        *self.records.entry((node, table, *key)).or_insert_with(|| {
+            let stream = StreamNumber::nth(self.streams.insert_full(*key).0);
+            let record = RecordNumber::nth(self.names.len());
+            let name = record_name_of(table, key);
+            self.names.push(name);
+            self.by_name.insert((node, name), record);
+            if table == Table::Receiver {
+                self.receiver_records.at(node).push((record, stream));
+            }
+            (stream, record)
+        })
     }
 
     /// The stream that the event names.
@@ -178,7 +182,7 @@ impl Numbers {
 
     /// The name of a record's file.
     pub fn name(&self, record: RecordNumber) -> RecordName {
-        self.records[record.index()]
+        self.names[record.index()]
     }
 
     /// The record of this name, if an event has named its stream.

@@ -58,7 +58,7 @@ use groundhog_engine::streams::inbox::CarrierConfig;
 use groundhog_engine::streams::link_local::Epoch;
 use groundhog_engine::streams::window::Digest;
 use indexmap::{IndexMap, IndexSet};
-use rustc_hash::FxBuildHasher;
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 
@@ -121,7 +121,7 @@ pub struct RunState {
     /// Delegations that were sent. Only a receiver with an injected bug asks for them again.
     announced: IndexSet<Delegation, FxBuildHasher>,
     /// Messages that may be sent again, or have not left yet.
-    signed: IndexMap<MessageId, SignedMessage, FxBuildHasher>,
+    signed: FxHashMap<MessageId, SignedMessage>,
     recorder: Recorder,
     /// Message pairs that injected nondeterminism has already ordered.
     released: BTreeSet<MessageId>,
@@ -176,11 +176,11 @@ struct VolatileState {
     /// The reference tables, created on first use.
     references: Option<FrameResolver>,
     /// Frames that the engine has received and not released.
-    unreleased_frames: IndexMap<FrameNumber, Option<MessageId>, FxBuildHasher>,
+    unreleased_frames: FxHashMap<FrameNumber, Option<MessageId>>,
     /// Messages to sign and send, per class.
     jobs: [Queue<Job>; 4],
     /// Messages that the sending tasks have taken and not sent.
-    unsent_messages: IndexSet<MessageId, FxBuildHasher>,
+    unsent_messages: FxHashSet<MessageId>,
     /// Messages of each class that were dispatched and not handled.
     in_mailbox: [u32; 4],
     /// Mail that was dispatched and is not taken, and since when.
@@ -287,7 +287,7 @@ impl Protection for Streams {
             nodes,
             sending: IndexMap::default(),
             announced: IndexSet::default(),
-            signed: IndexMap::default(),
+            signed: FxHashMap::default(),
             recorder: Recorder::new(&plan.actions),
             released: BTreeSet::new(),
             letters: IndexMap::default(),
@@ -344,20 +344,22 @@ impl Protection for Streams {
     /// Records the loss of every frame and message that the incarnation held.
     fn died(&self, world: &mut World, node: NodeId) {
         let mut world = StreamsWorld(world);
-        let mut life = std::mem::take(world.volatile(node));
-        life.unreleased_frames.sort_unstable_keys();
+        let life = std::mem::take(world.volatile(node));
+        let mut unreleased_frames = Vec::from_iter(life.unreleased_frames);
+        unreleased_frames.sort_unstable();
         let waiting = life.lanes.values().flat_map(|lane| &lane.waiting).filter(|inbound| !inbound.duplicate);
         let waiting = waiting.map(|inbound| (inbound.frame, inbound.message));
         let cause = LossCause::RECEIVER_CRASH;
-        for (frame, message) in waiting.chain(life.unreleased_frames) {
+        for (frame, message) in waiting.chain(unreleased_frames) {
             world.record(&Event::FrameLost { frame, message, cause });
         }
         world.remove_from_ring(node);
         // A later incarnation cannot resend a message that never left this one.
         world.streams_mut().signed.retain(|_, signed| signed.from != node || signed.exposed);
-        life.unsent_messages.sort_unstable();
+        let mut unsent_messages = Vec::from_iter(life.unsent_messages);
+        unsent_messages.sort_unstable();
         let waiting = life.jobs.iter().flat_map(|queue| &queue.waiting).map(|job| job.message);
-        for message in waiting.chain(life.unsent_messages) {
+        for message in waiting.chain(unsent_messages) {
             world.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });
         }
     }

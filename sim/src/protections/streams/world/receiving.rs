@@ -93,7 +93,7 @@ impl StreamsWorld<'_> {
         if inbound.duplicate {
             return;
         }
-        self.volatile(node).unreleased_frames.swap_remove(&inbound.frame);
+        self.volatile(node).unreleased_frames.remove(&inbound.frame);
         // The sender's lane waits for the credit of each transfer, once.
         if let Some(path) = inbound.path
             && inbound.tag.transfer.is_some()

@@ -139,7 +139,7 @@ impl StreamsWorld<'_> {
             self.see(&Seen::Exposed { message, node, life, transaction });
         }
         if burst_of(&self.streams().plan, message).copies <= 1 {
-            self.streams_mut().signed.swap_remove(&message);
+            self.streams_mut().signed.remove(&message);
         }
     }
 }

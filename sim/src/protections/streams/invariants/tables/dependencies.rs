@@ -6,7 +6,7 @@ use smallvec::SmallVec;
 #[derive(Default)]
 pub struct Dependencies {
     /// By transition, until its result is released, abandoned or rolled back.
-    required: BTreeMap<u64, SmallVec<[RecordName; 1]>>,
+    required: FxHashMap<u64, SmallVec<[RecordName; 1]>>,
     last_retirement: u64,
 }
 

@@ -80,7 +80,7 @@ impl Reservations {
 
 fn record_not_sent(process: &Process, job: &Job, cause: LossCause) {
     process.if_alive(|world| {
-        world.volatile(process.node).unsent_messages.swap_remove(&job.message);
+        world.volatile(process.node).unsent_messages.remove(&job.message);
         world.record(&Event::NotSent { message: job.message, node: process.node, cause });
     });
 }
@@ -127,7 +127,7 @@ async fn sign_and_send(process: &Process, job: &Job, sequence: Sequence) {
     let frames = signed.frames().into();
     let signed = SignedMessage { from: node, transaction, frames, intended: job.intended, exposed: false };
     process.if_alive(|world| {
-        world.volatile(node).unsent_messages.swap_remove(&message);
+        world.volatile(node).unsent_messages.remove(&message);
         world.send_signed(message, signed);
     });
 }
