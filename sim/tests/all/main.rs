@@ -23,6 +23,7 @@ mod ring;
 mod ring_adversary;
 mod ring_mail;
 mod second_runtime;
+mod shrink;
 mod store_acts;
 mod store_first_open;
 mod support;

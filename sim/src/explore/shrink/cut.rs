@@ -182,7 +182,7 @@ fn leave_out(search: &mut Search<'_>, items: &BTreeSet<Item>) -> Result<bool, Ov
     Ok(search.try_any(candidates)?.is_some())
 }
 
-/// Runs of neighbouring items, from `size` down to single ones, the latest first; single ones until none can be left out.
+/// Runs of neighbouring items, from `size` down to single ones, by default the latest first; single ones until none can be left out.
 fn chunks(search: &mut Search<'_>, mut size: usize) -> Result<(), Over> {
     while size > 0 && (sweep(search, size)? || size > 1) {
         size = size.div_ceil(2);
@@ -194,7 +194,10 @@ fn sweep(search: &mut Search<'_>, size: usize) -> Result<bool, Over> {
     let mut end = items(&search.best, &search.seen).len();
     let mut progress = false;
     while end > 0 {
-        let all = items(&search.best, &search.seen);
+        let mut all = items(&search.best, &search.seen);
+        if search.removes_earliest_first {
+            all.reverse();
+        }
         end = end.min(all.len());
         let mut candidates = Vec::new();
         // For each candidate, where its run of items begins.

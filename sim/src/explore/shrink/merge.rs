@@ -1,8 +1,8 @@
 //! Two actions become one, where one does what both did: as a burst, which is one action with a `count`, each `every_us`.
 
-use super::Over;
 use super::nodes::of_action;
 use super::search::Search;
+use super::{Over, times};
 use crate::plan::{Action, Entry, Plan};
 
 /// Bursts beyond this many are not paired: leaving out comes first.
@@ -15,7 +15,11 @@ pub(super) fn bursts(search: &mut Search<'_>) -> Result<(), Over> {
         let is_burst = |place: &usize| plan.actions[*place].act.number("count") > 0;
         let bursts: Vec<usize> = (0..plan.actions.len()).filter(is_burst).take(MOST_BURSTS).collect();
         let pairs = bursts.iter().flat_map(|first| bursts.iter().map(move |second| (*first, *second)));
-        let candidates = pairs.flat_map(|(first, second)| merged(plan, first, second)).collect();
+        let mut candidates: Vec<Plan> =
+            pairs.flat_map(|(first, second)| merged(plan, first, second)).collect();
+        if search.has_tight_times() {
+            candidates.extend(candidates.iter().map(times::slower).collect::<Vec<_>>());
+        }
         if search.try_any(candidates)?.is_none() {
             return Ok(());
         }

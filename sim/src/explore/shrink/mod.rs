@@ -10,8 +10,6 @@ mod cut;
 mod merge;
 mod nodes;
 mod search;
-#[cfg(all(test, feature = "streams"))]
-mod tests;
 mod times;
 mod values;
 
@@ -191,7 +189,14 @@ pub fn shrink(
 ) -> Result<Shrunk, ShrinkError> {
     let original = twice(plan, invariant, runner, Stage::Original, fingerprint)?;
     let mut search = Search::new(plan, invariant, original, runner);
+    let start = search.checkpoint();
     let one_minimal = reduce(&mut search).is_ok();
+    if one_minimal && may_be_local_minimum(&search) {
+        search.retry_earliest_first(start, |search| {
+            search.pass(values::shortest_periods)?;
+            reduce(search)
+        });
+    }
     let to = search.best.clone();
     let (runs, holds_without_bugs) = (search.runs, search.needs_bugs.then_some(true));
     // No fingerprint yet: the runs of a search take none.
@@ -251,6 +256,14 @@ fn whole(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<Seen, 
 
 /// Schedule seeds under which merges and removals of several items are tried. Single removals get [`SCHEDULE_SEEDS`].
 const COMPOUND_SCHEDULE_SEEDS: usize = 3;
+
+/// Nine of ten minimal cases have at most this many actions and faults.
+const TYPICAL_ITEMS: usize = 3;
+
+/// Whether a second attempt is worthwhile. An early cut can remove the simplest way to fail and leave only an elaborate one.
+fn may_be_local_minimum(search: &Search<'_>) -> bool {
+    search.best.actions.len() + search.best.faults.len() > TYPICAL_ITEMS && !search.is_costly()
+}
 
 /// Makes large cuts first, then repeats all passes until none makes progress.
 fn reduce(search: &mut Search<'_>) -> Result<(), Over> {

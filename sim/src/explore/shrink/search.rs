@@ -29,6 +29,12 @@ fn clocks_within_tolerance(plan: &Plan) -> bool {
     spread <= u128::from(plan.config.number("clock_tolerance_ms")) * 1_000_000
 }
 
+/// A plan and its run, to which a search can return.
+pub(super) struct Checkpoint {
+    plan: Plan,
+    seen: Seen,
+}
+
 /// A search for a smaller plan.
 pub(super) struct Search<'r> {
     invariant: &'r str,
@@ -44,6 +50,8 @@ pub(super) struct Search<'r> {
     patience_us: Option<[u64; 2]>,
     /// Whether the original has injected bugs and held without them.
     pub(super) needs_bugs: bool,
+    /// Whether actions and faults are removed from the start of the run, and not from its end.
+    pub(super) removes_earliest_first: bool,
     /// Schedule seeds that are tried now.
     breadth: usize,
     /// Whether each candidate is also run without the injected bugs, and not only the result of each pass.
@@ -70,6 +78,7 @@ impl<'r> Search<'r> {
             clocks_within_tolerance: clocks_within_tolerance(plan),
             patience_us: None,
             needs_bugs: false,
+            removes_earliest_first: false,
             breadth: 1,
             checks_each_step: false,
             passed: BTreeSet::new(),
@@ -96,17 +105,39 @@ impl<'r> Search<'r> {
     /// undone and repeated with a check of each step.
     pub(super) fn pass(&mut self, pass: fn(&mut Self) -> Result<(), Over>) -> Result<bool, Over> {
         let steps = self.steps;
-        let plan = self.best.clone();
-        let seen = self.seen.clone();
+        let before = self.checkpoint();
         let mut result = pass(self);
         if self.steps > steps && self.needs_bugs && !self.checks_each_step && !self.best_needs_bugs() {
-            self.replace_best(plan, seen);
+            self.restore(before);
             self.steps = steps;
-            self.trigger_rounds.clear();
             self.checks_each_step = true;
             result = result.and_then(|()| pass(self));
         }
         result.map(|()| self.steps > steps)
+    }
+
+    pub(super) fn checkpoint(&self) -> Checkpoint {
+        Checkpoint { plan: self.best.clone(), seen: self.seen.clone() }
+    }
+
+    fn restore(&mut self, checkpoint: Checkpoint) {
+        self.replace_best(checkpoint.plan, checkpoint.seen);
+        self.trigger_rounds.clear();
+    }
+
+    /// Repeats `attempt` from `start` in the opposite order, and keeps its result if it finishes with a lighter plan.
+    pub(super) fn retry_earliest_first(
+        &mut self,
+        start: Checkpoint,
+        attempt: fn(&mut Self) -> Result<(), Over>,
+    ) {
+        let first = self.checkpoint();
+        let first_weight = self.weight;
+        self.restore(start);
+        self.removes_earliest_first = true;
+        if attempt(self).is_err() || !first_weight.exceeds(&self.best) {
+            self.restore(first);
+        }
     }
 
     /// Runs `pass`, trying each of its candidates with `count` schedule seeds.
@@ -125,6 +156,11 @@ impl<'r> Search<'r> {
     /// plan, so that the result does not depend on the machine.
     pub(super) fn is_costly(&self) -> bool {
         self.best.protection.is_external() || Size::of(&self.best).messages > COSTLY_MESSAGES
+    }
+
+    /// Whether the search is in its last phase, after times have been minimised.
+    pub(super) const fn has_tight_times(&self) -> bool {
+        self.breadth > 1
     }
 
     /// Tries one candidate.

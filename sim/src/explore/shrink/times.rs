@@ -93,6 +93,13 @@ fn faster(plan: &Plan, times: u64) -> Plan {
     faster
 }
 
+/// Doubles every instant. Minimised times leave no slack for a change that delays anything.
+pub(super) fn slower(plan: &Plan) -> Plan {
+    let mut slower = plan.clone();
+    each(&mut slower, |us| *us = us.saturating_mul(2));
+    slower
+}
+
 /// Everything happens sooner; then time in which nothing new happens becomes shorter, the earliest first.
 pub(super) fn gaps(search: &mut Search<'_>) -> Result<(), Over> {
     let plan = search.best.clone();

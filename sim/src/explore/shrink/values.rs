@@ -138,6 +138,18 @@ pub(super) fn lower_counts(search: &mut Search<'_>) -> Result<(), Over> {
     simplify_fields(search, |field| field == "count")
 }
 
+/// Applies what an action does to every Nth message to all of them, so that the failure may need fewer messages and no fault.
+pub(super) fn shortest_periods(search: &mut Search<'_>) -> Result<(), Over> {
+    let mut tree = tree(&search.best);
+    each_in(&["actions"], &mut tree, &[], &mut |field, value| {
+        if field.ends_with("_every") && value.as_u64() > Some(1) {
+            *value = 1.into();
+        }
+    });
+    let Some(plan) = read(&search.best, tree) else { return Ok(()) };
+    search.try_any(vec![Plan { faults: Vec::new(), ..plan.clone() }, plan]).map(drop)
+}
+
 /// The plan in which replays name the same packets after `removed` earlier ones are gone.
 pub(super) fn renumbered(plan: &Plan, removed: u64) -> Option<Plan> {
     let mut tree = tree(plan);

@@ -1,11 +1,14 @@
 //! The shrinker against invariants that are predicates of a plan, on plans that nothing runs.
 
-use super::*;
-use crate::plan::{Action, Crypto, Death, Fault, FaultKind, When};
-use crate::protections::streams::Act;
-use crate::protections::streams::workload::yardstick;
-use crate::units::NodeId;
+use groundhog_sim::explore::shrink::*;
+use groundhog_sim::outcome::Violation;
+use groundhog_sim::plan::{Action, Crypto, Death, Fault, FaultKind, Plan, When};
+use groundhog_sim::protections::streams::Act;
+use groundhog_sim::protections::streams::workload::yardstick;
+use groundhog_sim::run::RunError;
+use groundhog_sim::units::{FaultId, NodeId, SimTime};
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use std::collections::BTreeSet;
 
 const INVARIANT: &str = "streams/at-most-once";
@@ -264,6 +267,33 @@ fn two_bursts_of_one_pair_become_one_where_that_is_enough() {
 }
 
 #[test]
+fn bursts_are_merged_even_if_the_merged_burst_needs_more_time() {
+    let breaks = |plan: &Plan| {
+        let has_time = match plan.actions.len() {
+            0 => false,
+            1 => Size::of(plan).messages >= 2 && (150_000..250_000).contains(&plan.end_us),
+            _ => plan.end_us >= 100_000,
+        };
+        (has_time && has(plan, &[0], &[])).then_some(INVARIANT)
+    };
+    assert_eq!(shrunk(&breaks).to.actions, 1);
+}
+
+#[test]
+fn a_large_result_is_retried_in_the_opposite_order() {
+    let breaks = |plan: &Plan| (has(plan, &[0, 1, 2, 3], &[]) || has(plan, &[20], &[])).then_some(INVARIANT);
+    assert_eq!(ids(&shrunk(&breaks).plan), (vec![20], vec![]));
+}
+
+#[test]
+fn a_retry_that_does_worse_is_discarded() {
+    let breaks = |plan: &Plan| {
+        (has(plan, &[0, 1, 2, 3], &[]) || has(plan, &[18, 19, 20, 21, 22], &[])).then_some(INVARIANT)
+    };
+    assert_eq!(ids(&shrunk(&breaks).plan), (vec![0, 1, 2, 3], vec![]));
+}
+
+#[test]
 fn a_long_burst_is_minimised_exactly_in_few_runs() {
     for (needed, max_runs) in [(737, 400), (16_385, 150)] {
         let mut long = plan();
@@ -313,14 +343,14 @@ fn clocks_stay_within_the_tolerance_that_they_kept_to() {
         id: FaultId(id),
         at: When::Time { us: u64::from(id) },
         until_us: None,
-        kind: FaultKind::Clock { node: NodeId(1), fault: crate::plan::ClockFault::Step { by_ms } },
+        kind: FaultKind::Clock { node: NodeId(1), fault: groundhog_sim::plan::ClockFault::Step { by_ms } },
     };
     skewed.faults = vec![step(1, 2_000), step(2, -2_000), step(3, 2_000)];
     // Without the second step the clock is wrong by four seconds, beyond the tolerance of three.
     let breaks = |plan: &Plan| has(plan, &[], &[1, 3]).then_some(INVARIANT);
     let shrunk = shrink(&skewed, INVARIANT, &mut Fake::new(&breaks), None).expect("it shrinks");
     let by_ms = |fault: &Fault| match fault.kind {
-        FaultKind::Clock { fault: crate::plan::ClockFault::Step { by_ms }, .. } => by_ms,
+        FaultKind::Clock { fault: groundhog_sim::plan::ClockFault::Step { by_ms }, .. } => by_ms,
         _ => 0,
     };
     let most: i64 = shrunk.plan.faults.iter().map(by_ms).sum::<i64>().abs();
@@ -328,7 +358,12 @@ fn clocks_stay_within_the_tolerance_that_they_kept_to() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig {
+        cases: 64,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     /// A monotone invariant: it breaks where one of some sets of actions and faults is whole.
     #[test]
