@@ -239,12 +239,30 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+/// One scenario of each protection.
+fn sample() -> [String; 4] {
+    ["crash-mid-batch", "restart-rejoin", "registry-full", "wait-table-full"].map(String::from)
+}
+
 #[test]
-fn seeds_a_b_a_in_one_process_and_a_alone_in_another_agree_in_every_scenario() {
+fn runs_in_one_process_do_not_affect_each_other() {
+    assert_independent_of_earlier_runs(&sample());
+    assert_independent_of_parallel_runs(&sample());
+}
+
+#[test]
+#[ignore = "exhaustive: runs every scenario ten times"]
+fn runs_in_one_process_do_not_affect_each_other_in_any_scenario() {
     let scenarios = scenarios();
     assert!(scenarios.len() >= 3, "{scenarios:?}");
     assert!(SHORTENED.iter().all(|(name, _)| scenarios.iter().any(|known| known == name)), "{scenarios:?}");
-    for scenario in &scenarios {
+    assert_independent_of_earlier_runs(&scenarios);
+    assert_independent_of_parallel_runs(&scenarios);
+}
+
+/// Runs seeds A, B and A in this process, and A alone in another.
+fn assert_independent_of_earlier_runs(scenarios: &[String]) {
+    for scenario in scenarios {
         let (a, b) = (plan(scenario, "11"), plan(scenario, "12"));
         let [first, between, again] = [&a, &b, &a].map(outcome);
         assert!(first == again, "{scenario}: what ran between shows");
@@ -256,10 +274,9 @@ fn seeds_a_b_a_in_one_process_and_a_alone_in_another_agree_in_every_scenario() {
     }
 }
 
-#[test]
-fn every_scenario_beside_every_other_on_many_threads_is_as_alone() {
+fn assert_independent_of_parallel_runs(scenarios: &[String]) {
     let plans: Vec<Plan> =
-        scenarios().iter().flat_map(|name| ["11", "12"].map(|seed| plan(name, seed))).collect();
+        scenarios.iter().flat_map(|name| ["11", "12"].map(|seed| plan(name, seed))).collect();
     let alone: Vec<Outcome> = plans.iter().map(outcome).collect();
     std::thread::scope(|scope| {
         let running: Vec<_> =

@@ -7,6 +7,7 @@ mod crash;
 mod determinism;
 mod disk_conformance;
 mod disk_faults;
+mod disk_images;
 mod disk_model;
 mod faults_together;
 mod floods;

@@ -191,8 +191,18 @@ fn the_last_setting_of_a_key_wins_over_the_file() {
 }
 
 #[test]
+fn a_sample_of_the_catalogue_gives_valid_plans_as_it_stands_and_of_1000_nodes() {
+    assert_valid_plans(10);
+}
+
+#[test]
+#[ignore = "exhaustive: generates two thousand plans"]
 fn every_scenario_of_the_catalogue_gives_valid_plans_as_it_stands_and_of_1000_nodes() {
-    for entry in CATALOGUE.iter() {
+    assert_valid_plans(1);
+}
+
+fn assert_valid_plans(step: usize) {
+    for entry in CATALOGUE.iter().step_by(step) {
         let scenario = read(entry.name, entry.text, &[]).expect(entry.name);
         assert_eq!(scenario.name, entry.name);
         assert!(!entry.about().is_empty());

@@ -331,10 +331,20 @@ fn assert_nothing_else_moved(kind: Kind, less: &Plan, more: &Plan) {
 
 #[test]
 fn one_kinds_level_moves_nothing_of_any_other_kind() {
+    assert_levels_are_independent(1);
+}
+
+#[test]
+#[ignore = "exhaustive: generates a thousand plans without optimisation"]
+fn one_kinds_level_moves_nothing_of_any_other_kind_in_many_seeds() {
+    assert_levels_are_independent(SEEDS);
+}
+
+fn assert_levels_are_independent(least_seeds: u64) {
     for kind in kinds() {
         let mut moved = [false; 2];
         for seed in 0..MOST_SEEDS {
-            if seed >= SEEDS && moved == [true; 2] {
+            if seed >= least_seeds && moved == [true; 2] {
                 break;
             }
             let [off, light, heavy] =

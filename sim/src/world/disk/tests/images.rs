@@ -111,10 +111,6 @@ fn a_bound_that_is_hit_is_told() {
     assert_eq!(count(&disk), 1 << 12);
     let few = disk.clone().images_of_a_dead_life(100);
     assert!(!few.complete && few.images.len() <= 100);
-    for name in 12..30 {
-        disk.create(&format!("d/{name}"));
-    }
-    assert!(!disk.images_of_a_dead_life(65_536).complete);
 }
 
 trait Dead {
