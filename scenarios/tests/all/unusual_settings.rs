@@ -4,10 +4,14 @@ use crate::common::{groundhog_in, json};
 
 /// Asserts that a run passes, and returns its summary. `settings` are separated by spaces.
 fn assert_passes(scenario: &str, seed: &str, settings: &str) -> serde_json::Value {
+    assert_verdict("PASSED", scenario, seed, settings)
+}
+
+fn assert_verdict(verdict: &str, scenario: &str, seed: &str, settings: &str) -> serde_json::Value {
     let mut arguments = vec!["run", scenario, "--seed", seed, "--no-shrink", "--json"];
     arguments.extend(settings.split(' ').flat_map(|setting| ["--set", setting]));
     let summary = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
-    assert_eq!(summary["verdict"], "PASSED", "{}", summary["failures"]);
+    assert_eq!(summary["verdict"], verdict, "{}", summary["failures"]);
     summary
 }
 
@@ -110,4 +114,13 @@ fn a_false_positive_can_be_released_before_the_message_that_overtook_it() {
         crashes.in_open_per_mille=1 disks.misdirected=16 disks.read_only=16 deviations.taken-for-copy=11";
     // The other ten are lost messages that are replayed after the filter has rotated past them.
     assert_passes("filter-rotation", "2081200000632", settings);
+}
+
+#[test]
+fn a_chunked_lookup_is_forwarded_by_its_first_hop() {
+    let settings = "nodes=8 crypto=keyed-hash adversaries.flood_waves=1 adversaries.flood_again_per_mille=4 \
+        adversaries.flood_stamp_ms=2 peers.peer_reassembly_bytes=1000000000 \
+        peers.namespace_every_us=0 peers.chunk_bytes=1051 config.store_budget_bytes=99371488 \
+        config.slots=1 config.inbox_share=1924";
+    assert_passes("ring-churn", "7700000000616", settings);
 }

@@ -117,17 +117,18 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         }
         if kind == MessageKind::Chunk {
             // Boxed, so that the state of this rare path does not enlarge every lane.
-            return Box::pin(self.unpack_chunk(&message, tag)).await;
+            return Box::pin(self.unpack_chunk(&message, route, tag)).await;
         }
         let bug = if route == Route::Hold { Bug::MailHeldUnadmitted } else { Bug::RequestRunsUnadmitted };
         let skips_admission = !is_signed_for_us && self.node.has(bug);
         Ok(Some(Candidate { message, skips_admission }))
     }
 
-    /// Returns the verified message that a chunk completes, if any.
+    /// Returns the verified message that a chunk completes, unless there is none or it was forwarded.
     async fn unpack_chunk(
         &self,
         chunk: &Verified,
+        route: Route,
         tag: &mut T::Tag,
     ) -> Result<Option<Candidate>, ReceiveError> {
         let node = self.node;
@@ -141,6 +142,11 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let destination = message.transaction().destination;
         if destination != node.streams.config.account {
             return Err(ReceiveError::OtherDestination(destination));
+        }
+        // A lookup's chunks are signed for its first hop, which must pass it on as if it had arrived whole.
+        if route == Route::Forward && message.transaction().kind().finds_its_end() {
+            self.forward(&message, tag).await;
+            return Ok(None);
         }
         Ok(Some(Candidate { message, skips_admission: node.has(Bug::TombstonesInsteadOfWindow) }))
     }

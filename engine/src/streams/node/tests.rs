@@ -98,13 +98,17 @@ async fn boot(machine: &Arc<TestMachine>, signer: Arc<Signer>) -> Node {
 }
 
 async fn first_message(destination: Did, length: usize) -> Vec<Bytes> {
+    first_of_kind(MessageKind::Custom, destination, length).await
+}
+
+async fn first_of_kind(kind: MessageKind, destination: Did, length: usize) -> Vec<Bytes> {
     let sender = boot(&TestMachine::new(), Arc::new(signer(1, 2))).await.with_chunk_bytes(1024);
     let draft = Draft {
         destination,
         id: TransactionId([1; 16]),
-        sequence: sender.reserve(destination, MessageKind::Custom.class()).await.unwrap().first,
+        sequence: sender.reserve(destination, kind.class()).await.unwrap().first,
         reply_via: None,
-        data: &vec![MessageKind::Custom as u8; length],
+        data: &vec![kind as u8; length],
         issued: NOW,
         lifetime_ms: DEFAULT_LIFETIME_MS,
     };
@@ -136,6 +140,17 @@ async fn damaged_frames_do_not_stop_the_lane() {
     let node = boot(&TestMachine::new(), receiver()).await;
     let log = receive(&node, Route::Local, &[intact.slice(..40), forged.into(), intact]).await;
     assert_eq!(log, ["undecodable", "bad-signature", "dispatched"]);
+}
+
+#[tokio::test]
+async fn a_lookup_ends_where_its_header_says_whether_whole_or_chunked() {
+    for length in [10, 3000] {
+        let frames = first_of_kind(MessageKind::SearchEntry, receiver().account(), length).await;
+        for (route, expected) in [(Route::Forward, "forwarded"), (Route::Local, "dispatched")] {
+            let node = boot(&TestMachine::new(), receiver()).await;
+            assert_eq!(receive(&node, route, &frames).await, [expected], "{length} bytes");
+        }
+    }
 }
 
 #[tokio::test]

@@ -27,7 +27,8 @@ pub trait Transport: Sync {
 
     /// Sends a payload to its next hop. The node has verified it and signed it as a relay.
     ///
-    /// Only called for [`Route::Forward`]. The default implementation discards the payload.
+    /// Only called for [`Route::Forward`]. A lookup that arrived in chunks is forwarded whole. The default implementation
+    /// discards the payload.
     fn forward(&self, _tag: &Self::Tag, _payload: Payload) {}
 
     /// Stores mail for an absent node. This node has admitted it, so a replay is not stored again.
