@@ -124,3 +124,11 @@ fn a_chunked_lookup_is_forwarded_by_its_first_hop() {
         config.slots=1 config.inbox_share=1924";
     assert_passes("ring-churn", "7700000000616", settings);
 }
+
+#[test]
+fn an_attacker_can_have_a_new_counter_judged_by_the_old_one() {
+    let settings = "nodes=6 crypto=keyed-hash load.altered_per_mille=12 load.every_us=0 load.bytes=2048 \
+        clocks.corrected_after_us=250086101964 links.latency_us=14756 links.chords=0 \
+        links.duplicate_per_mille=12";
+    assert_passes("upgrade-order", "7700000001527", settings);
+}

@@ -282,11 +282,13 @@ impl Book {
         let (signed, config) = (self.signed[&message], self.config);
         let receiver = self.receivers.entry(node).or_default();
         let (is_earlier, asks) = (config.is_earlier(node, receiver.life), config.asks(node, receiver.life));
-        let begins_anew = receiver.begins_anew(&signed, is_earlier, asks);
         let changes = asks || (config.earlier_lives > 0 && !is_earlier);
         // A rolled-back disk can restore the record from before the wait.
         let may_wait =
             changes && (!receiver.have_waited.contains(&signed.by) || self.rolled_back.holds(node, at));
+        // An attacker's connection does not show a durable counter, so until the sender has waited its old numbers apply.
+        let separates_counters = asks && !(copy == REPLAYED && may_wait);
+        let begins_anew = receiver.begins_anew(&signed, is_earlier, separates_counters);
         // These refusals leave the sender's record unchanged, so they start no wait.
         let reached_record = !matches!(refused, Some("stale" | "future" | "full" | "not-durable"));
         if reached_record && signed.counter_of.is_none() && copy != REPLAYED {
@@ -394,13 +396,14 @@ impl Receiver {
         self.busy_until = self.busy_until.max(at).plus_ns(work_ns);
     }
 
-    /// A receiver that asks judges numbers out of durable counters by themselves. Each release forgets what the earlier one
-    /// knew.
-    fn begins_anew(&self, signed: &Signed, is_earlier: bool, asks: bool) -> bool {
+    /// Whether another counter of the sender has reached this number. If `separates_counters`, only counters of the same kind
+    /// count. Each release forgets what the earlier one knew.
+    fn begins_anew(&self, signed: &Signed, is_earlier: bool, separates_counters: bool) -> bool {
         let of_sender = self.counters.range((signed.by, None)..=(signed.by, Some(Life(u32::MAX))));
         let mut others = of_sender.filter(|((_, counter_of), _)| *counter_of != signed.counter_of);
-        let is_mixed =
-            |counter_of: Option<Life>| !asks || counter_of.is_some() == signed.counter_of.is_some();
+        let is_mixed = |counter_of: Option<Life>| {
+            !separates_counters || counter_of.is_some() == signed.counter_of.is_some()
+        };
         others.any(|((_, counter_of), numbers)| {
             is_mixed(*counter_of) && numbers.came_to[usize::from(!is_earlier)] >= Some(signed.sequence)
         })
