@@ -132,3 +132,29 @@ fn an_attacker_can_have_a_new_counter_judged_by_the_old_one() {
         links.duplicate_per_mille=12";
     assert_passes("upgrade-order", "7700000001527", settings);
 }
+
+#[test]
+fn an_admission_from_before_a_store_removal_can_be_answered_after_its_replay() {
+    let settings = "nodes=6 crypto=keyed-hash disks.failed_directory_flushes=256 disks.failed_flushes=0 \
+        disks.lost_markers=256 crashes.at_operation=256 store.shared_snapshots=0 \
+        store.roots_removed=256";
+    assert_passes("lane-interleaving", "7700000008341", settings);
+}
+
+#[test]
+fn a_power_failure_can_take_a_store_that_was_never_opened() {
+    let settings = "nodes=2 crypto=keyed-hash adversaries.parties=6 adversaries.rotations=256 \
+        machines.flush_p99_us=11587 machines.garbage_appends=1 \
+        machines.flush_directory_p50_us=7342725 machines.metadata_us=21 peers.namespace_messages=3 \
+        peers.hostile_every_us=5501";
+    // The disk is so slow that no message arrives.
+    assert_verdict("NOTHING CHECKED", "malformed-records", "7700000011061", settings);
+}
+
+#[test]
+fn damaged_records_can_crowd_out_a_slot_floor() {
+    let settings = "nodes=10 crypto=keyed-hash mail.lifetime_ms=0 mail.stalls=0 store.unreadable=256 \
+        traffic.newcomers=0 traffic.sender_rate_per_s=0.008566 traffic.arrivals=poisson \
+        disks.misdirected=256 disks.failed_flushes=13";
+    assert_passes("connection-rotation", "7700000006717", settings);
+}

@@ -6,6 +6,7 @@
 //! stores is looked at in this way. A directory that is gone while its node runs is never made anew.
 
 use super::available::UNAVAILABLE;
+use super::fair_claim::sum_of_shares;
 use super::licences::is_of_open;
 use super::prelude::*;
 use crate::protections::streams::Route;
@@ -21,6 +22,10 @@ pub struct Node {
     will_be_mended: BTreeSet<RecordName>,
     /// What arrived for the store since its directory was removed from under the node; `None` while it is there.
     rootless: Option<FxHashSet<TransactionNumber>>,
+    /// Arrivals from before such a removal that have no answer yet. They may have been durable in time.
+    unanswered: FxHashMap<TransactionNumber, u32>,
+    /// Whether an open has flushed the store's directory since it was created.
+    is_root_durable: bool,
 }
 
 /// See the module.
@@ -42,13 +47,38 @@ fn bad_now(node: NodeId, now: &Now<'_>) -> BTreeMap<RecordName, &'static str> {
     now.view.visible_records(node).into_iter().filter_map(wrong).chain(missing).collect()
 }
 
+/// Whether bad records, which are charged to no slot, may leave the table too small for all shares. This reads the whole store.
+pub(super) fn may_crowd_out_shares(node: NodeId, now: &Now<'_>) -> bool {
+    let bad = bad_now(node, now).len() as u64;
+    u64::from(now.plan.config.stream_capacity) < sum_of_shares(&now.limits) + bad
+}
+
+impl Node {
+    fn arrived(&mut self, transaction: TransactionNumber) {
+        match &mut self.rootless {
+            None => *self.unanswered.entry(transaction).or_default() += 1,
+            Some(_) if self.unanswered.contains_key(&transaction) => {}
+            Some(since) => _ = since.insert(transaction),
+        }
+    }
+
+    fn answered(&mut self, transaction: TransactionNumber) {
+        if let Some(count @ 2..) = self.unanswered.remove(&transaction) {
+            self.unanswered.insert(transaction, count - 1);
+        }
+    }
+}
+
 impl BadRecords {
     fn booted(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         let bad = if now.acts.is_empty() { BTreeMap::new() } else { bad_now(node, now) };
         let state = self.at(node);
         state.rootless = None;
+        state.unanswered.clear();
 
-        if now.boots_from_backup {
+        // A power failure can take a directory that no open has flushed, with whatever an operator put there.
+        let may_have_lost_root = !state.is_root_durable && bad.is_empty();
+        if now.boots_from_backup || may_have_lost_root {
             state.touched.extend(state.bad.keys());
         }
         let touched = std::mem::take(&mut state.touched);
@@ -70,6 +100,7 @@ impl BadRecords {
         }
         if touch.is_of_all() {
             state.touched.extend(state.bad.keys());
+            state.is_root_durable = false;
             // A node that is still opening makes its directory, or will find that it is gone.
             state.rootless =
                 (touch.while_it_runs && now.ready.contains(&touch.node)).then(FxHashSet::default);
@@ -101,11 +132,12 @@ fn stream_of(message: MessageId, now: &Now<'_>) -> Option<StreamKey> {
 }
 
 impl Monitor for BadRecords {
-    reads!(World { Booted FaultBegan DiskAnswered } Seen { Arrived Answered ReserveAnswered });
+    reads!(World { Booted Ready FaultBegan DiskAnswered } Seen { Arrived Answered ReserveAnswered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
             Event::World(World::Booted { node, .. }) => self.booted(*node, now, found),
+            Event::World(World::Ready { node, .. }) => self.at(*node).is_root_durable = true,
             Event::World(World::FaultBegan { fault }) => {
                 if let Some(touch) = now.acts.get(fault) {
                     self.act(touch, now);
@@ -117,12 +149,11 @@ impl Monitor for BadRecords {
                 found.broken(*node, format!("{node} read its store again after it had opened it"));
             }
             // A connection's window needs no store.
-            Event::Seen(Seen::Arrived { node, .. }) if now.link.is_none() => {
-                if let Some(since) = &mut self.at(*node).rootless {
-                    since.insert(now.transaction());
-                }
+            Event::Seen(Seen::Arrived { node, .. }) if now.link.is_none() && !now.acts.is_empty() => {
+                self.at(*node).arrived(now.transaction());
             }
             Event::Seen(Seen::Answered { node, transaction, record, answer, .. }) => {
+                self.at(*node).answered(now.transaction());
                 let rootless = self.at(*node).rootless.as_ref();
                 // Mail that is already in custody is dispatched again without a write.
                 let writes =

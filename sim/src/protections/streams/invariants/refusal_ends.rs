@@ -1,6 +1,7 @@
 //! `streams/refusal-ends`: a refusal for lack of room ends with the first admission at which the edge has less than its
 //! floor, or its share, of streams that are not spent.
 
+use super::bad_records::may_crowd_out_shares;
 use super::fair_claim::sum_of_shares;
 use super::prelude::*;
 use super::reference_slots::RefusedNew;
@@ -24,7 +25,9 @@ impl Monitor for RefusalEnds {
             Introducer::Slotless => return,
         };
         let shares_fit = u64::from(now.plan.config.stream_capacity) >= sum_of_shares(&now.limits);
-        if found.checked_if(shares_fit) && most < u64::from(share) {
+        let is_below_share = most < u64::from(share);
+        let is_decidable = shares_fit && !(is_below_share && may_crowd_out_shares(*node, now));
+        if found.checked_if(is_decidable) && is_below_share {
             let saw = format!(
                 "{node} refused a new stream through {introducer}, which had at most {most} unexpired streams; its {what} is {share}"
             );

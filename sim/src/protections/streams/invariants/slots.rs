@@ -6,6 +6,7 @@
 //! the table's hard limit cannot be met first.
 
 use super::available::CAPACITY;
+use super::bad_records::may_crowd_out_shares;
 use super::fair_claim::{floor_of, sum_of_shares};
 use super::prelude::*;
 use super::reference_slots::ReferenceSlots;
@@ -44,10 +45,8 @@ impl Monitor for Slots {
         let (limits, capacity) = (&now.limits, u64::from(now.plan.config.stream_capacity));
         let Some(slots) = now.slots.get(*node) else { return };
         match (now.told, event) {
-            // A smaller table may refuse first, and a stream that moved makes the charges uncertain.
-            (Some(Told::Refused(refused)), _) => {
-                found.checked_if(capacity >= sum_of_shares(limits) && refused.moved == 0);
-            }
+            // Counted below.
+            (Some(Told::Refused(_)), _) => {}
             (Some(_), _)
             | (_, Event::Seen(Seen::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
                 found.checked()
@@ -71,14 +70,18 @@ impl Monitor for Slots {
                     found.tolerated(NEWCOMER);
                 }
                 let is_slot = matches!(introducer, Introducer::Slot(_));
-                if is_slot && most < floor && capacity >= sum_of_shares(limits) {
+                let wrong = if is_slot && most < floor && capacity >= sum_of_shares(limits) {
                     Some(format!(
                         "refused a new stream through {introducer}, which had at most {most} streams; its floor guarantees {floor}"
                     ))
                 } else {
                     let within = slots.refused_within_claim(&refused, now);
                     within.map(|within| format!("refused a new stream through {within}"))
-                }
+                };
+                let is_crowded_out = wrong.is_some() && may_crowd_out_shares(*node, now);
+                // A smaller table may refuse first, and a stream that moved makes the charges uncertain.
+                found.checked_if(capacity >= sum_of_shares(limits) && refused.moved == 0 && !is_crowded_out);
+                if is_crowded_out { None } else { wrong }
             }
             (None, Event::Seen(Seen::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
                 beyond(slots, limits, capacity)
