@@ -158,3 +158,12 @@ fn damaged_records_can_crowd_out_a_slot_floor() {
         disks.misdirected=256 disks.failed_flushes=13";
     assert_passes("connection-rotation", "7700000006717", settings);
 }
+
+#[test]
+fn a_damaged_boot_counter_is_a_named_deviation() {
+    let settings = "nodes=9 crypto=keyed-hash load.bytes=0 clocks.step_ms=-1767225600000 disks.misdirected=165 \
+        disks.write_backs=4 disks.errors=256 store.upper_case=256 store.records_swapped=256 \
+        store.bits_flipped=19";
+    let summary = assert_passes("link-generations", "7700000011015", settings);
+    assert!(summary["deviations"].to_string().contains("damaged-epoch"));
+}

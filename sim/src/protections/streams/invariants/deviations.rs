@@ -48,15 +48,19 @@ deviations! {
         from "streams/slots" "streams/refusal-ends" "streams/bad-records" "streams/mail"
             "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/old-or-new"
             "streams/refusal-true" "streams/available" "streams/delivered" "streams/lease" "store/markers"
-            "commit/release" "streams/stall-ends";
+            "commit/release" "streams/stall-ends" "streams/namespace-once";
     "damaged-record", under Damage,
         "A stream whose record was damaged on disk is refused until an operator clears it.",
         from "streams/slots" "streams/old-or-new" "streams/available" "streams/refusal-true" "streams/lease"
             "commit/release" "streams/delivered" "streams/bad-records" "streams/stall-ends" "commit/undo-digest"
             "streams/restore";
+    "damaged-epoch", under Damage,
+        "The reference namespace's boot counter has no checksum. If it is damaged, an epoch can repeat, and that epoch's payloads can be acted on again.",
+        from "streams/namespace-once";
     "unreadable-record", under FailedRead,
         "A stream whose record could not be read when the store was opened is refused until the node restarts.",
-        from "streams/slots" "streams/available" "streams/delivered" "streams/bad-records" "streams/stall-ends";
+        from "streams/slots" "streams/available" "streams/delivered" "streams/bad-records" "streams/stall-ends"
+            "streams/refusal-ends";
     // The disk that was put back is what the next life begins from, and what it says is shown by it: no invariant
     // that reads the disk beside the events is excused. What is lost by it `streams/delivered` tells apart itself.
     TWO_ALLOCATORS, under PutBack,
