@@ -167,3 +167,9 @@ fn a_damaged_boot_counter_is_a_named_deviation() {
     let summary = assert_passes("link-generations", "7700000011015", settings);
     assert!(summary["deviations"].to_string().contains("damaged-epoch"));
 }
+
+#[test]
+fn a_lowered_budget_also_ends_for_a_second_runtime() {
+    let settings = "nodes=4 crypto=keyed-hash store.budgets_lowered=2 store.records_swapped=2";
+    assert_passes("two-allocators", "7700000024045", settings);
+}

@@ -43,14 +43,24 @@ impl StreamsWorld<'_> {
         lasts
     }
 
-    /// Ends a fault. A store's budget is fixed at boot, so restoring it restarts the node.
+    /// A store's budget is fixed at boot, so restoring it restarts the node.
+    fn restore_budget(&mut self, node: NodeId) {
+        self.node_state(node).budget_bytes = None;
+        if self.is_up(node) && self.node_state(node).has_low_budget {
+            self.die(node, Death::Process, 0);
+        }
+    }
+
     pub(super) fn end_own_fault(&mut self, index: usize) {
         let plan = Arc::clone(&self.streams().plan);
         match plan.own(&plan.faults[index]).expect("the plan was checked") {
             OwnFault::Store { node, act: StoreAct::LowerBudget { .. }, .. } => {
-                self.node_state(*node).budget_bytes = None;
-                if self.is_up(*node) && self.node_state(*node).has_low_budget {
-                    self.die(*node, Death::Process, 0);
+                // A second runtime inherits the lowered budget when it starts.
+                let accounts = plan.accounts();
+                for runtime in plan.nodes.iter().map(|planned| planned.id) {
+                    if runtime == *node || accounts.of(runtime) == *node {
+                        self.restore_budget(runtime);
+                    }
                 }
             }
             OwnFault::Store { node, .. } => self.end_fault_at_boot(*node, None),
