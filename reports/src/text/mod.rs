@@ -34,7 +34,11 @@ pub(crate) fn wrapped_after(used: usize, text: &str, width: usize, indent: usize
 pub(crate) const LABEL: usize = 18;
 
 /// A label of `label_width` columns, its indent of two included, and text wrapped beside it; the last line is ended.
+/// The text starts on the next line if the label leaves no gap.
 pub fn labelled(label: &str, text: &str, label_width: usize, width: usize) -> String {
+    if !text.is_empty() && !label.is_empty() && label.chars().count() + 2 >= label_width {
+        return format!("  {label}\n{}", labelled("", text, label_width, width));
+    }
     let label = format!("  {label:<label_width$}", label_width = label_width.saturating_sub(2));
     format!("{}\n", format!("{label}{}", wrapped(text, width, label_width)).trim_end())
 }
@@ -76,5 +80,6 @@ mod tests {
             "  see   a\n        page\n        of\n        it\n"
         );
         assert_eq!(labelled("see", "", 8, 12), "  see\n");
+        assert_eq!(labelled("a long one", "text", 8, 20), "  a long one\n        text\n");
     }
 }
