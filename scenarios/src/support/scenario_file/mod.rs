@@ -52,7 +52,7 @@ pub fn head() -> [(&'static str, &'static str, String); 10] {
         ("protection", "The replay protection that the nodes run.", one_of(&protections)),
         (
             "nodes",
-            "Number of nodes. Changing it with --set scales the file's counts in proportion.",
+            "Number of nodes. Changing it with --set scales all counts in proportion, also those given with --set.",
             range(NODES),
         ),
         (

@@ -7,7 +7,7 @@ pub(super) const AT_HUBS: &[&str] =
     &["crashes.in_commit", "disks.failing_batches", "disks.lost_markers", "network.stalled_channels"];
 
 /// The remedy for a key that needs a hub.
-pub(crate) const ADD_HUBS: &str = "set links.hubs; a ring has no hubs";
+pub(crate) const ADD_HUBS: &str = "set links.hubs, and use no ring";
 
 pub(super) const DEPENDENCIES: &[Dependency] = &[
     Dependency { keys: &["links.spokes"], any_of: &["links.hubs"] },

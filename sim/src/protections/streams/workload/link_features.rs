@@ -85,7 +85,7 @@ section! {
         references_sent = 0, 0..=65_536;
         /// Delegations that a receiver keeps for one connection.
         references_received = 128, 1..=65_536;
-        /// Chunk size for messages that exceed a frame, in bytes; 0 disables chunking.
+        /// Chunk size for long messages, in bytes: at least 1,024, or 0 to disable chunking.
         chunk_bytes = 0, 0..=62_464;
         /// Messages of one peer that may wait for missing chunks.
         pending_messages = 512, 1..=65_536;
