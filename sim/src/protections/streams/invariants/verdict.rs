@@ -3,8 +3,8 @@
 //! A reference window of each stream reads arrivals (sequence and digest: no timestamp, no relay, no other stream) in
 //! the order of admission, with the outcome that each was answered with. A failed or refused admission never was. After
 //! a restart the reference begins from what the disk showed, before anybody laid hands on it under the running node. An
-//! abandoned admission is in the window, unless the disk had an error meanwhile: then both may be true, until a verdict
-//! tells.
+//! abandoned admission is in the window, unless a disk error may have failed its batch: then both may be true, until a
+//! verdict tells.
 //!
 //! A stream begins anew with a transaction that arrives when all that it accepted is spent by the clock at that admission.
 //! Where only the clock of another admission was past that, both may be true.
@@ -276,7 +276,7 @@ fn overwrites(fault: &Fault) -> Option<NodeId> {
 }
 
 impl Monitor for Verdict {
-    reads!(World { Booted FaultBegan DiskAnswered } Seen { Arrived Answered AdmissionAbandoned });
+    reads!(World { Booted FaultBegan DiskAnswered } Commit { BatchFailed } Seen { Arrived Answered AdmissionAbandoned });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let (node, life, transaction, passage, answer) = match event {
@@ -319,6 +319,11 @@ impl Monitor for Verdict {
             }
             Event::World(World::DiskAnswered { node, error: Some(_), .. }) => {
                 return *self.errors.at(*node) += 1;
+            }
+            // A batch fails only after its clean-up, so it also undoes what arrived after the disk error.
+            Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { .. }), .. } => {
+                let errors = self.errors.at(*node);
+                return *errors += u32::from(*errors > 0);
             }
             Event::World(World::FaultBegan { fault }) => return self.touched(*fault, now),
             Event::World(World::Booted { node, .. }) => {
