@@ -173,3 +173,10 @@ fn a_lowered_budget_also_ends_for_a_second_runtime() {
     let settings = "nodes=4 crypto=keyed-hash store.budgets_lowered=2 store.records_swapped=2";
     assert_passes("two-allocators", "7700000024045", settings);
 }
+
+#[test]
+fn a_point_that_swarm_testing_makes_rarer_has_its_own_target() {
+    let arguments = ["run", "custody-stall-reset", "--seeds", "200", "--swarm", "--json"];
+    let summary = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
+    assert_eq!(summary["verdict"], "PASSED", "{}", summary["failures"]);
+}

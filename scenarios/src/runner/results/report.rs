@@ -13,6 +13,10 @@ use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, coun
 /// With fewer seeds, a missed coverage target may be chance.
 const SEEDS_FOR_COVERAGE: u64 = 200;
 
+/// Targets per 1,000 seeds for points that swarm testing makes rarer. Each is half of the rate measured with `--swarm`.
+const SWARM_TARGETS: [(&str, u64); 3] =
+    [("custody/stall-ended-by-reset", 120), ("store/scan-failed", 150), ("store/store-removed", 120)];
+
 /// Scenarios, what was checked beside them, and what kept it all from passing.
 pub(super) type Told = (Vec<ScenarioFacts>, Vec<Part>, Vec<Failure>);
 
@@ -28,7 +32,12 @@ impl Results<'_> {
                 (lane.totals.seeds < SEEDS_FOR_COVERAGE, "targets not checked: fewer than 200 seeds"),
             ];
             let not_judged = not_judged.into_iter().find(|(is_so, _)| *is_so).map(|(_, why)| why.to_owned());
-            let coverage = names::coverage_due(&lane.totals.scenario);
+            let mut coverage = names::coverage_due(&lane.totals.scenario);
+            if !lane.totals.swarm.is_empty() {
+                for (point, target) in SWARM_TARGETS {
+                    coverage.entry(point.to_owned()).and_modify(|due| *due = target);
+                }
+            }
             let totals = Totals { may_rise_percent: target.may_rise_percent(), ..lane.totals.clone() };
             ScenarioFacts { totals, coverage, not_judged }
         };
