@@ -10,7 +10,7 @@
 //! Where only the clock of another admission was past that, both may be true.
 
 use super::prelude::*;
-use crate::plan::{DiskFault, Fault, FaultKind};
+use crate::plan::{DiskFault, DiskOperation, Fault, FaultKind};
 use smallvec::{SmallVec, smallvec};
 use std::collections::VecDeque;
 
@@ -233,6 +233,8 @@ impl Stream {
 pub struct Verdict {
     streams: Each<RecordNumber, Option<Stream>>,
     errors: PerNode<u32>,
+    /// Whether a disk error has occurred since the last directory flush.
+    is_failing: PerNode<bool>,
 
     /// What the records of a node's life were before somebody laid hands on them: what its open read.
     read: PerNode<FxHashMap<RecordName, RecordImage>>,
@@ -276,7 +278,7 @@ fn overwrites(fault: &Fault) -> Option<NodeId> {
 }
 
 impl Monitor for Verdict {
-    reads!(World { Booted FaultBegan DiskAnswered } Commit { BatchFailed } Seen { Arrived Answered AdmissionAbandoned });
+    reads!(World { Booted FaultBegan DiskAnswered } Seen { Arrived Answered AdmissionAbandoned });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let (node, life, transaction, passage, answer) = match event {
@@ -318,12 +320,15 @@ impl Monitor for Verdict {
                 (*node, *life, transaction, None, Answer::Unscheduled)
             }
             Event::World(World::DiskAnswered { node, error: Some(_), .. }) => {
+                *self.is_failing.at(*node) = true;
                 return *self.errors.at(*node) += 1;
             }
-            // A batch fails only after its clean-up, so it also undoes what arrived after the disk error.
-            Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { .. }), .. } => {
-                let errors = self.errors.at(*node);
-                return *errors += u32::from(*errors > 0);
+            // A batch fails only after removing its files, so it also undoes what arrived after the error.
+            Event::World(World::DiskAnswered { node, operation: DiskOperation::Remove, .. }) => {
+                return *self.errors.at(*node) += u32::from(*self.is_failing.at(*node));
+            }
+            Event::World(World::DiskAnswered { node, operation: DiskOperation::FlushDirectory, .. }) => {
+                return *self.is_failing.at(*node) = false;
             }
             Event::World(World::FaultBegan { fault }) => return self.touched(*fault, now),
             Event::World(World::Booted { node, .. }) => {
