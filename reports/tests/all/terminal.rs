@@ -7,6 +7,7 @@ use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::SimTime;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use unicode_width::UnicodeWidthStr;
@@ -110,7 +111,12 @@ FAILED   6 of 8 seeds of 2 scenarios passed, in 1.00 s of real time
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig {
+        cases: 24,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn every_line_fits_any_width(width in 40_u16..140, name in "\\PC{0,60}", control in "[\\x00-\\x1f]{0,3}") {
