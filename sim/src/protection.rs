@@ -63,6 +63,11 @@ pub trait Protection: Send + Sync + 'static {
         "the protection replaces this setting for some seeds"
     }
 
+    /// The targets per 1,000 seeds that replace those of its coverage points under swarm testing, by point id.
+    fn swarm_coverage_targets(&self) -> &[(&'static str, u64)] {
+        &[]
+    }
+
     /// Generates the configuration, actions and protection-specific faults of a plan. An implementation also
     /// calls `draw_links` and `draw_faults`, at the point that suits it.
     fn draw(&self, draft: &mut Draft) {

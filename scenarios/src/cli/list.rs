@@ -106,6 +106,8 @@ fn json(kinds: &[Kind]) -> String {
         let mut points = protection::coverage().into_iter().filter(|_| kind == Kind::Coverage);
         if let Some(point) = points.find(|point| point.id == named.name) {
             one["due_in_1000_seeds"] = point.per_thousand_seeds.into();
+            one["due_in_1000_swarm_seeds"] =
+                names::swarm_target(point.id).unwrap_or(point.per_thousand_seeds).into();
             one["scenarios"] = point.scenarios.into();
         }
         one

@@ -148,7 +148,11 @@ pub fn all(kind: Kind) -> Vec<Named> {
             let due = |one: &Point| {
                 let (times, scenarios) = (one.per_thousand_seeds, one.scenarios.join(", "));
                 let due = format!("{times} times in 1,000 seeds of {scenarios}");
-                named(one.id, one.says, vec![("due", due)])
+                let mut more = vec![("due", due)];
+                if let Some(times) = swarm_target(one.id) {
+                    more.push(("with --swarm", format!("{times} times")));
+                }
+                named(one.id, one.says, more)
             };
             protection::coverage().iter().map(due).collect()
         }
@@ -257,6 +261,12 @@ pub fn coverage_due(scenario: &str) -> BTreeMap<String, u64> {
     let coverage = protection::coverage().into_iter();
     let coverage = coverage.filter(|point| point.scenarios.contains(&scenario));
     coverage.map(|point| (point.id.to_owned(), point.per_thousand_seeds)).collect()
+}
+
+/// A coverage point's minimum count per 1,000 seeds under swarm testing, if it has a separate one.
+pub fn swarm_target(point: &str) -> Option<u64> {
+    let mut targets = protection::all().iter().flat_map(|protection| protection.swarm_coverage_targets());
+    targets.find(|(id, _)| *id == point).map(|(_, target)| *target)
 }
 
 #[cfg(test)]

@@ -180,3 +180,14 @@ fn a_point_that_swarm_testing_makes_rarer_has_its_own_target() {
     let summary = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
     assert_eq!(summary["verdict"], "PASSED", "{}", summary["failures"]);
 }
+
+#[test]
+fn the_list_of_coverage_points_gives_their_swarm_targets() {
+    let list = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &["list", "coverage", "--json"]));
+    let targets = |name: &str| {
+        let point = list["coverage"].as_array().unwrap().iter().find(|point| point["name"] == name).unwrap();
+        (point["due_in_1000_seeds"].as_u64(), point["due_in_1000_swarm_seeds"].as_u64())
+    };
+    assert_eq!(targets("store/scan-failed"), (Some(300), Some(150)));
+    assert_eq!(targets("store/budget-lowered"), (Some(240), Some(240)));
+}

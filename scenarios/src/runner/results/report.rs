@@ -13,10 +13,6 @@ use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, coun
 /// With fewer seeds, a missed coverage target may be chance.
 const SEEDS_FOR_COVERAGE: u64 = 200;
 
-/// Targets per 1,000 seeds for points that swarm testing makes rarer. Each is half of the rate measured with `--swarm`.
-const SWARM_TARGETS: [(&str, u64); 3] =
-    [("custody/stall-ended-by-reset", 120), ("store/scan-failed", 150), ("store/store-removed", 120)];
-
 /// Scenarios, what was checked beside them, and what kept it all from passing.
 pub(super) type Told = (Vec<ScenarioFacts>, Vec<Part>, Vec<Failure>);
 
@@ -34,8 +30,8 @@ impl Results<'_> {
             let not_judged = not_judged.into_iter().find(|(is_so, _)| *is_so).map(|(_, why)| why.to_owned());
             let mut coverage = names::coverage_due(&lane.totals.scenario);
             if !lane.totals.swarm.is_empty() {
-                for (point, target) in SWARM_TARGETS {
-                    coverage.entry(point.to_owned()).and_modify(|due| *due = target);
+                for (point, due) in &mut coverage {
+                    *due = names::swarm_target(point).unwrap_or(*due);
                 }
             }
             let totals = Totals { may_rise_percent: target.may_rise_percent(), ..lane.totals.clone() };

@@ -15,7 +15,7 @@ use crate::plan::Death;
 pub use single_events::DELEGATION_EXPIRED;
 
 macro_rules! coverage {
-    ($($name:ident = $id:literal, $scenarios:expr, $least:literal, $says:literal;)*) => {
+    ($($name:ident = $id:literal, $scenarios:expr, $least:literal $((swarm $swarm:literal))?, $says:literal;)*) => {
         /// A coverage point.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[expect(missing_docs, reason = "each coverage point's sentence is in its text")]
@@ -32,6 +32,9 @@ macro_rules! coverage {
         pub const COVERAGE_POINTS: &[Point] = &[
             $(Point { id: $id, says: $says, scenarios: &$scenarios, per_thousand_seeds: $least },)*
         ];
+
+        /// The targets of the points that swarm testing makes rarer. Each is half of the rate measured with `--swarm`.
+        pub(super) const SWARM_TARGETS: &[(&str, u64)] = &[$($(($id, $swarm),)?)*];
     };
 }
 
@@ -210,11 +213,11 @@ coverage! {
         "A bit of a record was flipped, and the node reported an undecodable record when it opened its store.";
     RecordUnreadable = "store/record-unreadable", ["bad-records"], 230,
         "A sector of a record went bad, and the node reported an unreadable record when it opened its store.";
-    ScanFailed = "store/scan-failed", ["bad-records"], 300,
+    ScanFailed = "store/scan-failed", ["bad-records"], 300 (swarm 150),
         "A node could not open its store because of an error of the disk.";
     BudgetLowered = "store/budget-lowered", ["bad-records"], 240,
         "A node could not open its store, because it held more than its lowered budget.";
-    StoreRemoved = "store/store-removed", ["bad-records", "operator-clear", "hard-cutover"], 190,
+    StoreRemoved = "store/store-removed", ["bad-records", "operator-clear", "hard-cutover"], 190 (swarm 120),
         "A store was removed, and its node found nothing when it opened it.";
     AdmittedAgain = "store/admitted-again-after-clear", ["operator-clear"], 1_000,
         "A message was admitted a second time after the receiver's record of its stream had been removed.";
@@ -232,7 +235,7 @@ coverage! {
         "A stream that had been removed as expired admitted a transaction again.";
     TwoAtOnce = "allocator/two-at-once", ["two-allocators"], 1_000,
         "Two running copies of a node signed the same sequence number.";
-    CustodyReset = "custody/stall-ended-by-reset", ["custody-stall-reset"], 900,
+    CustodyReset = "custody/stall-ended-by-reset", ["custody-stall-reset"], 900 (swarm 120),
         "Mail was admitted again after the store had been removed while custody was full.";
 }
 

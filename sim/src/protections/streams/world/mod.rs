@@ -210,6 +210,10 @@ impl Protection for Streams {
         "this is a quiet seed; set scenes.quiet_per_mille to 0"
     }
 
+    fn swarm_coverage_targets(&self) -> &[(&'static str, u64)] {
+        super::coverage::SWARM_TARGETS
+    }
+
     fn draw(&self, draft: &mut Draft) {
         draft::draw(draft);
     }
