@@ -85,7 +85,12 @@ impl Lines {
     }
 
     fn section(&mut self, section: &Section) {
-        let label = section.id.replace('-', " ");
+        let label = match section.id {
+            // The `refused` line of the overview counts messages, without replays and retries.
+            "refused" => "refused packets".to_owned(),
+            "deaths" => "crashes".to_owned(),
+            id => id.replace('-', " "),
+        };
         if section.rows.is_empty() {
             self.item(&label, "none");
         } else if section.is_small() {

@@ -191,3 +191,12 @@ fn the_list_of_coverage_points_gives_their_swarm_targets() {
     assert_eq!(targets("store/scan-failed"), (Some(300), Some(150)));
     assert_eq!(targets("store/budget-lowered"), (Some(240), Some(240)));
 }
+
+#[test]
+fn no_two_lines_of_a_verbose_summary_share_a_label() {
+    let output =
+        groundhog_in(tempfile::tempdir().unwrap().path(), &["run", "corrupt-row", "--seed", "0", "-v"]);
+    let text = String::from_utf8(output.stdout).unwrap();
+    let lines = |label: &str| text.lines().filter(|line| line.starts_with(&format!("  {label:<16}"))).count();
+    assert_eq!((lines("refused"), lines("refused packets"), lines("crashes")), (1, 1, 1), "{text}");
+}
