@@ -292,3 +292,20 @@ fn a_wrong_call_says_what_to_do_next() {
         assert!(err(&refused).contains(says), "{more:?}: {}", err(&refused));
     }
 }
+
+#[test]
+fn running_out_of_file_descriptors_is_an_error_and_not_a_verdict() {
+    let store = Store::written();
+    let folder = tempfile::tempdir().unwrap();
+    for command in ["store check \"$1\"", "run registry-full --seed 1 --jobs 1"] {
+        let exit_code = |limit: u32| {
+            let script = format!("ulimit -n {limit}; exec \"$0\" {command}");
+            let mut shell = std::process::Command::new("bash");
+            shell.args(["-c", &script, env!("CARGO_BIN_EXE_groundhog")]).arg(store.directory());
+            shell.current_dir(folder.path()).output().unwrap().status.code().unwrap()
+        };
+        let codes: Vec<i32> = (5..=16).map(exit_code).collect();
+        assert!(codes.iter().all(|code| [0, 2].contains(code)), "{command}: {codes:?}");
+        assert_eq!(codes.last(), Some(&0), "{command}");
+    }
+}

@@ -2,6 +2,7 @@
 
 use futures_util::future::select_all;
 use std::io;
+use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
@@ -25,8 +26,10 @@ pub fn is_interrupted() -> bool {
 /// Counts requests to end from now on, on a thread of its own that never ends.
 ///
 /// # Errors
-/// When the system gives no thread or no signal handler.
+/// If the system refuses a thread, a file descriptor or a signal handler.
 pub fn listen() -> io::Result<()> {
+    // The runtime needs six file descriptors, and tokio panics if some of them are unavailable.
+    drop([UnixStream::pair()?, UnixStream::pair()?, UnixStream::pair()?]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let hang_up = hears_hang_up(&status).unwrap_or_else(child_hears_hang_up).then(SignalKind::hangup);

@@ -64,7 +64,8 @@ fn on<T>(
     machine: fn(&Path) -> Result<Arc<NativeMachine>, NativeError>,
     work: impl AsyncFnOnce(Host) -> Result<T, OpenError>,
 ) -> Result<T> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    // Tokio's I/O driver is not needed, and panics if it runs out of file descriptors.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
     let done = runtime.block_on(async { Ok::<_, NativeError>(work(machine(path)?.host()).await) })?;
     done.map_err(|why| {
         let what = match why {
