@@ -9,6 +9,14 @@ use crate::protections::guard::{Config, Observed};
 use crate::world::network::REPLAYED;
 use rustc_hash::{FxHashMap, FxHashSet};
 
+/// A filter of accepted numbers is replaced after this many insertions.
+pub(super) const FILTER_CAPACITY: usize = 8_000;
+
+/// Extends a duration by the error of a clock that drifts by up to one percent.
+pub(super) const fn with_drift(ns: u64) -> u64 {
+    ns + ns / 100
+}
+
 /// One decision: a node acts on a message, or refuses it.
 #[derive(Clone, Copy, Debug)]
 pub struct Decision {

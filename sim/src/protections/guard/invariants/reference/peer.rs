@@ -1,6 +1,6 @@
 //! The model of one peer. It keeps the exact accepted sequences, where the engine has Bloom filters.
 
-use crate::protections::guard::invariants::FILTER_CAPACITY;
+use crate::protections::guard::invariants::model::FILTER_CAPACITY;
 use crate::protections::guard::limits::GuardLimits;
 use groundhog_engine::guard::regime::{Regime, Shown};
 use groundhog_engine::host::observe::RecordName;

@@ -1,0 +1,100 @@
+//! Checks `guard/true-refusal`.
+
+use super::model::{Book, Decision, FILTER_CAPACITY, with_drift};
+use super::shared_book::SharedBook;
+use crate::ledger::mask::EventMask;
+use crate::program::prelude::*;
+use crate::protections::guard::inherited;
+
+/// How long a guard may hold a message before it judges its age, beyond the delays that the plan explains.
+const SLACK_MS: u64 = 1_000;
+
+#[derive(Debug, Default)]
+pub(super) struct TrueRefusal(pub SharedBook);
+
+impl TrueRefusal {
+    /// Whether records from before the run could justify a refusal. `guard/verdict` reads those and checks it.
+    fn may_be_inherited(&self, decision: &Decision) -> bool {
+        let config = &self.0.config;
+        let inherits = config.inherits(decision.node, decision.signed.by);
+        match decision.refused {
+            Some("full") => config.inherited_peers > 0,
+            Some("floor") => inherits && decision.signed.sequence <= inherited::MAX_SEQUENCE,
+            Some("quarantined" | "unsupported" | "unproven") => inherits,
+            _ => false,
+        }
+    }
+}
+
+impl Judge for TrueRefusal {
+    const ID: &'static str = "guard/true-refusal";
+    const EVENT_KINDS: EventMask = Book::EVENT_KINDS;
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "Every refusal is justified: a replay was accepted before, a stale message is too old, and the floor after a restart does not exceed the highest sequence received.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.0.begin(plan);
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let Some(decision) = self.0.event(found.at, event) else { return };
+        let Some(why) = decision.refused else { return };
+        if !found.checked_if(!self.may_be_inherited(&decision)) {
+            return;
+        }
+        let Decision { node, message, signed, came_ms, before, highest_before, .. } = decision;
+        let now_ms = found.view.wall_clock(node, found.at).map_or(came_ms, |wall| wall.0);
+        let is_late = decision.is_overtaken;
+        let limits = self.0.config.limits;
+        // With serial flushes, a message is judged only when its turn comes.
+        let queued_ms = if limits.serial_flush == 1 {
+            with_drift(found.at.0 - decision.came_at.0) / 1_000_000
+        } else {
+            decision.busy_ns / 1_000_000
+        };
+        // A message that only became stale because the guard itself held it back is refused wrongly.
+        let is_age_explained = came_ms + queued_ms + SLACK_MS > signed.stamped_ms + limits.max_age_ms
+            || decision.was_clock_set
+            || self.0.is_untimed;
+        let is_true = match why {
+            "full" => decision.other_senders >= limits.max_peers,
+            "own" => signed.by == node,
+            "stale" => now_ms > signed.stamped_ms + limits.max_age_ms && is_age_explained,
+            "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
+            "replay" | "floor" if before.is_some() => true,
+            "replay" | "floor" if decision.sender_rolled_back => return found.tolerated("number-used-again"),
+            "replay" | "floor" if decision.begins_anew => return found.tolerated("counted-from-one-again"),
+            "replay"
+                if !decision.is_known && is_late && (decision.is_first || decision.was_taken_for_copy) =>
+            {
+                return found.tolerated("taken-for-copy");
+            }
+            "replay" => decision.is_known,
+            "floor" if highest_before >= Some(signed.sequence) => {
+                return found.tolerated("refused-late-after-restart");
+            }
+            "floor" if decision.newer >= FILTER_CAPACITY && decision.is_known => true,
+            "floor" if decision.newer >= FILTER_CAPACITY => return found.tolerated("taken-for-copy"),
+            "not-durable" => decision.disk_failed,
+            "quarantined" => decision.is_damaged || decision.may_wait,
+            // An attacker's connection does not show what its sender's counter is.
+            "unproven" => decision.is_replayed,
+            _ => false,
+        };
+        if is_true {
+            return;
+        }
+        let known = match (decision.is_known, before) {
+            (true, _) => "this incarnation had accepted it",
+            (false, Some(_)) => "an earlier incarnation had accepted it",
+            (false, None) => "it had never accepted it",
+        };
+        let highest = highest_before.map_or_else(
+            || "no message had arrived before it started".to_owned(),
+            |highest| format!("#{highest} was the highest sequence received before it started"),
+        );
+        let (by, sequence) = (signed.by, signed.sequence);
+        let did = format!("refused message {message}, #{sequence} of {by}, as {why}: {known}, and {highest}");
+        found.did_wrong(node, did);
+    }
+}
