@@ -26,13 +26,21 @@ use groundhog_engine::store::name::record_name;
 use restore::{RestoredPeer, Startup};
 use running::RunningGuard;
 use rustc_hash::FxHashMap;
-use std::fmt::{Debug, Display};
+use std::fmt::Display;
 
 /// What a node did wrong, as text to follow its name.
 type Mismatch = String;
 
-fn expect_equal<T: PartialEq + Debug>(did: impl Display, actual: T, expected: T) -> Result<(), Mismatch> {
-    if actual == expected { Ok(()) } else { Err(format!("{did} {actual:?}; the model expects {expected:?}")) }
+fn expect_equal<T: PartialEq>(
+    did: impl Display,
+    actual: T,
+    expected: T,
+    describe: impl Fn(T) -> String,
+) -> Result<(), Mismatch> {
+    if actual == expected {
+        return Ok(());
+    }
+    Err(format!("{did} {}; the model expects {}", describe(actual), describe(expected)))
 }
 
 struct RecordNames {

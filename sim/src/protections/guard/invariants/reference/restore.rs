@@ -19,6 +19,21 @@ pub(super) struct RestoredPeer {
     pub hold: Hold,
 }
 
+fn describe_restored(peer: Option<RestoredPeer>) -> String {
+    let Some(RestoredPeer { floor, regime, hold }) = peer else { return "as absent".to_owned() };
+    let counter = match regime {
+        Regime::Unproven => "an unproven",
+        Regime::Durable => "a durable",
+        Regime::Migrates => "a migrating",
+    };
+    let hold = match hold {
+        Hold::None => "",
+        Hold::Quarantine => ", quarantined",
+        Hold::Unsupported => ", written by another release",
+    };
+    format!("with floor #{floor} and {counter} counter{hold}")
+}
+
 /// A guard that is opening its store.
 #[derive(Default)]
 pub(super) struct Startup {
@@ -94,8 +109,8 @@ impl Startup {
         let mut peers = BTreeMap::new();
         for (name, mut records) in self.records_by_peer(names) {
             let expected = merge(records.iter().map(|record| self.records[record].as_deref()), version);
-            let what = format_args!("restored record {} as", name.short());
-            expect_equal(what, self.reported.remove(&name), Some(expected))?;
+            let what = format_args!("restored record {}", name.short());
+            expect_equal(what, self.reported.remove(&name), Some(expected), describe_restored)?;
             records.retain(|record| *record != name);
             let quarantine_ns = if expected.hold == Hold::Quarantine { limits.quarantine_ns() } else { 0 };
             let status = PeerStatus {

@@ -51,6 +51,11 @@ fn wrong_verdict(call: &Call, actual: Decision, expected: impl std::fmt::Display
     )
 }
 
+fn describe_records(records: Vec<RecordName>) -> String {
+    let names: Vec<String> = records.iter().map(|record| format!("record {}", record.short())).collect();
+    if names.is_empty() { "no record".to_owned() } else { names.join(", ") }
+}
+
 impl RunningGuard {
     pub fn new(tables: Tables) -> Self {
         Self {
@@ -112,7 +117,7 @@ impl RunningGuard {
         }
         let now_ns = context.monotonic_ns();
         let expired = std::mem::take(&mut self.expired);
-        expect_equal("expired the idle peers", expired, self.tables.clean_up(now_ns))?;
+        expect_equal("expired the idle peers in", expired, self.tables.clean_up(now_ns), describe_records)?;
 
         let (_, name) = context.names.peers[&call.signer];
         let advertised = match call.connection.shown {
@@ -144,7 +149,8 @@ impl RunningGuard {
     fn reserved(&mut self, actual: [u64; 3], record: RecordName) -> Result<(), Mismatch> {
         let lease =
             self.tables.reserve(record).ok_or("reserved a sequence although its lease is unreadable")?;
-        expect_equal("reserved [first, last, end of lease] =", actual, [lease.used, lease.used, lease.end])?;
+        let describe = |[first, last, end]: [u64; 3]| format!("#{first} to #{last} in a lease up to #{end}");
+        expect_equal("reserved", actual, [lease.used, lease.used, lease.end], describe)?;
         if lease.used > self.durable_lease_end {
             self.commits.hold(&self.tables, Reply::Sequence { lease_end: lease.end }, Some(record));
         } else {
@@ -194,6 +200,7 @@ impl RunningGuard {
             Some(Decision::Refused { reason }) => reason,
             None => return Err(format!("decided message {message} without a released verdict")),
         };
-        expect_equal(format_args!("treated message {message} as"), refusal.unwrap_or("accepted"), expected)
+        let actual = refusal.unwrap_or("accepted");
+        expect_equal(format_args!("treated message {message} as"), actual, expected, str::to_owned)
     }
 }
