@@ -200,3 +200,19 @@ fn no_two_lines_of_a_verbose_summary_share_a_label() {
     let lines = |label: &str| text.lines().filter(|line| line.starts_with(&format!("  {label:<16}"))).count();
     assert_eq!((lines("refused"), lines("refused packets"), lines("crashes")), (1, 1, 1), "{text}");
 }
+
+#[test]
+fn a_wait_may_end_between_two_verdicts_of_one_batch() {
+    let settings = "nodes=4 crypto=keyed-hash links.duplicate_per_mille=27 \
+        machines.flush_directory_p50_us=10000000 machines.create_us=4 stores.put_back_ms=18992950 \
+        stores.lying_flushes=2 stores.bit_rot=4";
+    assert_passes("upgrade-order", "8800000024068", settings);
+}
+
+#[test]
+fn a_false_positive_refuses_every_queued_duplicate() {
+    let settings = "nodes=3 crypto=keyed-hash links.hubs=2 links.ordered_per_mille=1 \
+        links.duplicate_per_mille=1000 links.jitter_us=59 links.chords=1 load.every_us=0 \
+        load.returned_per_mille=1000 disks.misdirected=16 disks.stuck=1 disks.slow_factor=5";
+    assert_passes("filter-rotation", "8800000060011", settings);
+}

@@ -168,8 +168,8 @@ struct Receiver {
     counters: BTreeMap<(NodeId, Option<Life>), Numbers>,
     /// When this life learned that a sender has a durable counter.
     durable_since: BTreeMap<NodeId, MigrationWait>,
-    /// Senders who have waited for a change of releases.
-    have_waited: BTreeSet<NodeId>,
+    /// When each sender was first seen to be accepted after its wait for a change of releases.
+    wait_ended: BTreeMap<NodeId, SimTime>,
     messages: FxHashMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
     senders: BTreeMap<NodeId, u64>,
@@ -291,16 +291,17 @@ impl Book {
         let receiver = self.receivers.entry(node).or_default();
         let (is_earlier, asks) = (config.is_earlier(node, receiver.life), config.asks(node, receiver.life));
         let changes = asks || (config.earlier_lives > 0 && !is_earlier);
+        let came_at = receiver.messages.get(&message).map_or(at, |copies| copies.came_at);
+        // A wait can end within a batch, whose verdicts are reported in any order.
+        let came_after_wait = receiver.wait_ended.get(&signed.by).is_some_and(|ended| *ended <= came_at);
         // A rolled-back disk can restore the record from before the wait.
-        let may_wait =
-            changes && (!receiver.have_waited.contains(&signed.by) || self.rolled_back.holds(node, at));
+        let may_wait = changes && (!came_after_wait || self.rolled_back.holds(node, at));
         // An attacker's connection does not show a durable counter, so until the sender has waited its old numbers apply.
         let separates_counters = asks && !(copy == REPLAYED && may_wait);
         let begins_anew = receiver.begins_anew(&signed, is_earlier, separates_counters);
         // These refusals leave the sender's record unchanged, so they start no wait.
         let reached_record = !matches!(refused, Some("stale" | "future" | "full" | "not-durable"));
         if reached_record && signed.counter_of.is_none() && copy != REPLAYED {
-            let came_at = receiver.messages.get(&message).map_or(at, |copies| copies.came_at);
             receiver.sees_durable(signed.by, came_at, at, config.limits.quarantine_ns());
         }
         let waits_since = match receiver.durable_since.get(&signed.by) {
@@ -344,14 +345,16 @@ impl Book {
             may_wait,
             waits_since,
         };
-        copies.was_taken_for_copy |= refused == Some("replay") && decision.is_first;
+        // Duplicates can arrive before the first copy is decided.
+        let is_first_decided = copies.came == copies.open + 1;
+        copies.was_taken_for_copy |= refused == Some("replay") && is_first_decided;
         if refused.is_some() && !decision.is_known {
             numbers.maybe_accepted.remove(&signed.sequence);
         }
         if refused.is_none() {
             let is_shown = signed.counter_of.is_none() && copy != REPLAYED;
             if !is_earlier && (is_shown || !asks) {
-                receiver.have_waited.insert(signed.by);
+                receiver.wait_ended.entry(signed.by).or_insert(at);
             }
             numbers.highest_accepted = numbers.highest_accepted.max(Some(signed.sequence));
             copies.is_accepted = true;
