@@ -2,7 +2,7 @@
 
 use crate::invariants::{About, InvariantKind};
 use crate::ledger::event::Event;
-use crate::plan::{DiskFault, FaultKind, Plan};
+use crate::plan::{DiskFault, DiskOperation, FaultKind, Plan};
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::disk::DiskErrorKind;
 
@@ -25,6 +25,8 @@ pub(crate) struct NodeRecovery {
     pub gave_up: Option<&'static str>,
     /// Whether its disk is full or corrupted. The end of the faults repairs neither.
     pub has_lasting_damage: bool,
+    /// Whether a fault made a read fail while this incarnation was starting.
+    pub failed_read_at_boot: bool,
 }
 
 /// The recovery of all nodes.
@@ -65,10 +67,21 @@ impl Recovery {
             Event::Died { node, .. } => {
                 let node = &mut self.nodes[node.index()];
                 node.ready_since = None;
+                node.failed_read_at_boot = false;
                 node.restarts += u32::from(self.quiesced_at.is_some());
             }
             Event::DiskAnswered { node, error: Some(DiskErrorKind::NoSpace), injected: false, .. } => {
                 self.nodes[node.index()].has_lasting_damage = true;
+            }
+            Event::DiskAnswered {
+                node,
+                operation: DiskOperation::Open | DiskOperation::Read,
+                error: Some(_),
+                injected: true,
+                ..
+            } => {
+                let node = &mut self.nodes[node.index()];
+                node.failed_read_at_boot |= node.ready_since.is_none();
             }
             _ => {}
         }

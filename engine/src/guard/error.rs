@@ -83,11 +83,11 @@ crate::named! {
     #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum IssueError {
-        /// This node's sequence record is damaged, missing or of another version, so no number is known to be
-        /// unused.
+        /// This node's sequence record was unreadable, damaged, missing or of another version when the guard
+        /// opened, so no number is known to be unused.
         #[error(
-            "this node's sequence record is unreadable, so any sequence may have been used: restore the \
-             record, or give the node a new key"
+            "this node's sequence record is unreadable, so any sequence may have been used: restart the \
+             node to read it again, and if that fails, restore the record or give the node a new key"
         )]
         Unreadable = "unreadable",
         /// The sequences would wrap. Nothing was written.

@@ -216,3 +216,13 @@ fn a_false_positive_refuses_every_queued_duplicate() {
         load.returned_per_mille=1000 disks.misdirected=16 disks.stuck=1 disks.slow_factor=5";
     assert_passes("filter-rotation", "8800000060011", settings);
 }
+
+#[test]
+fn a_failed_read_of_the_lease_is_a_named_deviation() {
+    let settings = "nodes=3 crypto=keyed-hash disks.read_only=16 disks.no_space=8 disks.failing_batches=16 \
+        disks.misdirected=0 disks.failed_directory_flushes=160 \
+        disks.power_after_failure_per_mille=108 disks.stuck=256";
+    let summary = assert_passes("lossy-flush", "8800000033578", settings);
+    let deviations = summary["deviations"].as_array().unwrap();
+    assert!(deviations.iter().any(|used| used["deviation"] == "silent-after-failed-read"), "{deviations:?}");
+}

@@ -20,6 +20,7 @@ mod transport;
 mod work;
 mod workload;
 
+pub(crate) use checks::SILENT_AFTER_FAILED_READ;
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
 pub use event::Seen;
 pub use guarantee::GUARANTEE_SECTION;
@@ -145,7 +146,7 @@ fn invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Inva
     }
     all.push(Box::<PerBoot<NoPanic>>::default());
     all.push(Box::<PerBoot<NoThread>>::default());
-    all.push(judged(Delivers::new(P::EXPECTED_REFUSALS)));
+    all.push(judged(Delivers::new(P::EXPECTED_REFUSALS, P::DEVIATIONS)));
     all
 }
 

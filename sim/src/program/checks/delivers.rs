@@ -12,6 +12,13 @@ use crate::world::network::REPLAYED;
 /// The refusal reason of a message that its sender [withholds](Peer::withhold).
 pub const WITHHELD: &str = "withheld";
 
+/// Applies only to a program that lists it in [`Program::DEVIATIONS`].
+pub(crate) const SILENT_AFTER_FAILED_READ: Deviation = Deviation {
+    id: "silent-after-failed-read",
+    means: "A read failed while a node was starting, so it does not know its last sequence and sends nothing until it restarts.",
+    invariants: &[Delivers::ID],
+};
+
 /// A node may notice a past fault only when it next uses its disk, so this many restarts still belong to its recovery.
 const TOLERATED_RESTARTS: u32 = 1;
 
@@ -42,6 +49,7 @@ struct NewMessage {
 /// New traffic is delivered once all faults have ended.
 pub(in crate::program) struct Delivers {
     expected_refusals: &'static [&'static str],
+    deviations: &'static [Deviation],
     recovery: Recovery,
     settling_ns: u64,
     nodes: Vec<NodePlan>,
@@ -50,9 +58,10 @@ pub(in crate::program) struct Delivers {
 }
 
 impl Delivers {
-    pub fn new(expected_refusals: &'static [&'static str]) -> Self {
+    pub fn new(expected_refusals: &'static [&'static str], deviations: &'static [Deviation]) -> Self {
         Self {
             expected_refusals,
+            deviations,
             recovery: Recovery::default(),
             settling_ns: 0,
             nodes: Vec::new(),
@@ -166,6 +175,13 @@ impl Judge for Delivers {
             let are_ready = [from, to].iter().all(|node| self.recovery.of(*node).ready_since.is_some());
             let is_skewed = matches!(last.fate, Fate::Refused(_)) && self.may_be_skewed(last, quiesced_at);
             if !found.checked_if(are_ready && !is_damaged && !is_skewed) {
+                continue;
+            }
+            if last.fate == Fate::Refused(WITHHELD)
+                && self.recovery.of(from).failed_read_at_boot
+                && self.deviations.contains(&SILENT_AFTER_FAILED_READ)
+            {
+                found.tolerated(SILENT_AFTER_FAILED_READ.id);
                 continue;
             }
             let cause = match last.fate {

@@ -19,6 +19,7 @@ mod wait_ends;
 
 pub(super) use coverage::COVERAGE;
 
+use crate::program::SILENT_AFTER_FAILED_READ;
 use crate::program::prelude::*;
 use acted_once::ActedOnce;
 use blames_nobody::BlamesNobody;
@@ -105,4 +106,5 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
         means: "A message was overtaken in flight, and the filter of accepted sequences gave a false positive or no longer covered it.",
         invariants: &[TrueRefusal::ID],
     },
+    SILENT_AFTER_FAILED_READ,
 ];
