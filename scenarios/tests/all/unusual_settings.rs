@@ -226,3 +226,29 @@ fn a_failed_read_of_the_lease_is_a_named_deviation() {
     let deviations = summary["deviations"].as_array().unwrap();
     assert!(deviations.iter().any(|used| used["deviation"] == "silent-after-failed-read"), "{deviations:?}");
 }
+
+#[test]
+fn a_sector_may_become_readable_between_a_boot_and_its_read() {
+    let settings = "nodes=7 crypto=keyed-hash store.stores_removed=195 store.unreadable=256 \
+        store.records_swapped=1 store.roots_removed=256 network.one_way_per_mille=250 \
+        network.narrow=0 time.chaos_ms=11 time.settle_ms=18815";
+    assert_passes("retirement", "8800000012616", settings);
+}
+
+#[test]
+fn a_power_failure_may_take_the_unflushed_marker_of_a_removed_record() {
+    let settings = "nodes=3 crypto=keyed-hash store.stopped_us=52503 store.records_removed=256 \
+        store.markers_removed=48 store.budgets_lowered=256 store.without_charge=256 \
+        mail.lifetime_ms=0 mail.stalls=256 mail.absences=256 mail.dies_per_mille=145 \
+        mail.refusing_per_mille=549";
+    assert_passes("crash-mid-batch", "8800000042208", settings);
+}
+
+#[test]
+fn a_redelivery_does_not_make_a_marker_durable() {
+    let settings = "nodes=4 crypto=keyed-hash disks.slow_factor=3 crashes.power_per_mille=1000 \
+        crashes.in_commit=256 crashes.in_open_per_mille=3 links.hubs=2 links.chords=3 \
+        peers.namespace_every_us=405 peers.hostile_messages=46 peers.namespace_relayed_per_mille=11 \
+        peers.hostile_every_us=21044";
+    assert_passes("tight-custody", "8800000051952", settings);
+}

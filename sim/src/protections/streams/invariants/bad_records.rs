@@ -9,6 +9,7 @@ use super::available::UNAVAILABLE;
 use super::fair_claim::sum_of_shares;
 use super::licences::is_of_open;
 use super::prelude::*;
+use crate::plan::Death;
 use crate::protections::streams::Route;
 
 /// What is known of a node.
@@ -20,12 +21,14 @@ pub struct Node {
     touched: BTreeSet<RecordName>,
     /// Records with a sector that will be readable again when every fault has ended.
     will_be_mended: BTreeSet<RecordName>,
+    /// Bad records that became readable while the node was opening its store, before or after it read them.
+    mended_while_opening: BTreeSet<RecordName>,
     /// What arrived for the store since its directory was removed from under the node; `None` while it is there.
     rootless: Option<FxHashSet<TransactionNumber>>,
     /// Arrivals from before such a removal that have no answer yet. They may have been durable in time.
     unanswered: FxHashMap<TransactionNumber, u32>,
-    /// Whether an open has flushed the store's directory since it was created.
-    is_root_durable: bool,
+    /// Bad records that were still there when the power failed. The disk may lose an unflushed marker or directory.
+    kept_until_power_failure: BTreeSet<RecordName>,
 }
 
 /// See the module.
@@ -75,19 +78,27 @@ impl BadRecords {
         let state = self.at(node);
         state.rootless = None;
         state.unanswered.clear();
+        state.mended_while_opening.clear();
 
-        // A power failure can take a directory that no open has flushed, with whatever an operator put there.
-        let may_have_lost_root = !state.is_root_durable && bad.is_empty();
-        if now.boots_from_backup || may_have_lost_root {
+        if now.boots_from_backup {
             state.touched.extend(state.bad.keys());
         }
         let touched = std::mem::take(&mut state.touched);
+        let kept = std::mem::take(&mut state.kept_until_power_failure);
         for (name, why) in std::mem::replace(&mut state.bad, bad) {
             let is_tolerated = touched.contains(&name) || state.will_be_mended.contains(&name);
-            if found.checked_if(!is_tolerated) && !state.bad.contains_key(&name) {
+            if found.checked_if(!is_tolerated) && !state.bad.contains_key(&name) && !kept.contains(&name) {
                 let saw = "at its last start and no longer is, though no operator changed it";
                 found.broken(node, format!("record {name} of {node} was {why} {saw}"));
             }
+        }
+    }
+
+    fn quiesced(&mut self, now: &Now<'_>) {
+        for node in now.plan.nodes.iter().map(|node| node.id).filter(|node| !now.ready.contains(node)) {
+            let state = self.at(node);
+            let mended = state.will_be_mended.iter().filter(|name| state.bad.contains_key(name));
+            state.mended_while_opening = mended.copied().collect();
         }
     }
 
@@ -100,7 +111,6 @@ impl BadRecords {
         }
         if touch.is_of_all() {
             state.touched.extend(state.bad.keys());
-            state.is_root_durable = false;
             // A node that is still opening makes its directory, or will find that it is gone.
             state.rootless =
                 (touch.while_it_runs && now.ready.contains(&touch.node)).then(FxHashSet::default);
@@ -132,12 +142,15 @@ fn stream_of(message: MessageId, now: &Now<'_>) -> Option<StreamKey> {
 }
 
 impl Monitor for BadRecords {
-    reads!(World { Booted Ready FaultBegan DiskAnswered } Seen { Arrived Answered ReserveAnswered });
+    reads!(World { Booted Died FaultBegan DiskAnswered Quiesced } Seen { Arrived Answered ReserveAnswered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
             Event::World(World::Booted { node, .. }) => self.booted(*node, now, found),
-            Event::World(World::Ready { node, .. }) => self.at(*node).is_root_durable = true,
+            Event::World(World::Died { node, death: Death::Power, .. }) if !self.at(*node).bad.is_empty() => {
+                self.at(*node).kept_until_power_failure = bad_now(*node, now).into_keys().collect();
+            }
+            Event::World(World::Quiesced) => self.quiesced(now),
             Event::World(World::FaultBegan { fault }) => {
                 if let Some(touch) = now.acts.get(fault) {
                     self.act(touch, now);
@@ -156,9 +169,7 @@ impl Monitor for BadRecords {
                 self.at(*node).answered(now.transaction());
                 let rootless = self.at(*node).rootless.as_ref();
                 // Mail that is already in custody is dispatched again without a write.
-                let writes =
-                    answer.dispatches() && !matches!(answer, Answer::Verdict(VerdictKind::Redelivered));
-                if writes && rootless.is_some_and(|since| since.contains(&now.transaction())) {
+                if answer.admits() && rootless.is_some_and(|since| since.contains(&now.transaction())) {
                     let name = now.names.transaction(transaction);
                     let saw = format!("{node} accepted {name}, but the directory of its store is gone");
                     return found.broken(*node, saw);
@@ -168,16 +179,18 @@ impl Monitor for BadRecords {
                     Answer::Refused(reason) => Some(*reason),
                     Answer::FailedBatch | Answer::Unscheduled => return,
                 };
-                found.checked();
-                found.broken(*node, self.told(*node, *record, refusal, &transaction.stream, now));
+                if found.checked_if(!self.at(*node).mended_while_opening.contains(record)) {
+                    found.broken(*node, self.told(*node, *record, refusal, &transaction.stream, now));
+                }
             }
             Event::Seen(Seen::ReserveAnswered { message, node, refusal, .. })
                 if !now.acts.is_empty() || *refusal == Some(UNAVAILABLE) =>
             {
                 let Some(stream) = stream_of(*message, now) else { return found.skipped() };
-                found.checked();
                 let record = record_name_of(Table::Sender, &stream);
-                found.broken(*node, self.told(*node, record, *refusal, &stream, now));
+                if found.checked_if(!self.at(*node).mended_while_opening.contains(&record)) {
+                    found.broken(*node, self.told(*node, record, *refusal, &stream, now));
+                }
             }
             _ => {}
         }

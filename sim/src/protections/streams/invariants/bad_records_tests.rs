@@ -1,5 +1,5 @@
 use super::*;
-use crate::plan::{Death, DiskOperation, Fault, When};
+use crate::plan::{DiskOperation, Fault, When};
 use crate::protections::streams::event::World;
 use crate::protections::streams::event::transaction::Passage;
 use crate::protections::streams::invariants::fake::{HONEST, Image, Ledger, receiver_record, transaction};
@@ -80,6 +80,22 @@ fn a_bad_record_is_kept_until_somebody_lays_hands_on_it() {
         ledger.died(3, Death::Process);
         ledger.restarted(3);
         assert_eq!(ledger.finish().len(), usize::from(!touched));
+    }
+}
+
+#[test]
+fn a_power_failure_excuses_only_the_loss_that_it_causes() {
+    for is_removed_by_node in [true, false] {
+        let mut ledger = ledger(StoreAct::RemoveRecord { of: of(1) }, 1);
+        ledger.view.orphans.push((NodeId(3), receiver_record(1, 3)));
+        ledger.restarted(3);
+        if is_removed_by_node {
+            ledger.view = Default::default();
+        }
+        ledger.died_unopened(3, Death::Power);
+        ledger.view = Default::default();
+        ledger.restarted(3);
+        assert_eq!(ledger.finish().len(), usize::from(is_removed_by_node));
     }
 }
 

@@ -108,7 +108,8 @@ impl Monitor for Markers {
             Event::Seen(Seen::Answered { node, record, answer, .. }) => {
                 let state = self.at(*node);
                 let arrived = state.pending.remove(&now.transaction());
-                if answer.dispatches() {
+                // Mail that is already in custody is dispatched again without a batch.
+                if answer.admits() {
                     let durable_by = state.durable_by.entry(*record).or_insert(state.epoch + 1);
                     // The record may have been removed before: then it begins anew.
                     if now.lifespans.may_be_retired(*node, Some(now.record())) {
