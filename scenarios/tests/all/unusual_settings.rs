@@ -252,3 +252,12 @@ fn a_redelivery_does_not_make_a_marker_durable() {
         peers.hostile_every_us=21044";
     assert_passes("tight-custody", "8800000051952", settings);
 }
+
+#[test]
+fn a_paused_machine_delays_the_restore_of_a_backup() {
+    let settings = "nodes=4 crypto=keyed-hash crashes.in_commit=256 crashes.in_open_per_mille=3 \
+        crashes.at_operation=1 clocks.pauses=40 adversaries.readdressed_per_mille=10 \
+        adversaries.parties=0 adversaries.signals=0 adversaries.put_backs=53 \
+        adversaries.flood_keys=0";
+    assert_passes("bad-records", "8900000002991", settings);
+}

@@ -56,4 +56,9 @@ pub trait View {
     fn monotonic_clock(&self, _node: NodeId, _now: SimTime) -> Option<MonotonicNs> {
         None
     }
+    /// Whether the node's disk was replaced with a backup just before its current incarnation.
+    #[doc(hidden)]
+    fn has_restored_disk(&self, _node: NodeId) -> bool {
+        false
+    }
 }

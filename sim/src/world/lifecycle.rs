@@ -121,6 +121,8 @@ pub struct NodeState {
     pub(crate) held: Vec<Due>,
     /// How the last life ended.
     last_death: Option<Death>,
+    /// The first incarnation to see the most recently restored backup.
+    pub(super) restored_for: Option<Life>,
     /// The number of the life's next disk operation.
     pub(super) next_operation: u64,
     /// The last step of this life's engine, while a batch is being written or the store is being opened.
@@ -145,6 +147,7 @@ impl NodeState {
             processor: Processor::new(plan.cores),
             held: Vec::new(),
             last_death: None,
+            restored_for: None,
             next_operation: 0,
             during: None,
             gathering: false,
@@ -229,6 +232,8 @@ impl World {
         }
         copy.process_crash();
         self.disks[node.index()] = copy;
+        let state = self.node(node);
+        state.restored_for = Some(state.life);
         self.disk_changed_unasked();
     }
 

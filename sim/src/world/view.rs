@@ -101,6 +101,10 @@ impl View for DiskView<'_> {
         Some(self.nodes.get(node.index())?.clock.monotonic_now(now))
     }
 
+    fn has_restored_disk(&self, node: NodeId) -> bool {
+        self.nodes.get(node.index()).is_some_and(|state| state.restored_for == Some(state.life))
+    }
+
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {
         (self.nodes[node.index()].asked.as_ref()?)()
     }

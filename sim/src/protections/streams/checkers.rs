@@ -172,7 +172,7 @@ impl ledger::Monitor for Book {
     #[inline]
     fn event(&mut self, at: SimTime, event: &Recorded<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
         let event = &Event::of(event);
-        self.known.before(at, event);
+        self.known.before(event, view);
         let now = Now { at, view, known: &self.known };
         self.collector.event(event, &now);
         self.licences.event(event, &now);

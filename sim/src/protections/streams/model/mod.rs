@@ -17,6 +17,7 @@ use super::invariants::reference_slots::ReferenceSlots;
 use super::invariants::stalled_class::Stall;
 use super::invariants::store_acts::{self, StoreActs};
 use super::invariants::store_budget::StoreBudget;
+use crate::invariants::View;
 use crate::plan::Fault;
 use batches::{Batches, NodeBatches};
 use deliveries::Fates;
@@ -64,8 +65,6 @@ pub struct Known {
     pub(super) budget: StoreBudget,
     /// Whether the event is a node's first boot after its disk was replaced with a backup.
     pub(super) boots_from_backup: bool,
-    /// The restores of backups that no boot has followed yet.
-    restores: Vec<(NodeId, SimTime)>,
     /// Acts on the stores of running nodes. They take full effect at the next boot.
     unnoticed: Vec<Touch>,
     arrivals: FxHashMap<u64, u32>,
@@ -74,7 +73,6 @@ pub struct Known {
 impl Known {
     /// Of a run that has not begun.
     pub fn new(plan: Arc<Plan>, names: Names) -> Self {
-        let restores = plan.actions.iter().filter(|action| matches!(action.act, Act::PutBack { .. }));
         Self {
             acts: store_acts::of_run(&plan, &names),
             numbers: Numbers::default(),
@@ -95,7 +93,6 @@ impl Known {
             budget: StoreBudget::default(),
             boots_from_backup: false,
             unnoticed: Vec::new(),
-            restores: restores.map(|action| (action.node, SimTime::from_us(action.at_us))).collect(),
             arrivals: FxHashMap::default(),
             plan,
             names,
@@ -104,7 +101,7 @@ impl Known {
 
     /// What is to be known when monitors read the event.
     #[inline]
-    pub(super) fn before(&mut self, at: SimTime, event: &Event<'_>) {
+    pub(super) fn before(&mut self, event: &Event<'_>, view: &dyn View) {
         self.numbers.event(event);
         self.budget.event(event);
         self.boots_from_backup = false;
@@ -120,7 +117,7 @@ impl Known {
             Event::World(World::Booted { node, .. }) => {
                 // What the engine of the life before held in memory is gone.
                 *self.batches.at(*node) = NodeBatches::default();
-                self.apply_restores(*node, at);
+                self.apply_restore(*node, view);
                 for touch in self.unnoticed.extract_if(.., |touch| touch.node == *node) {
                     self.slots.at(*node).touched(&touch, &self.numbers);
                 }
@@ -160,9 +157,8 @@ impl Known {
     }
 
     /// After a restore, the node's records may be older than what it has answered.
-    fn apply_restores(&mut self, node: NodeId, at: SimTime) {
-        let applied = self.restores.extract_if(.., |(of, since)| *of == node && *since <= at);
-        self.boots_from_backup = applied.count() > 0;
+    fn apply_restore(&mut self, node: NodeId, view: &dyn View) {
+        self.boots_from_backup = view.has_restored_disk(node);
         if self.boots_from_backup {
             self.numbers.receiver_records(node).for_each(|(record, _)| self.lifespans.forget(record));
             self.custody.restored(node);
