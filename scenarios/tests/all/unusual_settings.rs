@@ -202,19 +202,19 @@ fn no_two_lines_of_a_verbose_summary_share_a_label() {
 }
 
 #[test]
+fn a_sector_may_become_readable_between_a_boot_and_its_read() {
+    let settings = "nodes=7 crypto=keyed-hash store.stores_removed=195 store.unreadable=256 \
+        store.records_swapped=1 store.roots_removed=256 network.one_way_per_mille=250 \
+        network.narrow=0 time.chaos_ms=11 time.settle_ms=18815";
+    assert_passes("retirement", "8800000012616", settings);
+}
+
+#[test]
 fn a_wait_may_end_between_two_verdicts_of_one_batch() {
     let settings = "nodes=4 crypto=keyed-hash links.duplicate_per_mille=27 \
         machines.flush_directory_p50_us=10000000 machines.create_us=4 stores.put_back_ms=18992950 \
         stores.lying_flushes=2 stores.bit_rot=4";
     assert_passes("upgrade-order", "8800000024068", settings);
-}
-
-#[test]
-fn a_false_positive_refuses_every_queued_duplicate() {
-    let settings = "nodes=3 crypto=keyed-hash links.hubs=2 links.ordered_per_mille=1 \
-        links.duplicate_per_mille=1000 links.jitter_us=59 links.chords=1 load.every_us=0 \
-        load.returned_per_mille=1000 disks.misdirected=16 disks.stuck=1 disks.slow_factor=5";
-    assert_passes("filter-rotation", "8800000060011", settings);
 }
 
 #[test]
@@ -225,14 +225,6 @@ fn a_failed_read_of_the_lease_is_a_named_deviation() {
     let summary = assert_passes("lossy-flush", "8800000033578", settings);
     let deviations = summary["deviations"].as_array().unwrap();
     assert!(deviations.iter().any(|used| used["deviation"] == "silent-after-failed-read"), "{deviations:?}");
-}
-
-#[test]
-fn a_sector_may_become_readable_between_a_boot_and_its_read() {
-    let settings = "nodes=7 crypto=keyed-hash store.stores_removed=195 store.unreadable=256 \
-        store.records_swapped=1 store.roots_removed=256 network.one_way_per_mille=250 \
-        network.narrow=0 time.chaos_ms=11 time.settle_ms=18815";
-    assert_passes("retirement", "8800000012616", settings);
 }
 
 #[test]
@@ -260,4 +252,20 @@ fn a_paused_machine_delays_the_restore_of_a_backup() {
         adversaries.parties=0 adversaries.signals=0 adversaries.put_backs=53 \
         adversaries.flood_keys=0";
     assert_passes("bad-records", "8900000002991", settings);
+}
+
+#[test]
+fn a_false_positive_refuses_every_queued_duplicate() {
+    let settings = "nodes=3 crypto=keyed-hash links.hubs=2 links.ordered_per_mille=1 \
+        links.duplicate_per_mille=1000 links.jitter_us=59 links.chords=1 load.every_us=0 \
+        load.returned_per_mille=1000 disks.misdirected=16 disks.stuck=1 disks.slow_factor=5";
+    assert_passes("filter-rotation", "8800000060011", settings);
+}
+
+#[test]
+fn a_batch_that_met_a_disk_error_may_fail_after_the_faults_end() {
+    let settings = "nodes=4 crypto=keyed-hash scenes.stalled_channels=16 scenes.stalled_classes=0 \
+        machines.hash_kib_ns=9667 machines.queue_depth=1024 machines.signature_ns=34428 \
+        machines.flush_p99_us=10000000 mail.lost_for_days=14 time.settle_ms=100";
+    assert_passes("tight-tables", "8800000061095", settings);
 }

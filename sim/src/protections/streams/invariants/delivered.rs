@@ -37,11 +37,47 @@ pub struct Delivered {
     due: Vec<Due>,
     /// Messages that failed while their node's store was at its byte budget.
     over_budget: BTreeSet<MessageId>,
+    /// Nodes with a disk error that has not failed a batch yet. The batch's other operations can take any time.
+    failing: BTreeSet<NodeId>,
+    /// When each node last reported the failure that a disk error caused.
+    undone_at: BTreeMap<NodeId, SimTime>,
+    /// For each message that failed with a batch, `undone_at` of its node at that time.
+    failed: BTreeMap<MessageId, SimTime>,
     /// When and why each message last failed verification or reassembly.
     rejected: BTreeMap<MessageId, (SimTime, &'static str)>,
 }
 
 impl Delivered {
+    /// Follows each injected disk error to the one batch failure that it explains.
+    fn follow_disk_errors(&mut self, event: &Event<'_>, at: SimTime) {
+        let (node, message) = match *event {
+            Event::World(World::DiskAnswered { node, error: Some(_), injected: true, .. }) => {
+                self.failing.insert(node);
+                return;
+            }
+            Event::World(World::Booted { node, .. }) => {
+                self.failing.remove(&node);
+                return;
+            }
+            Event::World(World::NotSent { node, message, cause: LossCause::FAILED_BATCH }) => {
+                (node, Some(message))
+            }
+            Event::Seen(Seen::Answered { node, message, answer: Answer::FailedBatch, .. }) => (node, message),
+            _ => return,
+        };
+        if self.failing.remove(&node) {
+            self.undone_at.insert(node, at);
+        }
+        if let (Some(message), Some(undone_at)) = (message, self.undone_at.get(&node)) {
+            self.failed.insert(message, *undone_at);
+        }
+    }
+
+    /// Whether the message was already in flight when a batch that a fault had doomed was undone.
+    fn joined_failing_batch(&self, due: &Due) -> bool {
+        self.failed.get(&due.message).is_some_and(|undone_at| due.intended <= *undone_at)
+    }
+
     /// Whether the specification requires the rejection that the message met before its admission.
     fn is_rightly_rejected(&self, due: &Due, plan: &Plan, found: &mut Found) -> bool {
         let Some(&(at, reason)) = self.rejected.get(&due.message) else { return false };
@@ -153,9 +189,10 @@ fn clock_error_ms(node: NodeId, at: SimTime, plan: &Plan) -> u64 {
 }
 
 impl Monitor for Delivered {
-    reads!(World { Quiesced Intended } Seen { Unverified Answered ReserveAnswered });
+    reads!(World { Quiesced Intended Booted DiskAnswered NotSent } Seen { Unverified Answered ReserveAnswered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        self.follow_disk_errors(event, now.at);
         match event {
             Event::World(World::Quiesced) => {
                 // On a ring, until every view has been renewed.
@@ -203,6 +240,7 @@ impl Monitor for Delivered {
                     continue;
                 }
                 Ending::Lost(LossCause::FAILED_BATCH) if self.over_budget.contains(&due.message) => continue,
+                Ending::Lost(LossCause::FAILED_BATCH) if self.joined_failing_batch(&due) => continue,
                 Ending::Lost(cause) if is_no_fault(&due, cause, &now.plan, found) => continue,
                 Ending::Lost(cause) => cause.id(),
                 Ending::Unexplained => "no known cause",
@@ -268,6 +306,36 @@ mod tests {
         let saw = after_quiescence(|_| ());
         assert_eq!(saw.len(), 1, "messages of before quiescence, or at once after it, are not judged");
         assert!(saw[0].starts_with("application message 0#1 from node 1 to node 3 was not"), "{saw:?}");
+    }
+
+    #[test]
+    fn a_disk_error_explains_only_the_first_failure_after_it() {
+        for (was_undone, breaks) in [(false, 0), (true, 1)] {
+            let mut ledger = Ledger::over(Delivered::ID, plan_of_a_burst(1, 3, 3));
+            ledger.restarted(1);
+            ledger.restarted(3);
+            let node = NodeId(1);
+            let fails =
+                |number| World::NotSent { message: message(number), node, cause: LossCause::FAILED_BATCH };
+            ledger.event(&Event::World(World::DiskAnswered {
+                node,
+                life: ledger.life(1),
+                number: 9,
+                operation: crate::plan::DiskOperation::Flush,
+                bytes: 0,
+                error: Some(groundhog_engine::host::disk::DiskErrorKind::Io),
+                injected: true,
+            }));
+            ledger.event(&Event::World(World::Quiesced));
+            if was_undone {
+                ledger.event(&Event::World(fails(0)));
+            }
+            ledger.wait_us(SETTLING_NS / 1_000);
+            let lane = Class::Application.into();
+            ledger.event(&Event::World(World::Intended { message: message(1), node, to: NodeId(3), lane }));
+            ledger.event(&Event::World(fails(1)));
+            assert_eq!(ledger.finish().len(), breaks);
+        }
     }
 
     #[test]
