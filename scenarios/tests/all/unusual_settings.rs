@@ -269,3 +269,11 @@ fn a_batch_that_met_a_disk_error_may_fail_after_the_faults_end() {
         machines.flush_p99_us=10000000 mail.lost_for_days=14 time.settle_ms=100";
     assert_passes("tight-tables", "8800000061095", settings);
 }
+
+#[test]
+fn an_injected_snapshot_does_not_overfill_a_store() {
+    let settings = "nodes=7 crypto=keyed-hash config.store_budget_bytes=1024 config.slots=38 \
+        config.delegation_lifetime_ms=1001871229 crashes.at_time=0 crashes.at_poll=1 \
+        links.channels=4 links.loss_per_mille=3";
+    assert_passes("hard-cutover", "9000000005691", settings);
+}

@@ -172,7 +172,11 @@ impl StreamsWorld<'_> {
                 let value = Bytes::from_static(b"all streams");
                 let record = Record { storage_key: SHARED_SNAPSHOT_KEY.into(), value };
                 let path = record_path(&store.root, record_name(SHARED_SNAPSHOT_KEY));
-                store.write(&path, frame::encode(BatchNumber(1), BatchNumber(0), &record));
+                store.write_within(
+                    budget_bytes,
+                    &path,
+                    frame::encode(BatchNumber(1), BatchNumber(0), &record),
+                );
             }
         }
     }
@@ -221,7 +225,16 @@ impl StoreEditor<'_> {
         self.flush();
     }
 
-    /// Replaces the value in an intact file, unless the store would outgrow its budget and never open again.
+    /// Writes a file, unless the store would outgrow its budget and never open again.
+    fn write_within(&mut self, budget_bytes: u64, path: &DiskPath, bytes: Bytes) {
+        let old_bytes = self.disk.visible(path).map_or(0, |old| old.len() as u64);
+        let (_, used_bytes) = self.disk.counted_files();
+        if bytes.len() as u64 <= old_bytes + budget_bytes.saturating_sub(used_bytes) {
+            self.write(path, bytes);
+        }
+    }
+
+    /// Replaces the value in an intact file.
     fn replace_value(
         &mut self,
         path: &DiskPath,
@@ -232,10 +245,7 @@ impl StoreEditor<'_> {
         let Ok(frame::Frame { header, record }) = frame::decode(&old) else { return };
         let Some(value) = edit(&record.value) else { return };
         let new = frame::encode(header.generation, header.durable, &Record { value: value.into(), ..record });
-        let (_, used_bytes) = self.disk.counted_files();
-        if new.len() as u64 <= old.len() as u64 + budget_bytes.saturating_sub(used_bytes) {
-            self.write(path, new);
-        }
+        self.write_within(budget_bytes, path, new);
     }
 
     fn remove_all(&mut self) {
