@@ -277,3 +277,25 @@ fn an_injected_snapshot_does_not_overfill_a_store() {
         links.channels=4 links.loss_per_mille=3";
     assert_passes("hard-cutover", "9000000005691", settings);
 }
+
+#[test]
+fn a_program_reports_its_own_keys_that_have_no_effect() {
+    for (scenario, disabling, enabling, key) in [
+        ("slow-handler", "receipts.handlers=1", "receipts.handlers=0", "receipts.hanging_per_mille"),
+        (
+            "same-id-everywhere",
+            "registry.rejected_per_mille=0",
+            "registry.rejected_per_mille=9",
+            "registry.panics_per_mille",
+        ),
+        ("same-id-everywhere", "registry.tries=1", "registry.tries=2", "registry.again_ms"),
+        ("short-leases", "guard.copies=1", "guard.copies=2", "guard.again_ms"),
+        ("short-leases", "load.replays=0", "load.replays=1", "guard.tampered_every"),
+    ] {
+        let is_reported = |other: &str| {
+            let summary = assert_passes(scenario, "0", &format!("{other} {key}=7"));
+            summary["adjusted"].to_string().contains(key)
+        };
+        assert_eq!((is_reported(disabling), is_reported(enabling)), (true, false), "{key}");
+    }
+}

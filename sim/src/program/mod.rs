@@ -27,6 +27,7 @@ pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
 pub use peer::{CHALLENGE, Peer};
 pub use work::{Message, Packet, Told, Work};
+pub(crate) use workload::has_replays;
 #[doc(hidden)]
 pub use workload::{Act, Burst, Manner, PutBack, Recorded};
 
@@ -104,6 +105,12 @@ pub trait Program: Send + Sync + 'static {
     /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
     fn conflict(&self, _scenario: &Scenario) -> Option<(&'static str, String)> {
         None
+    }
+
+    /// Lists the program's keys that can have no effect in this scenario, each with a remedy such as `set guard.copies`.
+    /// Reports show those that the scenario sets as `unused`.
+    fn unused_keys(&self, _scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
+        Vec::new()
     }
 
     /// Measures the program's own gauges and limits. Throughput, backlog and refusals are measured without it.
@@ -249,6 +256,9 @@ impl<P: Program> Protection for Programmed<P> {
         senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
         draft.links.iter_mut().for_each(|link| link.channels = 1);
         draft.config = config::<P>(|key| draft.roll(key, &mut draft.dice(key.path, 0)));
+        for (key, remedy) in self.program.unused_keys(&draft.scenario) {
+            draft.unused(&[key], remedy);
+        }
         let guarantee = Guarantee::generate(draft, &self.guarantee_keys);
         let routes = workload::generate_sends(draft, &senders);
         workload::generate_replays(draft, &routes);

@@ -7,7 +7,8 @@ use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::traffic::Sender;
 use crate::plan::{
-    Action, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_usual,
+    Action, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, Scenario, When,
+    is_usual,
 };
 use crate::units::{ActionId, NodeId};
 use crate::words::{apart, counted, nth, time};
@@ -257,6 +258,11 @@ pub(super) fn sample_packet(bursts: &[(u64, Burst)], dice: &mut Dice) -> (u64, u
         sent_us.saturating_sub(*start_us).div_ceil(burst.every_us.max(1)).min(burst.count.into())
     };
     (bursts.iter().map(sent_earlier).sum(), sent_us)
+}
+
+/// Whether any seed of the scenario can have replays.
+pub(crate) fn has_replays(scenario: &Scenario) -> bool {
+    scenario.draw(&LOAD.replays).bounds() != (0, 0)
 }
 
 /// Generates the replays of `[load]`.

@@ -13,6 +13,7 @@ pub use node::Observed;
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
 use crate::plan::draw::clocks::TOLERANCE_MS;
+use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time::work_ms;
 use bytes::Bytes;
@@ -120,6 +121,17 @@ impl Program for Guard {
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         limits::conflict(scenario)
+    }
+
+    fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
+        let mut unused = Vec::new();
+        if scenario.draw(&GUARD.copies).bounds() == (1, 1) {
+            unused.push((GUARD.again_ms.path, "raise guard.copies"));
+        }
+        if !has_replays(scenario) {
+            unused.push((INPUTS.tampered_every.path, "set load.replays"));
+        }
+        unused
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

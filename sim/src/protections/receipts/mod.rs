@@ -8,6 +8,7 @@ mod node;
 mod timing;
 
 use crate::metrics::Instrument;
+use crate::plan::Scenario;
 use crate::plan::scenario::{PER_MILLE, TIME_MS};
 use crate::program::WITHHELD;
 use crate::program::prelude::*;
@@ -117,6 +118,14 @@ impl Program for Receipts {
         // A stalled receipt delays its handler by a whole window.
         let stall_ms = if faults.failed_writes_per_mille > 0 { timing.longest_window_ms() } else { 0 };
         handler_ms.saturating_mul(in_a_row).saturating_add(stall_ms)
+    }
+
+    fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
+        let (fewest_handlers, _) = scenario.draw(&RECEIPTS.handlers).bounds();
+        if fewest_handlers == 0 {
+            return Vec::new();
+        }
+        vec![(RECEIPTS.hanging_per_mille.path, "set receipts.handlers to 0")]
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

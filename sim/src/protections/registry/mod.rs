@@ -9,6 +9,7 @@ mod node;
 pub use node::server::Observed;
 
 use crate::metrics::Instrument;
+use crate::plan::Scenario;
 use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::program::prelude::*;
 use node::client::Client;
@@ -138,6 +139,17 @@ impl Program for Registry {
         let late_copies_ms =
             if late_copies == 0 { 0 } else { valid_for_s * 1_000 + late_copies * LATE_COPY_INTERVAL_MS };
         tries.saturating_mul(again_ms).max(late_copies_ms).saturating_add(authentication_ms + handler_ms)
+    }
+
+    fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
+        let mut unused = Vec::new();
+        if scenario.draw(&REGISTRY.tries).bounds() == (1, 1) {
+            unused.push((REGISTRY.again_ms.path, "raise registry.tries"));
+        }
+        if scenario.draw(&REGISTRY.rejected_per_mille).bounds() == (0, 0) {
+            unused.push((REGISTRY.panics_per_mille.path, "set registry.rejected_per_mille"));
+        }
+        unused
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
