@@ -27,7 +27,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             .filter(|named| matches(named.name) || behaviours::released_id(named.name).is_some_and(matches))
             .collect()
     };
-    let mut found = find(crate::compat::invariant(&asked));
+    let name = asked.strip_prefix("deviations.").unwrap_or(&asked);
+    let mut found = find(crate::compat::invariant(name));
     if found.is_empty() {
         // A figure of a night is several words, such as "latency control p99".
         let words: Vec<_> = asked.split(' ').map(find).collect();

@@ -299,3 +299,12 @@ fn a_program_reports_its_own_keys_that_have_no_effect() {
         assert_eq!((is_reported(disabling), is_reported(enabling)), (true, false), "{key}");
     }
 }
+
+#[test]
+fn the_advised_ceiling_is_enough_for_the_whole_run() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = groundhog_in(folder.path(), &["run", "handler-rejects", "--set", "crashes.at_time=1"]);
+    let text = String::from_utf8(output.stdout).unwrap();
+    let advice = text.lines().find_map(|line| line.strip_prefix("  to accept")).expect(&text).trim();
+    assert_passes("handler-rejects", "0", &format!("crashes.at_time=1 {advice}"));
+}

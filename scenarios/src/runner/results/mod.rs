@@ -416,7 +416,7 @@ impl<'a> Results<'a> {
                 break;
             }
             let written = outcome.map_err(Into::into).and_then(|(outcome, retold)| {
-                let failures = vec![self.failure(cause, &self.more(), runs)];
+                let failures = vec![self.failure(cause, &self.tally(), &self.more(), runs)];
                 self.page((&plan, &outcome), cause.target, failures, retold)
             });
             self.more().unwritten.take(written);

@@ -47,8 +47,22 @@ impl Results<'_> {
         shards.iter().any(|number| Shard { number: *number, of: *of }.has(target))
     }
 
-    /// One cause, with its smallest case and its page. `runs` is how many there were.
-    pub(super) fn failure(&self, cause: &Cause, more: &More, runs: u64) -> Failure {
+    /// The ceilings that would have tolerated the deviations behind a cause. Its minimal case has fewer occurrences.
+    fn sufficient_ceilings(&self, cause: &Cause, tally: &Tally) -> Vec<String> {
+        let mut ceilings = Vec::new();
+        for deviation in &self.targets[cause.target].protection().vocabulary().deviations {
+            if let Some(used) = tally.lanes[cause.target].totals.deviations.get(deviation.id)
+                && used.ceiling.is_some_and(|ceiling| used.most > ceiling)
+                && deviation.invariants.contains(&cause.invariant)
+            {
+                ceilings.push(format!("deviations.{}={}", deviation.id, used.most));
+            }
+        }
+        ceilings
+    }
+
+    /// Describes one cause, with its minimal case and its HTML report. `runs` is the total number of runs.
+    pub(super) fn failure(&self, cause: &Cause, tally: &Tally, more: &More, runs: u64) -> Failure {
         let repeat = (self.repeat)(cause.target, cause.seed);
         // With an injected bug on nothing new was found.
         let is_new = self.bugs.is_empty() && self.shows().is_none();
@@ -58,6 +72,9 @@ impl Results<'_> {
         }
         if let Some(smallest) = more.smallest(cause) {
             failure = smallest.told(failure, is_new);
+        }
+        for ceiling in self.sufficient_ceilings(cause, tally) {
+            failure = failure.detail("to accept", ceiling);
         }
         if runs > 1 {
             let seeds = format!("{} of {}; showing seed {}", count(cause.seeds), count(runs), cause.seed);
@@ -77,7 +94,7 @@ impl Results<'_> {
             if let Some(Smallest::Flaky(flaky)) = more.smallest(&cause) {
                 failures.push(flaky.clone().repeat((self.repeat)(cause.target, cause.seed)));
             }
-            failures.push(self.failure(&cause, &more, runs));
+            failures.push(self.failure(&cause, &tally, &more, runs));
         }
         let is_stopped = matches!(state, State::Stopped(_));
         for (target, lane) in lanes.iter().enumerate() {
