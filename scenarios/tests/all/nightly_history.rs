@@ -77,3 +77,11 @@ fn the_report_does_not_say_passed_if_the_history_could_not_be_written() {
     assert!(!report.join("nightly.html").exists());
     assert!(fs::read_to_string(history).unwrap() == almost_full, "the partial entry is removed");
 }
+
+#[test]
+fn the_next_run_starts_after_the_seeds_of_the_random_settings() {
+    let folder = tempfile::tempdir().unwrap();
+    assert_exit(&groundhog_in(folder.path(), &[NIGHTLY, &["--random-runs", "6"]].concat()), 0, "PASSED");
+    let entry = fs::read_to_string(folder.path().join("history.jsonl")).unwrap();
+    assert_eq!(serde_json::from_str::<serde_json::Value>(&entry).unwrap()["next_seed"], 5 + 6);
+}

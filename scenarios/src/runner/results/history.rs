@@ -67,8 +67,14 @@ impl Results<'_> {
     }
 
     fn history_entry(&self, (scenarios, _, failures): &Told) -> Entry {
-        let next_seed = self.tally().lanes.iter().map(|lane| lane.next_seed).max().unwrap_or(0);
+        let mut next_seed = self.tally().lanes.iter().map(|lane| lane.next_seed).max().unwrap_or(0);
         let more = self.more();
+        // Random settings take one seed per run, so they get further than any single scenario.
+        if let Some(share) = &self.share
+            && more.random.runs > 0
+        {
+            next_seed = next_seed.max(share.night.first_seed.saturating_add(more.random.runs));
+        }
         let real = self.ran(&more);
         let night = Night {
             at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
