@@ -84,17 +84,16 @@ impl Judge for TrueRefusal {
         if is_true {
             return;
         }
-        let known = match (decision.is_known, before) {
-            (true, _) => "this incarnation had accepted it",
-            (false, Some(_)) => "an earlier incarnation had accepted it",
-            (false, None) => "it had never accepted it",
+        let evidence = match (why, highest_before) {
+            ("replay", _) => "the message was never accepted".to_owned(),
+            ("floor", Some(highest)) => {
+                format!("the highest sequence received before this boot was {highest}")
+            }
+            ("floor", None) => "nothing from that sender arrived before this boot".to_owned(),
+            _ => "nothing that was observed justifies that reason".to_owned(),
         };
-        let highest = highest_before.map_or_else(
-            || "no message had arrived before it started".to_owned(),
-            |highest| format!("#{highest} was the highest sequence received before it started"),
-        );
         let (by, sequence) = (signed.by, signed.sequence);
-        let did = format!("refused message {message}, #{sequence} of {by}, as {why}: {known}, and {highest}");
+        let did = format!("refused message {message} (sequence {sequence} of {by}) as {why}, but {evidence}");
         found.did_wrong(node, did);
     }
 }
