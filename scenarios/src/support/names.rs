@@ -6,7 +6,7 @@ use crate::support::registration::BROUGHT;
 use crate::support::{behaviours, keys, scenario_file};
 use clap::ValueEnum;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::count;
+use groundhog_reports::{count, counted};
 use groundhog_sim::invariants::{About, Deviation, InvariantKind, Point};
 use groundhog_sim::latency::{LADDER, Percentile};
 use groundhog_sim::protection::{self, detected_by};
@@ -147,10 +147,10 @@ pub fn all(kind: Kind) -> Vec<Named> {
         Kind::Coverage => {
             let due = |one: &Point| {
                 let (times, scenarios) = (one.per_thousand_seeds, one.scenarios.join(", "));
-                let due = format!("{times} times in 1,000 seeds of {scenarios}");
+                let due = format!("{} in 1,000 seeds of {scenarios}", counted(times, "time"));
                 let mut more = vec![("due", due)];
                 if let Some(times) = swarm_target(one.id) {
-                    more.push(("with --swarm", format!("{times} times")));
+                    more.push(("with --swarm", counted(times, "time")));
                 }
                 named(one.id, one.says, more)
             };
@@ -252,7 +252,7 @@ fn invariant_more(invariant: &About) -> Vec<(&'static str, String)> {
 }
 
 fn scenario_coverage(scenario: &str) -> Vec<(&'static str, String)> {
-    let point = |(id, times)| ("point", format!("{id} ({times} times in 1,000 seeds)"));
+    let point = |(id, times)| ("point", format!("{id} ({} in 1,000 seeds)", counted(times, "time")));
     coverage_due(scenario).into_iter().map(point).collect()
 }
 
