@@ -20,6 +20,7 @@ mod transport;
 mod work;
 mod workload;
 
+#[cfg(feature = "guard")]
 pub(crate) use checks::SILENT_AFTER_FAILED_READ;
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
 pub use event::Seen;
@@ -27,6 +28,7 @@ pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
 pub use peer::{CHALLENGE, Peer};
 pub use work::{Message, Packet, Told, Work};
+#[cfg(feature = "guard")]
 pub(crate) use workload::has_replays;
 #[doc(hidden)]
 pub use workload::{Act, Burst, Manner, PutBack, Recorded};

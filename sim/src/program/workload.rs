@@ -7,8 +7,7 @@ use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::traffic::Sender;
 use crate::plan::{
-    Action, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, Scenario, When,
-    is_usual,
+    Action, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_usual,
 };
 use crate::units::{ActionId, NodeId};
 use crate::words::{apart, counted, nth, time};
@@ -261,7 +260,8 @@ pub(super) fn sample_packet(bursts: &[(u64, Burst)], dice: &mut Dice) -> (u64, u
 }
 
 /// Whether any seed of the scenario can have replays.
-pub(crate) fn has_replays(scenario: &Scenario) -> bool {
+#[cfg(feature = "guard")]
+pub(crate) fn has_replays(scenario: &crate::plan::Scenario) -> bool {
     scenario.draw(&LOAD.replays).bounds() != (0, 0)
 }
 

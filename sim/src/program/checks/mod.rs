@@ -12,6 +12,7 @@ pub use accepted::Accepted;
 pub(super) use accepted::AcceptedAsGuaranteed;
 pub use acted_once::ActedOnce;
 pub(super) use delivers::Delivers;
+#[cfg(feature = "guard")]
 pub(crate) use delivers::SILENT_AFTER_FAILED_READ;
 pub use delivers::WITHHELD;
 pub use explained::Explained;
