@@ -308,3 +308,11 @@ fn the_advised_ceiling_is_enough_for_the_whole_run() {
     let advice = text.lines().find_map(|line| line.strip_prefix("  to accept")).expect(&text).trim();
     assert_passes("handler-rejects", "0", &format!("crashes.at_time=1 {advice}"));
 }
+
+#[test]
+fn a_snapshot_is_not_injected_into_a_directory_that_is_not_durable() {
+    let settings = "nodes=4 crypto=keyed-hash disks.failed_directory_flushes=256 disks.read_only=0 \
+        disks.no_space=5 config.delegation_lifetime_ms=8769941151 config.quota_messages_per_s=0 \
+        config.slot_pool=47 config.quota_message_burst=15 time.chaos_ms=1 time.settle_ms=23761";
+    assert_passes("hard-cutover", "9100000003337", settings);
+}

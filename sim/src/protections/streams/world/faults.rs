@@ -168,6 +168,8 @@ impl StreamsWorld<'_> {
                     None => without_charge(value),
                 })
             }
+            // An older build made its directory durable before it wrote anything there, and an open relies on that.
+            StoreAct::SharedSnapshot if store.disk.surviving(&store.root).contains(&None) => {}
             StoreAct::SharedSnapshot => {
                 let value = Bytes::from_static(b"all streams");
                 let record = Record { storage_key: SHARED_SNAPSHOT_KEY.into(), value };
