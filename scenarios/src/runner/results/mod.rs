@@ -407,7 +407,6 @@ impl<'a> Results<'a> {
             return;
         }
         let causes = causes::of(&self.tally().lanes, None);
-        let runs = self.tally().runs();
         for cause in causes.iter().rev().take(MOST_PAGES) {
             let plan = self.plan(cause);
             let outcome = monitor.run(0, cause.target, cause.seed, || retold(&plan, manner, cause.until()));
@@ -416,7 +415,7 @@ impl<'a> Results<'a> {
                 break;
             }
             let written = outcome.map_err(Into::into).and_then(|(outcome, retold)| {
-                let failures = vec![self.failure(cause, &self.tally(), &self.more(), runs)];
+                let failures = vec![self.failure(cause, &self.tally(), &self.more())];
                 self.page((&plan, &outcome), cause.target, failures, retold)
             });
             self.more().unwritten.take(written);

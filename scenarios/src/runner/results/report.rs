@@ -61,8 +61,9 @@ impl Results<'_> {
         ceilings
     }
 
-    /// Describes one cause, with its minimal case and its HTML report. `runs` is the total number of runs.
-    pub(super) fn failure(&self, cause: &Cause, tally: &Tally, more: &More, runs: u64) -> Failure {
+    /// Describes one cause, with its minimal case and its HTML report.
+    pub(super) fn failure(&self, cause: &Cause, tally: &Tally, more: &More) -> Failure {
+        let runs = tally.runs();
         let repeat = (self.repeat)(cause.target, cause.seed);
         // With an injected bug on nothing new was found.
         let is_new = self.bugs.is_empty() && self.shows().is_none();
@@ -94,7 +95,7 @@ impl Results<'_> {
             if let Some(Smallest::Flaky(flaky)) = more.smallest(&cause) {
                 failures.push(flaky.clone().repeat((self.repeat)(cause.target, cause.seed)));
             }
-            failures.push(self.failure(&cause, &tally, &more, runs));
+            failures.push(self.failure(&cause, &tally, &more));
         }
         let is_stopped = matches!(state, State::Stopped(_));
         for (target, lane) in lanes.iter().enumerate() {
