@@ -36,17 +36,26 @@ class Crate:
 
     def walk(self, module: Json, prefix: str) -> Iterator[tuple[str, int]]:
         """Every public path below a module, with the id of its item."""
+        globs = []
+        submodules = set()
         for id in module["inner"]["module"]["items"]:
             name = self.item(id)["name"]
             if use := self.item(id)["inner"].get("use"):
                 if use["is_glob"]:
-                    yield from self.walk(self.item(use["id"]), prefix)
+                    globs.append(self.item(use["id"]))
                     continue
                 name = use["name"]
                 id = use["id"]
             yield f"{prefix}::{name}", id
             if self.item(id) and "module" in self.item(id)["inner"]:
+                submodules.add(name)
                 yield from self.walk(self.item(id), f"{prefix}::{name}")
+        for glob in globs:
+            for path, id in self.walk(glob, prefix):
+                # A named module shadows a glob's module of the same name.
+                name, _, rest = path.removeprefix(f"{prefix}::").partition("::")
+                if not (rest and name in submodules):
+                    yield path, id
 
 
 def joined(first: Json, second: Json) -> Json:
