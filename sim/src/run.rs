@@ -8,6 +8,7 @@
 pub use crate::compat::paths::run::*;
 
 use crate::executor::Runtime;
+use crate::invariants::Explanation;
 use crate::outcome::Outcome;
 use crate::plan::{Plan, PlanError};
 use crate::world::World;
@@ -43,7 +44,7 @@ pub type Ran = Result<(Outcome, Probed), RunError>;
 /// # Errors
 /// See [`RunError`]. A violated invariant is not an error; it is reported in the outcome.
 pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
-    run_with(plan, options, None, Logs::Ignored).map(|(outcome, _)| outcome)
+    run_with(plan, options, None, Logs::Ignored).map(|finished| finished.outcome)
 }
 
 /// Like [`run`], and also passes the `tracing` events of node code to the ledger's sink. The outcome is the same.
@@ -51,7 +52,21 @@ pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
 /// # Errors
 /// [`RunError`].
 pub fn run_with_logs(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
-    run_with(plan, options, None, Logs::Captured).map(|(outcome, _)| outcome)
+    run_with(plan, options, None, Logs::Captured).map(|finished| finished.outcome)
+}
+
+/// Like [`run_with_logs`], and also returns one explanation for each violation, in the same order.
+///
+/// # Errors
+/// [`RunError`].
+pub fn run_explained(plan: &Plan, options: RunOptions) -> Result<(Outcome, Vec<Explanation>), RunError> {
+    run_with(plan, options, None, Logs::Captured).map(|finished| (finished.outcome, finished.explanations))
+}
+
+struct Finished {
+    outcome: Outcome,
+    explanations: Vec<Explanation>,
+    probed: Probed,
 }
 
 #[derive(Clone, Copy)]
@@ -66,10 +81,15 @@ enum Logs {
 /// See [`RunError`].
 #[doc(hidden)]
 pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> Ran {
-    run_with(plan, options, Some(probe), Logs::Ignored)
+    run_with(plan, options, Some(probe), Logs::Ignored).map(|finished| (finished.outcome, finished.probed))
 }
 
-fn run_with(plan: &Plan, options: RunOptions, probe: Option<Probe>, logs: Logs) -> Ran {
+fn run_with(
+    plan: &Plan,
+    options: RunOptions,
+    probe: Option<Probe>,
+    logs: Logs,
+) -> Result<Finished, RunError> {
     plan.check()?;
     let plan = Arc::new(plan.clone());
     // Here, before the run and outside it.
@@ -93,7 +113,7 @@ fn simulate(
     planted: Option<Planted>,
     probe: Option<Probe>,
     logs: Logs,
-) -> Ran {
+) -> Result<Finished, RunError> {
     groundhog_engine::identity::memo::enable_on_this_thread();
     let runtime = Runtime::new(plan.schedule_seed);
     let (stop, reached_us) = (Arc::clone(&options.stop), Arc::clone(&options.reached_us));
@@ -104,7 +124,10 @@ fn simulate(
         if let Some(failure) = shared.with(|world| world.failure.take()) {
             return Err(RunError::Simulator(failure));
         }
-        let seen = shared.with(|world| (world.outcome(cut), world.probed()));
+        let seen = shared.with(|world| {
+            let outcome = world.outcome(cut);
+            Finished { explanations: world.explain(&outcome), probed: world.probed(), outcome }
+        });
         // The protection's final checks can still abort the run.
         let failure = shared.with(|world| world.failure.take());
         crate::world::bury(&shared).await;

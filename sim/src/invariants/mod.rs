@@ -3,10 +3,15 @@
 //! To write an invariant, implement [`Judge`](crate::program::Judge). Outcome invariants read only observed
 //! events and the disk, so they catch an engine that misreports. Mechanism invariants may also read the
 //! engine's reports.
+//!
+//! A violation is excused only by an [`Effect`] that a fault really had on its subject, never by a fault in the plan.
 
 pub(crate) mod checker;
 mod universal;
 
+pub use crate::ledger::effects::{
+    ClockSpan, Effect, EffectCause, EffectKind, Explanation, FileChange, FileId, FileVersion, LoadedRecord,
+};
 pub use crate::ledger::selection::{InvariantKind, InvariantSelection};
 pub use crate::ledger::view::{RecordImage, StoreUse, View};
 pub(crate) use universal::PerBoot;

@@ -7,6 +7,7 @@ pub mod actor;
 #[doc(hidden)]
 pub mod compare;
 pub(crate) mod deliveries;
+pub(crate) mod effects;
 pub mod event;
 #[doc(hidden)]
 pub mod fingerprint;

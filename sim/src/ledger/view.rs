@@ -1,6 +1,8 @@
 //! The state that invariants can inspect in addition to events.
 
-use crate::units::{NodeId, SimTime};
+use super::effects::{ClockSpan, Effect, Explanation, FileId, LoadedRecord};
+use crate::outcome::Violation;
+use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
@@ -30,7 +32,9 @@ pub struct StoreUse {
     pub bytes: u64,
 }
 
-/// Read access to each node's store, clock and published state.
+/// Read access to each node's store, clock and published state, and to the record of what faults did to them.
+///
+/// The default methods describe a world without faults.
 pub trait View {
     /// Every distinct generation that the record could have after a power failure now; `None` for absent or torn.
     fn surviving_generations(&self, node: NodeId, record: RecordName, into: &mut Vec<Option<u64>>);
@@ -61,4 +65,55 @@ pub trait View {
     fn has_restored_disk(&self, _node: NodeId) -> bool {
         false
     }
+    /// The effects on the node's files since incarnation `since` booted, oldest first.
+    fn effects(&self, _node: NodeId, _since: Life) -> Vec<Effect> {
+        Vec::new()
+    }
+    /// The effects on one file since incarnation `since` booted, and earlier ones that still last, oldest first. Damage lasts
+    /// until the file is durably rewritten.
+    fn effects_on(&self, _node: NodeId, _file: FileId<'_>, _since: Life) -> Vec<Effect> {
+        Vec::new()
+    }
+    /// The [unavoidable](super::effects::EffectCause::is_unavoidable) effects that the node has met since incarnation
+    /// `since` booted, by reading a damaged file or by looking for one that a fault had removed.
+    fn damage_read(&self, _node: NodeId, _since: Life) -> Vec<Effect> {
+        Vec::new()
+    }
+    /// A record as the node's current incarnation found it before it became ready.
+    fn loaded_record(&self, node: NodeId, name: RecordName) -> LoadedRecord {
+        load_visible_record(self, node, name)
+    }
+    /// Every record that it found, and every marker without one, in order of name.
+    fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {
+        load_visible_records(self, node)
+    }
+    /// How the node's clocks ran between two instants, neither of which may be in the future.
+    fn clock_span(&self, _node: NodeId, _from: SimTime, _to: SimTime) -> ClockSpan {
+        ClockSpan::default()
+    }
+    /// Until when a crash, or a fault of a disk, a processor or their link, has held up work between two nodes. This can be
+    /// in the future. Stalled channels and handlers do not count.
+    fn delayed_until(&self, _from: NodeId, _to: NodeId) -> Option<SimTime> {
+        None
+    }
+    /// Attaches an explanation to a violation, for [`run_explained`](crate::run::run_explained).
+    fn explain(&self, _violation: &Violation, _explanation: Explanation) {}
+}
+
+/// What an open would find now.
+pub(crate) fn load_visible_record(
+    view: &(impl View + ?Sized),
+    node: NodeId,
+    name: RecordName,
+) -> LoadedRecord {
+    let found = load_visible_records(view, node).into_iter().find(|record| record.name == name);
+    found.unwrap_or_else(|| LoadedRecord::new(name, RecordImage::Absent, false))
+}
+
+pub(crate) fn load_visible_records(view: &(impl View + ?Sized), node: NodeId) -> Vec<LoadedRecord> {
+    let missing = view.visible_orphan_markers(node).into_iter().map(|name| (name, true));
+    let mut names: Vec<(RecordName, bool)> = view.visible_records(node).into_iter().chain(missing).collect();
+    names.sort_unstable();
+    let load = |(name, is_marked)| LoadedRecord::new(name, view.visible_image(node, name), is_marked);
+    names.into_iter().map(load).collect()
 }

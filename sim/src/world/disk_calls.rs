@@ -29,6 +29,8 @@ pub struct DiskCallMeta {
     pub(super) queued: bool,
     /// What faults do to it.
     pub(super) effect: DiskEffect,
+    /// The disk fault that has struck it. One that decides its result takes precedence over one that delays it.
+    pub(super) struck_by: Option<FaultId>,
     /// A death of the plan that strikes at this operation.
     pub(super) strike: Option<(usize, Phase)>,
 }
@@ -58,6 +60,7 @@ impl World {
             abandoned: false,
             queued: false,
             effect,
+            struck_by: None,
             strike: None,
         };
         call.strike = self.strike_at_operation(&call);
@@ -66,6 +69,9 @@ impl World {
             return None;
         }
         self.strike_disk_call(&mut call);
+        if call.struck_by.is_some() {
+            self.node(node).record.delays.start_operation();
+        }
         let (strike, is_stuck) = (call.strike, call.effect.stuck.is_some());
         let key = self.disk_answers.open(call);
         if self.is_struck(key, strike, Phase::Before) {
@@ -119,9 +125,9 @@ impl World {
         if self.is_struck(key, strike, Phase::Partly) {
             return;
         }
+        let answer = self.execute_recorded(key);
         let meta = self.disk_answers.meta(key).expect("the slot is open");
         let (life, number, fault) = (meta.life, meta.number, meta.effect.fault.as_ref());
-        let answer = self.disks[node.index()].execute(&meta.request, fault);
         let (abandoned, injected) = (meta.abandoned, fault.is_some());
         let bytes = meta.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
@@ -317,6 +323,7 @@ mod tests {
                 abandoned: false,
                 queued: false,
                 effect,
+                struck_by: None,
                 strike: None,
             };
             assert_eq!(call.latency_ns(&plan, &disk), 3 * plan.profile.disk_latency.transfer_ns);

@@ -133,6 +133,9 @@ impl World {
                 on.skip -= 1;
                 continue;
             }
+            if call.effect.fault.is_none() && *fault != DiskFault::WriteBack {
+                call.struck_by = Some(self.plan.faults[on.index].id);
+            }
             match *fault {
                 DiskFault::Slow { factor } => {
                     call.effect.slow_factor = call.effect.slow_factor.saturating_mul(factor.into());
@@ -259,6 +262,8 @@ impl World {
     /// may go on.
     pub(super) fn clock_changed(&mut self, node: NodeId, change: ClockChange) {
         self.clock_changes += 1;
+        let state = &mut self.nodes[node.index()];
+        state.record.clocks.push(self.timeline.now(), &state.clock);
         if let Some((from, to)) = change.set {
             self.record(&Event::ClockSet { node, from, to });
         }

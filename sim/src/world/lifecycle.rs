@@ -9,6 +9,7 @@ use super::disk_calls::Survival;
 use super::machine::SimMachine;
 use super::panics::Panic;
 use super::processor::Processor;
+use super::record::NodeRecord;
 use super::tasks::LifeState;
 use super::timeline::Due;
 use super::{Shared, World};
@@ -133,6 +134,7 @@ pub struct NodeState {
     pub(crate) down_for: Option<usize>,
     /// Answers who asks this life's protection; `None` until it is open.
     pub(crate) asked: Option<Asked>,
+    pub(super) record: NodeRecord,
 }
 
 impl NodeState {
@@ -153,6 +155,7 @@ impl NodeState {
             gathering: false,
             down_for: None,
             asked: None,
+            record: NodeRecord::new(&Clock::new(plan.clock)),
         }
     }
 
@@ -191,13 +194,14 @@ impl World {
         state.status = Status::Opening;
         state.state = LifeState::new(self.faults.next_poll(node, life, 0));
         state.next_operation = 0;
+        state.record.reads.start_boot();
         let change = state.clock.boot(now, state.last_death);
         let wall = state.clock.wall_now(now);
         let machine = SimMachine { shared, node, life, state: Arc::clone(&state.state), ready, executor };
         if let Some(index) = state.down_for.take() {
             self.end_fault(index);
         }
-        self.disks[node.index()].start_life();
+        self.with_effects(node, self.stamp(node, None), Disk::start_life);
         self.record(&Event::Booted { node, life, wall });
         self.clock_changed(node, change);
         let host = Host::new(Arc::new(machine.clone()));
@@ -231,7 +235,7 @@ impl World {
             self.die(node, Death::Process, down_us);
         }
         copy.process_crash();
-        self.disks[node.index()] = copy;
+        self.with_effects(node, self.stamp(node, None), |disk| disk.restore(copy));
         let state = self.node(node);
         state.restored_for = Some(state.life);
         self.disk_changed_unasked();
@@ -240,6 +244,7 @@ impl World {
     /// The life ends; `survival` says what is left of it.
     pub(super) fn end_life(&mut self, death: Death, down_us: u64, mut survival: Survival) {
         let (node, life, fault) = (survival.node, survival.life, survival.fault);
+        let stamp = self.stamp(node, fault);
         let state = self.node(node);
         assert!(state.status != Status::Down && state.life == life, "only a life can end");
         let (during, gathering) = (state.during.take(), std::mem::take(&mut state.gathering));
@@ -251,14 +256,14 @@ impl World {
         self.end_traffic(node);
         self.protection().died(self, node);
         self.end_timers(node, life);
+        self.node(node).record.delays.crash(stamp.at);
+        self.disks[node.index()].set_stamp(stamp);
         self.end_disk_calls(node, life, &mut survival);
-        let disk = &mut self.disks[node.index()];
-        match death {
-            Death::Process => disk.process_crash(),
-            Death::Power => {
-                let report = survival.power_failure(disk);
-                self.record(&Event::PowerLost { node, kept: report.kept, lost: report.lost });
-            }
+        self.with_effects(node, stamp, Disk::process_crash);
+        if death == Death::Power {
+            let fail = |disk: &mut Disk| disk.record_power_failure(|disk| survival.power_failure(disk));
+            let report = self.with_effects(node, stamp, fail);
+            self.record(&Event::PowerLost { node, kept: report.kept, lost: report.lost });
         }
         self.look_at_death(&survival);
         let state = &mut self.nodes[node.index()];

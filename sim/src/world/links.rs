@@ -94,6 +94,13 @@ impl World {
         let bytes = u32::try_from(outgoing.bytes.len()).expect("a frame is below 4 GiB");
         let (frame, sent) = self.network.send(self.timeline.now(), outgoing);
         self.record(&Event::FrameSent { frame, message, copy, from, to, lane, channel, bytes });
+        if self.network.is_impaired(from, to) {
+            let until = match &sent {
+                Sent::InFlight { scheduled, .. } => scheduled.deliver_at,
+                Sent::Lost { given_up_at, .. } => *given_up_at,
+            };
+            self.link_delays.extend(from, to, until);
+        }
         match sent {
             Sent::InFlight { scheduled, .. } => {
                 self.last_arrival_due = self.last_arrival_due.max(scheduled.deliver_at);

@@ -24,6 +24,7 @@ pub mod plants;
 pub mod probe;
 pub mod processor;
 mod readiness;
+mod record;
 pub(crate) mod slab;
 mod tasks;
 pub(crate) mod timeline;
@@ -51,12 +52,14 @@ use self::options::RunOptions;
 use self::pacer::Pacer;
 use self::plants::Planted;
 use self::probe::{Probe, Prober};
+use self::record::LinkDelays;
 use self::tasks::ReadyTasks;
 use self::timeline::{Due, Timeline};
 use self::timers::Timer;
-use self::view::DiskView;
+use self::view::{DiskView, Explanations};
 use crate::executor;
 use crate::ledger::actor::Doer;
+use crate::ledger::effects::Explanation;
 use crate::ledger::event::{Event, Seen};
 use crate::ledger::{Ledger, LedgerOptions};
 use crate::metrics::{Gauge, Meter};
@@ -137,6 +140,8 @@ pub struct World {
     unnoticed: Slots<Unnoticed, ()>,
     quiesced: bool,
     recovery: Recovery,
+    link_delays: LinkDelays,
+    explanations: Explanations,
     checks_readiness: bool,
     /// Present once the run has passed its planned end with work in progress.
     drain: Option<Drain>,
@@ -194,6 +199,8 @@ impl World {
                 unnoticed: Slots::default(),
                 quiesced: false,
                 recovery: Recovery::new(&plan),
+                link_delays: LinkDelays::default(),
+                explanations: Explanations::default(),
                 checks_readiness: invariants.takes(READY.id, READY.kind),
                 drain: None,
                 last_arrival_due: SimTime(0),
@@ -285,7 +292,8 @@ impl World {
         if let Some(prober) = &mut self.prober {
             prober.event(self.timeline.now(), event);
         }
-        let view = DiskView::new(&self.disks, &self.nodes, &self.store_root);
+        let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
+            .with_record(&self.link_delays, &self.explanations);
         self.ledger.record(self.timeline.now(), event, &self.doer, &view);
         if let Some(meter) = &mut self.meter {
             for settled in meter.event(self.timeline.now(), event) {
@@ -309,7 +317,8 @@ impl World {
     /// Shows a value to the checkers without recording an event.
     pub(crate) fn observe(&mut self, node: NodeId, value: &dyn Any) {
         if !self.ended {
-            let view = DiskView::new(&self.disks, &self.nodes, &self.store_root);
+            let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
+                .with_record(&self.link_delays, &self.explanations);
             self.ledger.observe(self.timeline.now(), node, value, &view);
         }
     }
@@ -319,7 +328,8 @@ impl World {
         self.ended = false;
         self.protection().over(self);
         self.ended = true;
-        let view = DiskView::new(&self.disks, &self.nodes, &self.store_root);
+        let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
+            .with_record(&self.link_delays, &self.explanations);
         let whole = cut.is_none() && !self.drain.as_ref().is_some_and(Drain::is_abandoned);
         let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, whole) };
         if whole && self.checks_readiness {
@@ -337,6 +347,16 @@ impl World {
             });
         }
         outcome
+    }
+
+    /// Explains each violation of the run's outcome.
+    pub(crate) fn explain(&self, outcome: &Outcome) -> Vec<Explanation> {
+        let explanations = self.explanations.borrow();
+        let explain = |violation| explanations.iter().find(|(explained, _)| explained == violation);
+        let found = outcome.violations.iter().map(explain);
+        found
+            .map(|found| found.map_or_else(Explanation::default, |(_, explanation)| explanation.clone()))
+            .collect()
     }
 
     /// Ends every life without an event: the run is over.

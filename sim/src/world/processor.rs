@@ -114,6 +114,11 @@ impl Processor {
         sooner
     }
 
+    /// Whether a fault slows down work that starts now.
+    pub(super) fn is_slowed(&self) -> bool {
+        self.factor() > 1
+    }
+
     fn factor(&self) -> u64 {
         self.slow.iter().fold(1, |factor, (_, by)| u64::saturating_mul(factor, u64::from(*by)))
     }

@@ -64,7 +64,11 @@ impl World {
             self.timers.fill(key, ());
             return Some(key);
         }
-        let until = self.nodes[node.index()].processor.occupy(key, self.timeline.now(), ns);
+        let state = &mut self.nodes[node.index()];
+        let until = state.processor.occupy(key, self.timeline.now(), ns);
+        if state.processor.is_slowed() {
+            state.record.delays.extend(until);
+        }
         self.timeline.at(until, Due::Timer(key));
         Some(key)
     }

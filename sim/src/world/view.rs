@@ -2,27 +2,50 @@
 
 use super::disk::Disk;
 use super::lifecycle::NodeState;
-use crate::invariants::{RecordImage, StoreUse, View};
-use crate::units::{NodeId, SimTime};
-use bytes::{Buf, Bytes};
+use super::record::{LinkDelays, NodeRecord};
+use crate::invariants::{
+    ClockSpan, Effect, Explanation, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
+};
+use crate::ledger::view::{load_visible_record, load_visible_records};
+use crate::outcome::Violation;
+use crate::units::{Life, NodeId, SimTime};
+use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::frame;
-use groundhog_engine::store::name::{FileName, with_record_path};
+use groundhog_engine::store::name::{FileName, marker_path, record_path, with_record_path};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
+use std::cell::RefCell;
+
+/// The explanations that invariants have given for their violations.
+pub(super) type Explanations = RefCell<Vec<(Violation, Explanation)>>;
 
 /// The disks of a world, and its nodes.
 pub struct DiskView<'a> {
     disks: &'a [Disk],
     nodes: &'a [NodeState],
     root: &'a DiskPath,
+    link_delays: Option<&'a LinkDelays>,
+    explanations: Option<&'a Explanations>,
 }
 
 impl<'a> DiskView<'a> {
     /// A look at these disks, whose stores lie at `root`, and at these nodes.
     pub fn new(disks: &'a [Disk], nodes: &'a [NodeState], root: &'a DiskPath) -> Self {
-        Self { disks, nodes, root }
+        Self { disks, nodes, root, link_delays: None, explanations: None }
+    }
+
+    /// Adds the parts of the fault record that belong to no single node.
+    pub(super) const fn with_record(
+        self,
+        link_delays: &'a LinkDelays,
+        explanations: &'a Explanations,
+    ) -> Self {
+        Self { link_delays: Some(link_delays), explanations: Some(explanations), ..self }
+    }
+
+    fn record(&self, node: NodeId) -> Option<&NodeRecord> {
+        self.nodes.get(node.index()).map(|state| &state.record)
     }
 
     fn disk(&self, node: NodeId) -> &Disk {
@@ -49,11 +72,11 @@ impl<'a> DiskView<'a> {
 
 /// What a file holds: `None` where there is none, `Some(None)` where it cannot be read.
 fn image_of(content: Option<Option<Bytes>>) -> RecordImage {
-    let Some(readable) = content else { return RecordImage::Absent };
-    let Some(mut bytes) = readable else { return RecordImage::Torn };
-    let Ok((header, _, value)) = frame::split(&bytes) else { return RecordImage::Torn };
-    bytes.advance(bytes.len() - value.len());
-    RecordImage::Whole { generation: header.generation.0, value: bytes }
+    content
+        .map_or(FileVersion::Absent, |readable| {
+            readable.map_or(FileVersion::Unreadable, FileVersion::Content)
+        })
+        .record()
 }
 
 impl View for DiskView<'_> {
@@ -103,6 +126,64 @@ impl View for DiskView<'_> {
 
     fn has_restored_disk(&self, node: NodeId) -> bool {
         self.nodes.get(node.index()).is_some_and(|state| state.restored_for == Some(state.life))
+    }
+
+    fn effects(&self, node: NodeId, since: Life) -> Vec<Effect> {
+        let mut effects: Vec<Effect> =
+            self.record(node).into_iter().flat_map(|record| record.effects(since)).cloned().collect();
+        effects.sort_by_key(|effect| effect.number);
+        effects
+    }
+
+    fn effects_on(&self, node: NodeId, file: FileId<'_>, since: Life) -> Vec<Effect> {
+        let Some(record) = self.record(node) else { return Vec::new() };
+        if !self.disk(node).has_effects() {
+            return Vec::new();
+        }
+        let path = match file {
+            FileId::Record(name) => record_path(self.root, name),
+            FileId::Marker(name) => marker_path(self.root, name),
+            FileId::Store => self.root.clone(),
+            FileId::Path(path) => path.clone(),
+        };
+        let mut effects = self.disk(node).lasting_effects(&path);
+        effects.extend(record.effects_on(&path, since).cloned());
+        effects.sort_by_key(|effect| effect.number);
+        effects.dedup_by_key(|effect| effect.number);
+        effects
+    }
+
+    fn damage_read(&self, node: NodeId, since: Life) -> Vec<Effect> {
+        self.record(node).map_or_else(Vec::new, |record| record.reads.damage(since))
+    }
+
+    fn loaded_record(&self, node: NodeId, name: RecordName) -> LoadedRecord {
+        let loaded =
+            self.record(node).and_then(|record| record.reads.loaded(name, self.disk(node), self.root));
+        loaded.unwrap_or_else(|| load_visible_record(self, node, name))
+    }
+
+    fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {
+        let Some(listed) = self.record(node).and_then(|record| record.reads.listed()) else {
+            return load_visible_records(self, node);
+        };
+        let loaded = listed.map(|name| self.loaded_record(node, name));
+        loaded.filter(|record| record.is_marked || record.image != RecordImage::Absent).collect()
+    }
+
+    fn clock_span(&self, node: NodeId, from: SimTime, to: SimTime) -> ClockSpan {
+        self.record(node).map_or_else(ClockSpan::default, |record| record.clocks.span(from, to))
+    }
+
+    fn delayed_until(&self, from: NodeId, to: NodeId) -> Option<SimTime> {
+        let of_node = |node| self.record(node).and_then(|record| record.delays.until());
+        of_node(from).max(of_node(to)).max(self.link_delays.and_then(|delays| delays.until(from, to)))
+    }
+
+    fn explain(&self, violation: &Violation, explanation: Explanation) {
+        if let Some(explanations) = self.explanations {
+            explanations.borrow_mut().push((violation.clone(), explanation));
+        }
     }
 
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {

@@ -221,7 +221,8 @@ impl Clock {
         self.frozen = self.frozen.map(|at| at.saturating_add(by_units));
     }
 
-    fn drift_ppm(&self) -> i64 {
+    /// The error of the oscillator.
+    pub(in crate::world) fn drift_ppm(&self) -> i64 {
         let faults = self.faults.iter().map(|active| match active.fault {
             ClockFault::Drift { ppm } => i64::from(ppm),
             _ => 0,
@@ -255,6 +256,11 @@ impl Clock {
     /// The error of what the wall clock shows.
     pub(in crate::world::clock) fn error_units(&self, now: SimTime) -> i128 {
         self.shown(now) - true_units(now)
+    }
+
+    /// How far the wall clock is ahead of true time.
+    pub(in crate::world) fn error_ns(&self, now: SimTime) -> i128 {
+        self.error_units(now) / UNITS_PER_NS
     }
 
     /// What the wall clock shows, in units since the Unix epoch.

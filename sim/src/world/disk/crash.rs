@@ -69,7 +69,7 @@ impl Disk {
     }
 
     /// Files of which something is not yet durable.
-    fn pending_files(&self) -> Vec<u32> {
+    pub(super) fn pending_files(&self) -> Vec<u32> {
         let pending = |content: &FileContent| !content.changes.is_empty();
         let files = self.inodes.iter().filter(|(_, inode)| inode.file.as_ref().is_some_and(pending));
         files.map(|(id, _)| id).collect()

@@ -57,6 +57,7 @@ impl Disk {
             content.limit_pending();
             let stray = content.write(operation, offset as usize, &part, fault);
             self.recount(inode);
+            self.record_write(inode, offset as usize, &part, fault);
             if let (Some(stray), Some(fault)) = (stray, fault) {
                 self.overwrite_elsewhere(inode, fault.place, &stray);
             }
@@ -82,6 +83,7 @@ impl Disk {
         content.limit_pending();
         content.set_len(operation, length as usize);
         self.recount(inode);
+        self.record_truncation(inode, length as usize);
         Ok(DiskAnswer::Done)
     }
 
@@ -101,7 +103,7 @@ impl Disk {
                 let no_space = fault == Some(DiskFault::NoSpace);
                 return Err(if no_space { DiskErrorKind::NoSpace } else { DiskErrorKind::Io });
             }
-            Some(DiskFault::LyingFlush) => {}
+            Some(DiskFault::LyingFlush) => self.record_lying_flush(inode, scope),
             _ => self.make_durable(inode, scope),
         }
         if unreported_error { Err(DiskErrorKind::Io) } else { Ok(DiskAnswer::Done) }
@@ -116,18 +118,26 @@ impl Disk {
         }
         let resized = content.base.size != old_size;
         self.recount(inode);
-        // A data flush commits the journal only if the data could not be found without it.
-        let is_new = || self.changes.values().any(|change| change.creates && change.inode == inode);
-        if self.profile == DiskProfile::Ordered && (scope == FlushScope::All || resized || is_new()) {
+        if self.content(inode).changes.is_empty() {
+            self.history.settle_overwrites(self.inodes[inode].number, true);
+        }
+        if self.commits_journal(inode, scope, resized) {
             self.flush_names(self.root);
         }
+    }
+
+    /// Whether a flush of the file also makes all name changes durable. `resized` is whether it changes the durable size.
+    pub(super) fn commits_journal(&self, inode: u32, scope: FlushScope, resized: bool) -> bool {
+        // A data flush commits the journal only if the data could not be found without it.
+        let is_new = || self.changes.values().any(|change| change.creates && change.inode == inode);
+        self.profile == DiskProfile::Ordered && (scope == FlushScope::All || resized || is_new())
     }
 
     /// Every other handle on the file reports the error at its next flush.
     fn fail_flush(&mut self, inode: u32, failed: FileHandle) {
         self.content_mut(inode).fail_flush();
         if self.eviction == Eviction::Immediately {
-            self.content_mut(inode).evict_failed_pages();
+            self.evict_failed_pages(inode);
         }
         for (file, open) in &mut self.handles {
             open.owes_error |= open.inode == inode && *file != failed;

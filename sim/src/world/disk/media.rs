@@ -4,25 +4,32 @@
 
 use super::content::{FileContent, flip};
 use super::{Disk, SECTOR_BYTES};
+use crate::ledger::effects::EffectCause;
 use groundhog_engine::host::disk::DiskPath;
 
 impl Disk {
     /// Flips one bit of the durable content of the file under this path, modulo its number of bits. Gives whether there
     /// was one.
     pub fn flip_bit(&mut self, path: &DiskPath, bit: u64) -> bool {
-        let Some(content) = self.visible_file_mut(path) else { return false };
+        let Some(inode) = self.visible_file_inode(path) else { return false };
+        let content = self.content_mut(inode);
+        let before = content.version();
         if content.base.blocks.is_empty() {
             return false;
         }
         let bit = bit % (content.base.blocks.len() as u64 * 8);
         content.base.blocks = flip(&content.base.blocks, bit);
-        content.show((bit / 8) as u32 / SECTOR_BYTES as u32);
+        let sector = (bit / 8) as u32 / SECTOR_BYTES as u32;
+        content.show(sector);
+        self.record_media_damage(inode, sector, EffectCause::Operator, before);
         true
     }
 
     /// Makes one sector of the file under this path unreadable, modulo its number of sectors. Gives whether there was one.
     pub fn break_sector(&mut self, path: &DiskPath, sector: u32) -> bool {
-        let Some(content) = self.visible_file_mut(path) else { return false };
+        let Some(inode) = self.visible_file_inode(path) else { return false };
+        let content = self.content_mut(inode);
+        let before = content.version();
         let sectors = content.base.size.div_ceil(SECTOR_BYTES) as u32;
         if sectors == 0 {
             return false;
@@ -32,12 +39,12 @@ impl Disk {
             content.base.bad.insert(place, sector);
         }
         content.found_anew();
+        self.record_media_damage(inode, sector, EffectCause::Operator, before);
         true
     }
 
-    fn visible_file_mut(&mut self, path: &DiskPath) -> Option<&mut FileContent> {
-        let inode = self.inode_at(path)?;
-        self.inodes[inode].file.as_mut()
+    fn visible_file_inode(&self, path: &DiskPath) -> Option<u32> {
+        self.inode_at(path).filter(|inode| !self.is_directory(*inode))
     }
 
     /// Overwrites one durable sector of another file than `inode`, as a misdirected write does: `place` says which, modulo their
@@ -52,10 +59,12 @@ impl Disk {
         for (other, sectors) in others {
             if place < sectors {
                 let content = self.content_mut(other);
+                let before = content.version();
                 content.base.write_sector(place as u32, bytes, false);
                 // The sector may reach beyond the end of the file, which shows if the file grows.
                 content.loses = true;
-                return content.show(place as u32);
+                content.show(place as u32);
+                return self.record_media_damage(other, place as u32, EffectCause::MisdirectedWrite, before);
             }
             place -= sectors;
         }
@@ -69,6 +78,7 @@ impl Disk {
             if !content.base.bad.is_empty() {
                 content.base.bad = Vec::new();
                 content.found_anew();
+                self.history.mend_sectors(content.number);
             }
         }
     }

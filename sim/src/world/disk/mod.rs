@@ -15,9 +15,12 @@ mod change;
 mod choice;
 mod content;
 mod crash;
+mod fault_effects;
 mod file_io;
+mod history;
 mod images;
 mod interrupted;
+mod losses;
 mod lost;
 mod media;
 mod names;
@@ -31,6 +34,7 @@ mod tests;
 
 pub use choice::{Choice, Choose, Found, PowerLossReport};
 pub use content::Tag;
+pub(crate) use history::{Stamp, kept};
 pub use images::{Ends, Images};
 pub use lost::{LostKind, LostOperation};
 pub use operations::{OpFault, changes_the_disk};
@@ -44,6 +48,7 @@ use crate::plan::DiskProfile;
 use crate::plan::disk_model::{DiskModel, Eviction};
 use content::FileContent;
 use groundhog_engine::host::disk::{DiskPath, FileHandle};
+use history::History;
 use indexmap::IndexMap;
 use names::{Entry, NameChange};
 use operations::OpenFile;
@@ -121,6 +126,7 @@ pub struct Disk {
     eviction: Eviction,
     /// What the latest power failure undid.
     lost: Vec<LostOperation>,
+    history: History,
 }
 
 impl Disk {
@@ -150,6 +156,7 @@ impl Disk {
             garbage: None,
             eviction: Eviction::Never,
             lost: Vec::new(),
+            history: History::default(),
         };
         disk.root = disk.new_inode(false);
         disk.place(&DiskPath::root(), disk.root, disk.root);
@@ -174,10 +181,9 @@ impl Disk {
         self.process_crash();
         self.read_only = false;
         if self.eviction == Eviction::AtRestart {
-            self.inodes
-                .values_mut()
-                .filter_map(|inode| inode.file.as_mut())
-                .for_each(FileContent::evict_failed_pages);
+            for inode in self.pending_files() {
+                self.evict_failed_pages(inode);
+            }
         }
     }
 
@@ -212,6 +218,7 @@ impl Disk {
         if *references == 0 {
             let freed = self.inodes.remove(inode);
             self.used_bytes -= freed.allocated_bytes;
+            self.history.forget_file(freed.number);
             if freed.file.is_none() {
                 self.drop_entries_of(inode);
             }

@@ -157,6 +157,9 @@ impl Disk {
             self.inodes[self.entries[entry].directory].number
         });
         let creates = from.is_none();
+        if let Some(to) = to {
+            self.history.missing.remove(&self.entries[to].path);
+        }
         let change = NameChange { inode, from, to, directories, before, creates, clean: false, over };
         self.refer(inode);
         self.changes.insert(self.operation, change);
@@ -168,7 +171,7 @@ impl Disk {
     }
 
     /// What a flush of this directory makes durable: the changes in it (profile `strict`), or all.
-    fn unflushed(&self, directory: u32) -> Vec<u64> {
+    pub(super) fn unflushed(&self, directory: u32) -> Vec<u64> {
         let (all, number) = (self.profile == DiskProfile::Ordered, self.inodes[directory].number);
         let waits = |change: &NameChange| !change.clean && (all || change.directories.contains(&number));
         self.changes.iter().filter(|(_, change)| waits(change)).map(|(operation, _)| *operation).collect()

@@ -206,6 +206,7 @@ impl Disk {
         if options.truncate {
             let operation = self.operation;
             self.content_mut(inode).set_len(operation, 0);
+            self.record_truncation(inode, 0);
             self.recount(inode);
         }
         Ok(self.handle(inode, path, purpose, options.dsync))
@@ -338,7 +339,10 @@ impl Disk {
                 self.read_only = read_only;
                 Err(DiskErrorKind::Io)
             }
-            Some(DiskFault::LyingFlush) => Ok(DiskAnswer::Done),
+            Some(DiskFault::LyingFlush) => {
+                self.record_lying_directory_flush(directory);
+                Ok(DiskAnswer::Done)
+            }
             _ => {
                 self.flush_names(directory);
                 Ok(DiskAnswer::Done)

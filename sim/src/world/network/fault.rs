@@ -76,6 +76,17 @@ impl Network {
         direction.effective.receiver_stalled >> frame.sent.channel & 1 == 1
     }
 
+    /// Whether a fault affects all channels of a link between two nodes.
+    pub(in crate::world) fn is_impaired(&self, one: NodeId, other: NodeId) -> bool {
+        let is_stall =
+            |fault| matches!(fault, LinkFault::StallChannel { .. } | LinkFault::StallReceiver { .. });
+        self.faults_at[one.index()] > 0
+            && self
+                .between(one, other)
+                .flat_map(|(_, link)| &link.faults)
+                .any(|active| !is_stall(active.fault))
+    }
+
     /// Whether every link is as the plan has it, and nothing is held.
     pub fn is_healed(&self) -> bool {
         self.faults.is_empty()

@@ -4,15 +4,14 @@
 //! account and starts from a copy of its durable data, with its own clock, processor and connections.
 
 use super::prelude::*;
+use super::store_editor::StoreEditor;
 use crate::plan::Death;
 use crate::protections::streams::workload::rewrites::Rewrite;
 use crate::protections::streams::{OwnFault, RecordOf, StoreAct};
-use crate::world::disk::Disk;
-use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
-use groundhog_engine::host::observe::{BatchNumber, RecordName};
-use groundhog_engine::store::name::{marker_path, record_name, record_path};
-use groundhog_engine::store::{Record, frame};
-use groundhog_engine::streams::record::{RecordError, SHARED_SNAPSHOT_KEY, decode, storage_key};
+use crate::units::FaultId;
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::store::name::record_name;
+use groundhog_engine::streams::record::storage_key;
 
 impl StreamsWorld<'_> {
     /// Starts a fault, stopping the node first if the plan says so. Returns whether the world must schedule its end.
@@ -36,7 +35,7 @@ impl StreamsWorld<'_> {
             self.crash_for_fault(index, node, Death::Process, stopped_us);
         }
         let rewrite = Rewrite::of(&fault.kind).expect("the plan was checked").map(|(rewrite, _)| rewrite);
-        self.tamper_with_store(node, act, rewrite);
+        self.tamper_with_store(node, fault.id, act, rewrite);
         if !stops && !lasts {
             self.end_fault(index);
         }
@@ -76,10 +75,7 @@ impl StreamsWorld<'_> {
 
     /// A node boots as a second runtime of another.
     pub(super) fn begin_second_runtime(&mut self, node: NodeId, of: NodeId) {
-        let mut copy = self.disk(of).clone();
-        copy.power_failure(&mut |_| false);
-        copy.heal();
-        *self.disk_mut(node) = copy;
+        self.copy_durable_data(of, node);
         let first = self.node_state(of);
         let identity = first.identity.clone();
         let budget_bytes = first.budget_bytes;
@@ -112,7 +108,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    fn tamper_with_store(&mut self, node: NodeId, act: &StoreAct, rewrite: Option<Rewrite>) {
+    fn tamper_with_store(&mut self, node: NodeId, fault: FaultId, act: &StoreAct, rewrite: Option<Rewrite>) {
         let budget_bytes = self.streams().plan.config.store_budget_bytes;
         let root = super::node::store_root();
         let network_id = NetworkId(self.streams().plan.config.network_id);
@@ -123,142 +119,15 @@ impl StreamsWorld<'_> {
             record_name(&storage_key(of.table, &stream))
         };
         let names: Vec<RecordName> = act.records().iter().map(name).collect();
-        let paths: Vec<DiskPath> = names.iter().map(|name| record_path(&root, *name)).collect();
-        let markers: Vec<DiskPath> = names.iter().map(|name| marker_path(&root, *name)).collect();
         if !self.is_up(node) {
             // The operator remounts a file system that has turned read-only.
             self.disk_mut(node).start_life();
         }
-        let mut store = StoreEditor { disk: self.disk_mut(node), root };
-        match act {
-            // Removing a record without a marker is undetectable. That is what `StoreAct::Clear` is for.
-            StoreAct::RemoveRecord { .. } | StoreAct::Rename { .. } | StoreAct::UpperCase { .. }
-                if store.disk.visible(&markers[0]).is_none() => {}
-            StoreAct::RemoveRecord { .. } => store.remove(&paths[0]),
-            StoreAct::RemoveMarker { .. } => store.remove(&markers[0]),
-            StoreAct::Rename { .. } => store.rename(&paths[0], &paths[1]),
-            StoreAct::UpperCase { .. } => {
-                let upper = store.root.join(&names[0].to_string().to_uppercase());
-                store.rename(&paths[0], &upper);
-            }
-            StoreAct::Swap { .. } => {
-                if paths.iter().all(|path| store.disk.visible(path).is_some()) {
-                    let between = store.root.join("swapped");
-                    store.rename(&paths[0], &between);
-                    store.rename(&paths[1], &paths[0]);
-                    store.rename(&between, &paths[1]);
-                }
-            }
-            StoreAct::Truncate { to_bytes, .. } => {
-                if let Some(whole) = store.disk.visible(&paths[0]).filter(|whole| !whole.is_empty()) {
-                    store.write(&paths[0], whole.slice(..(*to_bytes as usize).min(whole.len() - 1)));
-                }
-            }
-            StoreAct::FlipBit { bit, .. } => drop(store.disk.flip_bit(&paths[0], u64::from(*bit))),
-            StoreAct::Unreadable { sector, .. } => drop(store.disk.break_sector(&paths[0], *sector)),
-            StoreAct::RemoveStore => store.remove_all(),
-            StoreAct::LowerBudget { to_bytes } => self.node_state(node).budget_bytes = Some(*to_bytes),
-            StoreAct::Clear { .. } => {
-                store.remove(&markers[0]);
-                store.remove(&paths[0]);
-            }
-            StoreAct::WithoutCharge { .. } => {
-                store.replace_value(&paths[0], budget_bytes, |value| match rewrite {
-                    Some(rewrite) => rewrite.apply(value),
-                    None => without_charge(value),
-                })
-            }
-            // An older build made its directory durable before it wrote anything there, and an open relies on that.
-            StoreAct::SharedSnapshot if store.disk.surviving(&store.root).contains(&None) => {}
-            StoreAct::SharedSnapshot => {
-                let value = Bytes::from_static(b"all streams");
-                let record = Record { storage_key: SHARED_SNAPSHOT_KEY.into(), value };
-                let path = record_path(&store.root, record_name(SHARED_SNAPSHOT_KEY));
-                store.write_within(
-                    budget_bytes,
-                    &path,
-                    frame::encode(BatchNumber(1), BatchNumber(0), &record),
-                );
-            }
+        if let StoreAct::LowerBudget { to_bytes } = act {
+            self.node_state(node).budget_bytes = Some(*to_bytes);
         }
-    }
-}
-
-/// Converts a record to the older format, which ends before the charge.
-fn without_charge(value: &[u8]) -> Option<Vec<u8>> {
-    let is_older = |end: &usize| decode(&value[..*end]) == Err(RecordError::WithoutCharge);
-    let end = (1..value.len()).rev().find(is_older)?;
-    Some(value[..end].to_vec())
-}
-
-/// Modifies a store directly, as an operator would.
-struct StoreEditor<'a> {
-    disk: &'a mut Disk,
-    root: DiskPath,
-}
-
-impl StoreEditor<'_> {
-    /// Ignores errors, because the target may not exist.
-    fn apply(&mut self, request: DiskRequest) -> Option<DiskAnswer> {
-        self.disk.apply(&request, None).ok()
-    }
-
-    fn flush(&mut self) {
-        self.apply(DiskRequest::FlushDirectory { path: self.root.clone() });
-    }
-
-    fn remove(&mut self, path: &DiskPath) {
-        self.apply(DiskRequest::Remove { path: path.clone() });
-        self.flush();
-    }
-
-    fn rename(&mut self, from: &DiskPath, to: &DiskPath) {
-        self.apply(DiskRequest::Rename { from: from.clone(), to: to.clone() });
-        self.flush();
-    }
-
-    /// Creates or overwrites a file.
-    fn write(&mut self, path: &DiskPath, bytes: Bytes) {
-        let created = self.apply(DiskRequest::Create { path: path.clone() });
-        let Some(DiskAnswer::File(file)) = created else { return };
-        self.apply(DiskRequest::Write { file, offset: 0, bytes });
-        self.apply(DiskRequest::Flush { file });
-        self.disk.close(file);
-        self.flush();
-    }
-
-    /// Writes a file, unless the store would outgrow its budget and never open again.
-    fn write_within(&mut self, budget_bytes: u64, path: &DiskPath, bytes: Bytes) {
-        let old_bytes = self.disk.visible(path).map_or(0, |old| old.len() as u64);
-        let (_, used_bytes) = self.disk.counted_files();
-        if bytes.len() as u64 <= old_bytes + budget_bytes.saturating_sub(used_bytes) {
-            self.write(path, bytes);
-        }
-    }
-
-    /// Replaces the value in an intact file.
-    fn replace_value(
-        &mut self,
-        path: &DiskPath,
-        budget_bytes: u64,
-        edit: impl FnOnce(&[u8]) -> Option<Vec<u8>>,
-    ) {
-        let Some(old) = self.disk.visible(path) else { return };
-        let Ok(frame::Frame { header, record }) = frame::decode(&old) else { return };
-        let Some(value) = edit(&record.value) else { return };
-        let new = frame::encode(header.generation, header.durable, &Record { value: value.into(), ..record });
-        self.write_within(budget_bytes, path, new);
-    }
-
-    fn remove_all(&mut self) {
-        let files = self.disk.visible_names(&self.root).map(|(path, _)| path.clone());
-        for path in files.collect::<Vec<_>>() {
-            self.apply(DiskRequest::Remove { path });
-        }
-        self.flush();
-        self.apply(DiskRequest::RemoveDirectory { path: self.root.clone() });
-        if let Some(path) = self.root.parent() {
-            self.apply(DiskRequest::FlushDirectory { path });
-        }
+        self.tamper_with_disk(node, Some(fault), |disk| {
+            StoreEditor { disk, root, budget_bytes }.perform(act, &names, rewrite);
+        });
     }
 }

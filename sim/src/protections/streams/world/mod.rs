@@ -13,6 +13,7 @@ mod queue;
 mod receiving;
 mod references;
 mod ring;
+mod store_editor;
 mod tag;
 mod traffic;
 pub mod transport;

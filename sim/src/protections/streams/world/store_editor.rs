@@ -1,0 +1,138 @@
+//! Changes a store's files as an operator or another program would. Every change is durable at once.
+
+use crate::protections::streams::StoreAct;
+use crate::protections::streams::workload::rewrites::Rewrite;
+use crate::world::disk::Disk;
+use bytes::Bytes;
+use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
+use groundhog_engine::host::observe::{BatchNumber, RecordName};
+use groundhog_engine::store::name::{marker_path, record_name, record_path};
+use groundhog_engine::store::{Record, frame};
+use groundhog_engine::streams::record::{RecordError, SHARED_SNAPSHOT_KEY, decode};
+
+/// Converts a record to the older format, which ends before the charge.
+fn without_charge(value: &[u8]) -> Option<Vec<u8>> {
+    let is_older = |end: &usize| decode(&value[..*end]) == Err(RecordError::WithoutCharge);
+    let end = (1..value.len()).rev().find(is_older)?;
+    Some(value[..end].to_vec())
+}
+
+/// Modifies a store directly, as an operator would.
+pub(super) struct StoreEditor<'a> {
+    pub disk: &'a mut Disk,
+    pub root: DiskPath,
+    pub budget_bytes: u64,
+}
+
+impl StoreEditor<'_> {
+    /// `names` are those of the act's records.
+    pub fn perform(&mut self, act: &StoreAct, names: &[RecordName], rewrite: Option<Rewrite>) {
+        let paths: Vec<DiskPath> = names.iter().map(|name| record_path(&self.root, *name)).collect();
+        let markers: Vec<DiskPath> = names.iter().map(|name| marker_path(&self.root, *name)).collect();
+        match act {
+            // Removing a record without a marker is undetectable. That is what `StoreAct::Clear` is for.
+            StoreAct::RemoveRecord { .. } | StoreAct::Rename { .. } | StoreAct::UpperCase { .. }
+                if self.disk.visible(&markers[0]).is_none() => {}
+            StoreAct::RemoveRecord { .. } => self.remove(&paths[0]),
+            StoreAct::RemoveMarker { .. } => self.remove(&markers[0]),
+            StoreAct::Rename { .. } => self.rename(&paths[0], &paths[1]),
+            StoreAct::UpperCase { .. } => {
+                let upper = self.root.join(&names[0].to_string().to_uppercase());
+                self.rename(&paths[0], &upper);
+            }
+            StoreAct::Swap { .. } => {
+                if paths.iter().all(|path| self.disk.visible(path).is_some()) {
+                    let between = self.root.join("swapped");
+                    self.rename(&paths[0], &between);
+                    self.rename(&paths[1], &paths[0]);
+                    self.rename(&between, &paths[1]);
+                }
+            }
+            StoreAct::Truncate { to_bytes, .. } => {
+                if let Some(whole) = self.disk.visible(&paths[0]).filter(|whole| !whole.is_empty()) {
+                    self.write(&paths[0], whole.slice(..(*to_bytes as usize).min(whole.len() - 1)));
+                }
+            }
+            StoreAct::FlipBit { bit, .. } => drop(self.disk.flip_bit(&paths[0], u64::from(*bit))),
+            StoreAct::Unreadable { sector, .. } => drop(self.disk.break_sector(&paths[0], *sector)),
+            StoreAct::RemoveStore => self.remove_all(),
+            // The budget is a setting of the node, not a file.
+            StoreAct::LowerBudget { .. } => {}
+            StoreAct::Clear { .. } => {
+                self.remove(&markers[0]);
+                self.remove(&paths[0]);
+            }
+            StoreAct::WithoutCharge { .. } => self.replace_value(&paths[0], |value| match rewrite {
+                Some(rewrite) => rewrite.apply(value),
+                None => without_charge(value),
+            }),
+            // An older build made its directory durable before it wrote anything there, and an open relies on that.
+            StoreAct::SharedSnapshot if self.disk.surviving(&self.root).contains(&None) => {}
+            StoreAct::SharedSnapshot => {
+                let value = Bytes::from_static(b"all streams");
+                let record = Record { storage_key: SHARED_SNAPSHOT_KEY.into(), value };
+                let path = record_path(&self.root, record_name(SHARED_SNAPSHOT_KEY));
+                self.write_within(&path, frame::encode(BatchNumber(1), BatchNumber(0), &record));
+            }
+        }
+    }
+
+    /// Ignores errors, because the target may not exist.
+    fn apply(&mut self, request: DiskRequest) -> Option<DiskAnswer> {
+        self.disk.apply(&request, None).ok()
+    }
+
+    fn flush(&mut self) {
+        self.apply(DiskRequest::FlushDirectory { path: self.root.clone() });
+    }
+
+    fn remove(&mut self, path: &DiskPath) {
+        self.apply(DiskRequest::Remove { path: path.clone() });
+        self.flush();
+    }
+
+    fn rename(&mut self, from: &DiskPath, to: &DiskPath) {
+        self.apply(DiskRequest::Rename { from: from.clone(), to: to.clone() });
+        self.flush();
+    }
+
+    /// Creates or overwrites a file.
+    fn write(&mut self, path: &DiskPath, bytes: Bytes) {
+        let created = self.apply(DiskRequest::Create { path: path.clone() });
+        let Some(DiskAnswer::File(file)) = created else { return };
+        self.apply(DiskRequest::Write { file, offset: 0, bytes });
+        self.apply(DiskRequest::Flush { file });
+        self.disk.close(file);
+        self.flush();
+    }
+
+    /// Writes a file, unless the store would outgrow its budget and never open again.
+    fn write_within(&mut self, path: &DiskPath, bytes: Bytes) {
+        let old_bytes = self.disk.visible(path).map_or(0, |old| old.len() as u64);
+        let (_, used_bytes) = self.disk.counted_files();
+        if bytes.len() as u64 <= old_bytes + self.budget_bytes.saturating_sub(used_bytes) {
+            self.write(path, bytes);
+        }
+    }
+
+    /// Replaces the value in an intact file.
+    fn replace_value(&mut self, path: &DiskPath, edit: impl FnOnce(&[u8]) -> Option<Vec<u8>>) {
+        let Some(old) = self.disk.visible(path) else { return };
+        let Ok(frame::Frame { header, record }) = frame::decode(&old) else { return };
+        let Some(value) = edit(&record.value) else { return };
+        let new = frame::encode(header.generation, header.durable, &Record { value: value.into(), ..record });
+        self.write_within(path, new);
+    }
+
+    fn remove_all(&mut self) {
+        let files = self.disk.visible_names(&self.root).map(|(path, _)| path.clone());
+        for path in files.collect::<Vec<_>>() {
+            self.apply(DiskRequest::Remove { path });
+        }
+        self.flush();
+        self.apply(DiskRequest::RemoveDirectory { path: self.root.clone() });
+        if let Some(path) = self.root.parent() {
+            self.apply(DiskRequest::FlushDirectory { path });
+        }
+    }
+}

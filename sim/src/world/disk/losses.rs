@@ -1,0 +1,211 @@
+//! Records what a power failure, an operator or a restored backup did, by comparing the disk before and after.
+
+use super::Disk;
+use super::history::{FalsePromise, Stamp};
+use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
+use groundhog_engine::host::disk::DiskPath;
+use std::collections::BTreeMap;
+
+/// A change that was not durable.
+#[derive(Clone, Copy)]
+struct PendingChange {
+    kind: FileChange,
+    has_failed_flush: bool,
+    promise: Option<FalsePromise>,
+    /// The number of the inode that a name change leaves under the path.
+    leaves: Option<u64>,
+}
+
+/// One path before the event.
+struct PathState {
+    inode_number: Option<u64>,
+    version: FileVersion,
+    damage: Vec<Effect>,
+    name_changes: Vec<PendingChange>,
+}
+
+static UNUSED: PathState = PathState {
+    inode_number: None,
+    version: FileVersion::Absent,
+    damage: Vec::new(),
+    name_changes: Vec::new(),
+};
+
+type Paths = BTreeMap<DiskPath, PathState>;
+
+/// The cached content and the pending writes of each unflushed file, by inode number.
+type UnflushedFiles = BTreeMap<u64, (FileVersion, Vec<PendingChange>)>;
+
+impl Disk {
+    /// Runs `fail`, which must be a power failure, and records what it undid.
+    pub(crate) fn record_power_failure<T>(&mut self, fail: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.paths(|entry| self.is_at_risk(entry));
+        let unflushed = self.unflushed_files();
+        let result = fail(self);
+        self.history.promises.clear();
+        let crash = self.history.stamp;
+        for (path, state) in &before {
+            let left = self.version_at(path.as_str());
+            if left == state.version {
+                continue;
+            }
+            // If several changes were undone, one that the program could rely on is the cause.
+            let undone = self.undone_changes(path, &before, &unflushed);
+            let promised = undone.iter().find(|change| change.promise.is_some());
+            let change = promised.or(undone.last());
+            let cause = match change {
+                Some(PendingChange { promise: Some(promise), .. }) => promise.cause,
+                Some(PendingChange { has_failed_flush: true, .. }) => EffectCause::FailedFlush,
+                _ => EffectCause::PowerFailure,
+            };
+            let kind = change.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
+            let promise = change.and_then(|change| change.promise);
+            self.history.stamp =
+                Stamp { fault: promise.map_or(crash.fault, |promise| promise.stamp.fault), ..crash };
+            self.record_loss(path, state, cause, kind);
+        }
+        for inode in self.inodes.iter().map(|(_, inode)| inode) {
+            if let (Some((cached, _)), Some(content)) = (unflushed.get(&inode.number), &inode.file) {
+                self.history.settle_overwrites(inode.number, *cached == content.version());
+            }
+        }
+        result
+    }
+
+    /// Runs `edit`, which changes files as an operator would, and records the changes.
+    pub(crate) fn record_tampering<T>(&mut self, edit: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.paths(|_| true);
+        let recorded = self.history.fresh.len();
+        let result = edit(self);
+        // Damage to the medium records itself.
+        let damaged: Vec<DiskPath> =
+            self.history.fresh[recorded..].iter().map(|effect| effect.path.clone()).collect();
+        for path in self.changed_paths(&before).into_iter().filter(|path| !damaged.contains(path)) {
+            let kind =
+                if self.inode_at(&path).is_some() { EffectKind::Replaced } else { EffectKind::Removed };
+            self.record_loss(&path, before.get(&path).unwrap_or(&UNUSED), EffectCause::Operator, kind);
+        }
+        result
+    }
+
+    /// Replaces the disk with a backup, and records what that changes.
+    pub(crate) fn restore(&mut self, backup: Self) {
+        let replaced = std::mem::replace(self, backup);
+        self.history.stamp = replaced.history.stamp;
+        self.history.count = self.history.count.max(replaced.history.count);
+        let before = replaced.paths(|_| true);
+        for path in self.changed_paths(&before) {
+            let state = before.get(&path).unwrap_or(&UNUSED);
+            self.record_loss(&path, state, EffectCause::Backup, EffectKind::RolledBack);
+        }
+        // The program may have flushed these changes after the backup was taken.
+        let files = self.inodes.iter().filter_map(|(_, inode)| inode.file.as_ref());
+        let writes = files.flat_map(|content| &content.changes).map(|change| change.operation);
+        let pending: Vec<u64> = self.changes.keys().copied().chain(writes).collect();
+        self.history.promise(pending, EffectCause::Backup);
+    }
+
+    fn record_loss(&mut self, path: &DiskPath, before: &PathState, cause: EffectCause, kind: EffectKind) {
+        // The damaged file may be gone now, so its damage must be on record under this name.
+        self.history.fresh.extend(before.damage.iter().cloned());
+        let left = self.version_at(path.as_str());
+        let effect = self.history.record(cause, kind, path, before.version.clone(), left);
+        match self.inode_at(path) {
+            Some(inode) if cause.is_unavoidable() => {
+                let length = self.inodes[inode].file.as_ref().map_or(0, |content| content.now.len());
+                self.history.add_damage(self.inodes[inode].number, 0..length, effect);
+            }
+            Some(_) => {}
+            None if cause.is_unavoidable() => _ = self.history.missing.insert(path.clone(), effect),
+            // A program cannot rewrite a damaged file to make its name durable, so the damage also explains its loss.
+            None => {
+                self.history.missing.extend(before.damage.last().map(|damage| (path.clone(), damage.clone())))
+            }
+        }
+    }
+
+    fn changed_paths(&self, before: &Paths) -> Vec<DiskPath> {
+        let new = self.names.keys().filter(|path| !before.contains_key(*path));
+        let mut changed: Vec<DiskPath> = before.keys().chain(new).cloned().collect();
+        changed.retain(|path| self.version_at(path.as_str()) != before.get(path).unwrap_or(&UNUSED).version);
+        changed.sort_unstable();
+        changed
+    }
+
+    /// Whether a power failure can change what a name leads to.
+    fn is_at_risk(&self, entry: u32) -> bool {
+        let entry = &self.entries[entry];
+        let content = entry.now.and_then(|inode| self.inodes[inode].file.as_ref());
+        self.directory_changes > 0
+            || !entry.changes.is_empty()
+            || content.is_some_and(|content| !content.changes.is_empty())
+    }
+
+    fn paths(&self, is_wanted: impl Fn(u32) -> bool) -> Paths {
+        let state = |path: &DiskPath, id: u32| {
+            let entry = &self.entries[id];
+            let name_changes = entry.changes.iter().map(|operation| {
+                let change = &self.changes[operation];
+                PendingChange {
+                    kind: change.file_change(),
+                    has_failed_flush: change.clean,
+                    promise: self.history.promises.get(operation).copied(),
+                    leaves: (change.to == Some(id)).then(|| self.inodes[change.inode].number),
+                }
+            });
+            PathState {
+                inode_number: entry.now.map(|inode| self.inodes[inode].number),
+                version: self.version_of(entry.now),
+                damage: entry.now.map_or_else(Vec::new, |inode| self.damage_of(inode, path)),
+                name_changes: name_changes.collect(),
+            }
+        };
+        let wanted = self.names.iter().filter(|(_, id)| is_wanted(**id));
+        wanted.map(|(path, id)| (path.clone(), state(path, *id))).collect()
+    }
+
+    fn unflushed_files(&self) -> UnflushedFiles {
+        let mut unflushed = UnflushedFiles::new();
+        for content in self.inodes.iter().filter_map(|(_, inode)| inode.file.as_ref()) {
+            let writes = content.changes.iter().map(|change| PendingChange {
+                kind: FileChange::Write,
+                has_failed_flush: change.clean,
+                promise: self.history.promises.get(&change.operation).copied(),
+                leaves: None,
+            });
+            if !content.changes.is_empty() {
+                unflushed.insert(content.number, (content.version(), writes.collect()));
+            }
+        }
+        unflushed
+    }
+
+    /// The changes whose loss explains what a path holds after a power failure.
+    fn undone_changes(
+        &self,
+        path: &DiskPath,
+        before: &Paths,
+        unflushed: &UnflushedFiles,
+    ) -> Vec<PendingChange> {
+        let ancestors = std::iter::successors(path.parent(), DiskPath::parent);
+        let is_lost = |directory: &DiskPath| {
+            let now = self.inode_at(directory).map(|inode| self.inodes[inode].number);
+            before.get(directory).is_some_and(|state| state.inode_number != now)
+        };
+        if let Some(directory) = ancestors.filter(is_lost).last() {
+            let changes = before[&directory].name_changes.iter();
+            return changes.map(|change| PendingChange { kind: FileChange::Directory, ..*change }).collect();
+        }
+        let state = &before[path];
+        let inode = self.inode_at(path);
+        let inode_number = inode.map(|inode| self.inodes[inode].number);
+        let kept = state.name_changes.iter().rposition(|change| change.leaves == inode_number);
+        let mut undone = state.name_changes[kept.map_or(0, |kept| kept + 1)..].to_vec();
+        if let Some((cached, writes)) = inode_number.and_then(|number| unflushed.get(&number))
+            && *cached != self.version_of(inode)
+        {
+            undone.extend(writes);
+        }
+        undone
+    }
+}

@@ -1,0 +1,110 @@
+//! The record of what faults really did to each node, which invariants read through their `View`.
+//!
+//! It knows no protection and emits no events, so it does not affect a run or its fingerprint.
+
+mod clocks;
+mod delays;
+mod operations;
+mod reads;
+
+pub(crate) use delays::LinkDelays;
+
+use super::World;
+use super::clock::Clock;
+use super::disk::{Disk, Stamp};
+use super::lifecycle::Status;
+use crate::ledger::effects::Effect;
+use crate::units::{FaultId, Life, NodeId, SimTime};
+use clocks::ClockHistory;
+use delays::NodeDelays;
+use groundhog_engine::host::disk::DiskPath;
+use reads::Reads;
+use std::collections::BTreeMap;
+
+/// The record of one node.
+#[derive(Debug)]
+pub(super) struct NodeRecord {
+    /// By file, oldest first. Unlike the disk's own state, this survives the restore of a backup.
+    effects: BTreeMap<DiskPath, Vec<Effect>>,
+    pub reads: Reads,
+    pub clocks: ClockHistory,
+    pub delays: NodeDelays,
+}
+
+impl NodeRecord {
+    pub fn new(clock: &Clock) -> Self {
+        let mut clocks = ClockHistory::default();
+        clocks.push(SimTime(0), clock);
+        Self { effects: BTreeMap::new(), reads: Reads::default(), clocks, delays: NodeDelays::default() }
+    }
+
+    fn add(&mut self, effect: Effect) {
+        let effects = self.effects.entry(effect.path.clone()).or_default();
+        if let Err(index) = effects.binary_search_by_key(&effect.number, |known| known.number) {
+            effects.insert(index, effect);
+        }
+    }
+
+    /// The effects on one file since a boot.
+    pub fn effects_on(&self, path: &DiskPath, since: Life) -> impl Iterator<Item = &Effect> {
+        self.effects.get(path).into_iter().flat_map(move |effects| recent(effects, since))
+    }
+
+    /// The effects on all files since a boot, ordered by file.
+    pub fn effects(&self, since: Life) -> impl Iterator<Item = &Effect> {
+        self.effects.values().flat_map(move |effects| recent(effects, since))
+    }
+}
+
+fn recent(effects: &[Effect], since: Life) -> impl Iterator<Item = &Effect> {
+    effects.iter().filter(move |effect| effect.life >= since)
+}
+
+impl World {
+    /// The node's latest incarnation that has booted.
+    fn latest_boot(&self, node: NodeId) -> Life {
+        let state = &self.nodes[node.index()];
+        if state.status == Status::Down { Life(state.life.0.saturating_sub(1)) } else { state.life }
+    }
+
+    pub(super) fn stamp(&self, node: NodeId, fault: Option<FaultId>) -> Stamp {
+        Stamp { at: self.now(), life: self.latest_boot(node), fault }
+    }
+
+    /// Runs `act` on the node's disk and collects the effects that the disk records meanwhile.
+    pub(super) fn with_effects<T>(
+        &mut self,
+        node: NodeId,
+        stamp: Stamp,
+        act: impl FnOnce(&mut Disk) -> T,
+    ) -> T {
+        let disk = &mut self.disks[node.index()];
+        disk.set_stamp(stamp);
+        let result = act(disk);
+        for effect in disk.take_effects() {
+            self.nodes[node.index()].record.add(effect);
+        }
+        result
+    }
+
+    /// Modifies a node's disk as an operator would, and records the effects for the invariants. Changes take no simulated time
+    /// and record no events.
+    pub fn tamper_with_disk<T>(
+        &mut self,
+        node: NodeId,
+        fault: Option<FaultId>,
+        edit: impl FnOnce(&mut Disk) -> T,
+    ) -> T {
+        self.disk_changed_unasked();
+        self.with_effects(node, self.stamp(node, fault), |disk| disk.record_tampering(edit))
+    }
+
+    /// Gives a node that is down a copy of another node's durable data, including its damage.
+    pub fn copy_durable_data(&mut self, from: NodeId, to: NodeId) {
+        *self.disk_mut(to) = self.disk(from).clone();
+        self.with_effects(to, self.stamp(to, None), |disk| {
+            disk.record_power_failure(|disk| disk.power_failure(&mut |_| false));
+            disk.heal();
+        });
+    }
+}
