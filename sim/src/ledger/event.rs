@@ -110,6 +110,12 @@ groundhog_engine::events! {
 pub trait Seen: Reported {
     /// The node and incarnation involved, if known.
     fn place(&self) -> (Option<NodeId>, Option<Life>);
+
+    /// The message that the node acts on in this event, if any.
+    #[doc(hidden)]
+    fn dispatched(&self) -> Option<MessageId> {
+        None
+    }
 }
 
 impl Event<'_> {
@@ -118,6 +124,13 @@ impl Event<'_> {
         let Self::Seen { event } = self else { return None };
         let event: &dyn Any = *event;
         event.downcast_ref().cloned()
+    }
+
+    /// The message that a node acts on in this event, if any.
+    #[doc(hidden)]
+    pub fn dispatched(&self) -> Option<MessageId> {
+        let Self::Seen { event } = self else { return None };
+        event.dispatched()
     }
 
     /// The number of its kind, a protection's own kinds included: every kind has its own, below
@@ -207,14 +220,7 @@ impl Event<'_> {
                 let by = i128::from(to.0) - i128::from(from.0);
                 write!(out, "by {by:+} ms, from {from}")
             }
-            Self::DiskAnswered { number, operation, bytes, error, injected, .. } => {
-                write!(out, "op {number} {}", kebab(operation))?;
-                if bytes > 0 {
-                    write!(out, " {bytes} B")?;
-                }
-                error.map_or(Ok(()), |error| write!(out, " failed: {}", kebab(error)))?;
-                out.write_str(if injected { " (fault)" } else { "" })
-            }
+            Self::DiskAnswered { .. } => self.say_disk_operation(out, None),
             Self::FaultBegan { fault } | Self::FaultEnded { fault } => {
                 write!(out, "fault {}", fault.0)?;
                 names.faults.get(&fault).map_or(Ok(()), |label| write!(out, ": {label}"))
@@ -242,6 +248,22 @@ impl Event<'_> {
             Self::Engine { event, .. } => event.say(out, whose),
             Self::Seen { event } => event.say(out, whose),
         }
+    }
+
+    /// Describes a disk operation on `files`. Writes nothing for any other event.
+    pub(super) fn say_disk_operation(&self, out: &mut String, files: Option<&str>) -> fmt::Result {
+        let Self::DiskAnswered { number, operation, bytes, error, injected, .. } = *self else {
+            return Ok(());
+        };
+        write!(out, "op {number} {}", kebab(operation))?;
+        if let Some(files) = files {
+            write!(out, " {files}")?;
+        }
+        if bytes > 0 {
+            write!(out, " {bytes} B")?;
+        }
+        error.map_or(Ok(()), |error| write!(out, " failed: {}", kebab(error)))?;
+        out.write_str(if injected { " (fault)" } else { "" })
     }
 }
 

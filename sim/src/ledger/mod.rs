@@ -5,6 +5,8 @@
 #[doc(hidden)]
 pub mod actor;
 #[doc(hidden)]
+pub mod alias;
+#[doc(hidden)]
 pub mod compare;
 pub(crate) mod deliveries;
 pub(crate) mod effects;
@@ -16,6 +18,7 @@ pub mod loss;
 pub mod mask;
 #[doc(hidden)]
 pub mod names;
+pub(crate) mod narrator;
 #[doc(hidden)]
 pub mod observer;
 pub(crate) mod selection;
@@ -33,9 +36,11 @@ pub use crate::compat::paths::ledger::*;
 use crate::outcome::{Outcome, Violation};
 use crate::units::{NodeId, SimTime};
 use actor::Doer;
+use alias::Alias;
 use event::Event;
 use fingerprint::Fingerprint;
 use names::Names;
+use narrator::{Annotation, Narrator};
 use observer::{Line, Sink, Subjects};
 use std::any::Any;
 use view::View;
@@ -87,13 +92,23 @@ pub struct Ledger {
     hashed: bool,
     readers: Readers,
     sink: Option<Sink>,
+    narrator: Narrator,
+    shows_aliases: bool,
     broken: Vec<Violation>,
 }
 
 impl Ledger {
     /// An empty ledger for one run.
     pub fn new(readers: Readers, unhashed: bool, sink: Option<Sink>) -> Self {
-        Self { fingerprint: Fingerprint::default(), hashed: !unhashed, readers, sink, broken: Vec::new() }
+        Self {
+            fingerprint: Fingerprint::default(),
+            hashed: !unhashed,
+            readers,
+            sink,
+            narrator: Narrator::default(),
+            shows_aliases: false,
+            broken: Vec::new(),
+        }
     }
 
     /// Whether there is a sink, which needs to know the current task.
@@ -109,6 +124,28 @@ impl Ledger {
     /// See [`Monitor::observation`].
     pub(crate) fn observe(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
         self.readers.monitor.observation(at, node, value, view);
+    }
+
+    /// Adds a fact to the line of the next event that it applies to. `annotation` is called only if there is a sink.
+    #[inline]
+    pub(crate) fn annotate(&mut self, annotation: impl FnOnce() -> Annotation) {
+        if self.sink.is_some() {
+            self.narrator.annotate(annotation());
+        }
+    }
+
+    /// Passes aliases to the sink from now on.
+    pub(crate) const fn enable_aliases(&mut self) {
+        self.shows_aliases = true;
+    }
+
+    /// Passes an alias to the sink. `alias` is called only if aliases are enabled.
+    #[inline]
+    pub(crate) fn show_alias(&mut self, at: SimTime, doer: &Doer, alias: impl FnOnce(&Names) -> Alias) {
+        if self.shows_aliases {
+            let alias = alias(&self.readers.names);
+            self.show(at, &Event::Seen { event: &alias }, doer);
+        }
     }
 
     /// Passes a line to the sink without recording it.
@@ -149,7 +186,7 @@ impl Ledger {
                 subjects: subjects.of(at, event, names),
                 lanes: names.lanes,
                 event,
-                text: &names.line(at, event),
+                text: &self.narrator.line(at, event, names),
                 encoded: self.fingerprint.last_encoded(),
                 broken: &self.broken[broken_before..],
             });

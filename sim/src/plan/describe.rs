@@ -1,6 +1,6 @@
 //! Describes a plan in sentences that include every parameter of its actions and faults.
 
-use super::{ClockFault, Fault, FaultKind, NodePlan, Phase, Plan, Table, When};
+use super::{Action, ClockFault, Fault, FaultKind, NodePlan, Phase, Plan, Table, When};
 use crate::units::NodeId;
 use crate::words::{nth, time};
 
@@ -36,10 +36,17 @@ impl Told {
 impl Plan {
     /// Describes the plan: clock errors, then actions in order of time, then faults.
     pub fn sentences(&self) -> Vec<String> {
+        self.sentences_with(|_| String::new())
+    }
+
+    /// Like [`sentences`](Self::sentences), with a suffix after each action's sentence.
+    #[doc(hidden)]
+    pub fn sentences_with(&self, suffix: impl Fn(&Action) -> String) -> Vec<String> {
         let mut actions: Vec<_> = self.actions.iter().collect();
         actions.sort_by_key(|action| (action.at_us, action.id));
-        let act = |action: &&super::Action| {
-            format!("at {} {}", time(action.at_us), self.protection.told(action.node, &action.act))
+        let act = |action: &&Action| {
+            let what = self.protection.told(action.node, &action.act);
+            format!("at {} {what}{}", time(action.at_us), suffix(action))
         };
         let clocks = self.initial_clock_faults().into_iter().map(|fault| fault.what);
         let faults = self.faults.iter().map(|fault| self.sentence(fault));

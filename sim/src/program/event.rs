@@ -50,6 +50,11 @@ impl SeenByWorld for Seen {
         let (_, node, life, _) = self.subjects();
         (Some(node), Some(life))
     }
+
+    fn dispatched(&self) -> Option<MessageId> {
+        let Self::Acted { message, .. } = *self else { return None };
+        Some(message)
+    }
 }
 
 impl Reported for Seen {

@@ -6,6 +6,7 @@ use super::work::{Message, Packet, Told, Work};
 use crate::accounts::{account, key_pair};
 use crate::draw::{Draws, Purpose};
 use crate::ledger::actor::Task;
+use crate::ledger::alias::{Alias, AliasKind};
 use crate::ledger::event::{Event, Seen as SeenByWorld};
 use crate::ledger::loss::LossCause;
 use crate::units::{Life, MessageId, NodeId};
@@ -14,6 +15,7 @@ use crate::world::{Node, World};
 use bytes::Bytes;
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::host::Host;
+use groundhog_engine::host::observe::Whose;
 use groundhog_engine::identity::Did;
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use serde::de::DeserializeOwned;
@@ -216,6 +218,11 @@ impl Peer {
     /// application did, not what the protection believes.
     pub fn see(&self, event: &dyn SeenByWorld) {
         self.0.alive(|world| world.see(event));
+    }
+
+    /// Declares the name that this node's engine uses for a message. `name` is called only for a timeline.
+    pub(crate) fn alias(&self, message: MessageId, kind: AliasKind, name: impl FnOnce(Whose<'_>) -> String) {
+        self.0.alive(|world| world.alias(|whose| Alias::new(self.id(), message, name(whose), kind)));
     }
 
     /// Passes a value to [`Judge::observation`](super::Judge::observation), such as the arguments and result of a call for a

@@ -172,6 +172,9 @@ pub(super) fn act(world: &mut World, index: u32, ordinal: u32, alter: &dyn Fn(&B
             let is_sent = found.is_some_and(|(sent, bytes)| {
                 let bytes = if recorded.manner == Manner::Altered { alter(&bytes) } else { bytes };
                 let identity = [sent.number, u64::from(action.id.0) + 1];
+                if world.connection(node, target).is_some() {
+                    world.name_replayed(|| format!("message {}", sent.message.id));
+                }
                 send_frame(world, (node, target), (None, REPLAYED), identity, sent, bytes)
             });
             if !is_sent {

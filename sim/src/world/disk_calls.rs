@@ -11,6 +11,7 @@ use super::faults::DiskEffect;
 use super::timeline::Due;
 use crate::draw::{Draws, Identity, Purpose};
 use crate::ledger::event::Event;
+use crate::ledger::narrator::Annotation;
 use crate::plan::{DiskFault, DiskOperation, Fault, FaultKind, Phase, Survivors};
 use crate::units::{FaultId, Life, NodeId};
 
@@ -132,6 +133,7 @@ impl World {
         let bytes = meta.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
         let error = answer.as_ref().err().map(|error| error.kind);
+        self.ledger.annotate(|| Annotation::Files(self.disks[node.index()].files_of(&meta.request)));
         if self.is_struck(key, strike, Phase::After) {
             return;
         }

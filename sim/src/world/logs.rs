@@ -1,9 +1,12 @@
-//! Shows the `tracing` events of node code in a run's timeline.
+//! Shows the `tracing` events of node code, and the names of messages, in a run's timeline.
 //!
 //! Log lines go only to the sink. They are not counted, hashed or checked, so adding one never changes a fingerprint.
 
-use super::Shared;
+use super::{Shared, World};
+use crate::ledger::alias::Alias;
 use crate::ledger::event::{Event, Seen};
+use crate::ledger::names::Names;
+use crate::ledger::narrator::Annotation;
 use crate::ledger::observer::Line;
 use crate::units::{Life, NodeId};
 use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
@@ -16,6 +19,7 @@ use tracing_subscriber::layer::SubscriberExt;
 
 /// Calls `run` with a subscriber that forwards this thread's events to the timeline.
 pub(crate) fn capture<T>(shared: Shared, run: impl FnOnce() -> T) -> T {
+    shared.with(|world| world.ledger.enable_aliases());
     // While only one subscriber exists, `tracing` disables a call site that another thread reaches first.
     let _second_subscriber = Dispatch::new(NoSubscriber::new());
     let formatter = tracing_subscriber::fmt::layer()
@@ -27,6 +31,21 @@ pub(crate) fn capture<T>(shared: Shared, run: impl FnOnce() -> T) -> T {
         tracing_subscriber::registry().with(formatter).with(not_the_executor),
         run,
     )
+}
+
+impl World {
+    /// Declares another name of a message. `alias` is called only if logs are captured.
+    pub(crate) fn alias(&mut self, alias: impl FnOnce(Whose<'_>) -> Alias) {
+        if !self.ended {
+            let with_names = |names: &Names| alias(&|did| (names.account_of)(did).map(|node| node.0));
+            self.ledger.show_alias(self.timeline.now(), &self.doer, with_names);
+        }
+    }
+
+    /// Names the message in the next frame, which an attacker replays. `name` is called only if there is a timeline.
+    pub(crate) fn name_replayed(&mut self, name: impl FnOnce() -> String) {
+        self.ledger.annotate(|| Annotation::Replayed(name()));
+    }
 }
 
 /// Receives each formatted event in a single write.
@@ -61,7 +80,8 @@ struct Log {
 impl Line<'_> {
     /// Whether this is a log line from `run_with_logs`. Its `index` is that of the next event.
     pub fn is_log(&self) -> bool {
-        matches!(*self.event, Event::Seen { event } if (event as &dyn Any).is::<Log>())
+        self.alias().is_some()
+            || matches!(*self.event, Event::Seen { event } if (event as &dyn Any).is::<Log>())
     }
 }
 

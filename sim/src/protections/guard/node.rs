@@ -2,6 +2,7 @@
 
 use super::tampering::Tampering;
 use super::{Config, inherited};
+use crate::ledger::alias::AliasKind;
 use crate::ledger::event::{Copy, OfMessage, Seen};
 use crate::program::{Message, Packet, Peer, Work};
 use crate::units::{Life, MessageId, NodeId};
@@ -181,6 +182,8 @@ impl Node {
             tampering.apply(&mut envelope, &mut connection, self.peer.account_of(node));
         }
         let Envelope { sequence, stamped, .. } = envelope;
+        let name = |whose: Whose<'_>| format!("{}#{sequence}", signer.named(whose));
+        self.peer.alias(message, AliasKind::Sequence(sequence.0), name);
         let call = Call { message, signer, sequence, stamped, connection, tampering };
         match self.call_guard(&envelope, call).await {
             Ok(_) => self.peer.act(packet),

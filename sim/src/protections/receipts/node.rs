@@ -4,6 +4,7 @@ use super::Config;
 use super::calls::{CopyTag, ObservedReceipts, SendResult};
 use super::faults::FaultInjector;
 use super::invariants::note;
+use crate::ledger::alias::AliasKind;
 use crate::program::{Message, Packet, Peer, Work};
 use crate::units::{MessageId, NodeId};
 use bytes::Bytes;
@@ -88,6 +89,7 @@ impl Device {
             _ => Kind::Reply,
         };
         let (to, id) = (self.peer.account_of(message.to), self.name(message));
+        self.peer.alias(message.id, AliasKind::WireId, |_| id.to_string());
         let body = vec![random as u8; message.bytes as usize].into();
         let outgoing = engine::Message { kind, id, body };
         let awaits_receipt = kind != Kind::Opening && self.config.reads_receipts(self.peer.id());
@@ -135,6 +137,7 @@ impl Device {
             false => Sender::Claimed(from),
         };
         let (id, name) = (packet.id(), (from, message.id));
+        self.peer.alias(id, AliasKind::WireId, |_| message.id.to_string());
         self.desk().arrived.entry(name).or_insert_with(|| (claimed, id, VecDeque::new()));
         match receipts.receive(sender, &frame, Some(Frame::Message { message, attempt })) {
             Err(dropped) => self.peer.refuse(packet, dropped.id()),

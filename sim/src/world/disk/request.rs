@@ -1,6 +1,6 @@
 //! One type for both kinds of request that a machine accepts.
 
-use super::changes_the_disk;
+use super::{Disk, changes_the_disk};
 use crate::plan::{DiskFault, DiskOperation};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileHandle, FileRequest};
@@ -66,5 +66,16 @@ impl Request {
             Self::Basic(request) => (request.id(), request.path(opened)),
             Self::File(request) => (request.id(), request.path(opened)),
         }
+    }
+}
+
+impl Disk {
+    /// The files that a request concerns, for a timeline. An open file has the path that it was opened with.
+    pub(crate) fn files_of(&self, request: &Request) -> String {
+        if let Request::Basic(DiskRequest::Rename { from, to }) = request {
+            return format!("{from} to {to}");
+        }
+        let (_, path) = request.describe(|file| self.handles.get(&file).map(|open| open.path.clone()));
+        path.to_string()
     }
 }

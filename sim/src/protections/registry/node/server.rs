@@ -1,6 +1,7 @@
 //! A node as a server: one registry over all its connections, and the application behind it.
 
 use super::submission::Submission;
+use crate::ledger::alias::AliasKind;
 use crate::ledger::event::{OfMessage, Seen};
 use crate::program::{Packet, Peer};
 use crate::protections::registry::Config;
@@ -121,6 +122,7 @@ impl Application {
         let packet = Mutex::new(Some(packet));
         let taken = || packet.lock().expect("nothing panics here").take();
         let message = submission.message();
+        self.peer.alias(of, AliasKind::WireId, |_| message.id.to_string());
         let submitted_s = self.now_s();
         let authentication = OnceLock::new();
         let handler_result = OnceLock::new();

@@ -247,6 +247,11 @@ impl SeenByWorld for Seen {
             | Self::SecondRuntime { node, .. } => (Some(node), None),
         }
     }
+
+    fn dispatched(&self) -> Option<MessageId> {
+        let Self::Dispatched { message, .. } = *self else { return None };
+        message
+    }
 }
 
 impl Reported for Seen {

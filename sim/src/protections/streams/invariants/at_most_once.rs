@@ -142,6 +142,6 @@ mod tests {
         ledger.dispatched(3, &transaction(1, 3, 41, 7));
         let saw = ledger.finish();
         assert_eq!(saw.len(), 1);
-        assert!(saw[0].starts_with("node 3 dispatched node 1->node 3/application#41 twice"), "{saw:?}");
+        assert!(saw[0].starts_with("node 3 dispatched n1->n3/application#41 twice"), "{saw:?}");
     }
 }

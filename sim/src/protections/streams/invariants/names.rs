@@ -1,4 +1,4 @@
-//! Names that people read: a transaction as `node 1->node 3/application#41`.
+//! Names that people read: a transaction as `n1->n3/application#41`.
 //!
 //! Promise: naming costs nothing until an invariant is broken.
 
@@ -39,7 +39,7 @@ impl Names {
 
     /// A stream in words.
     pub fn stream(&self, stream: &StreamKey) -> String {
-        let account = |did: &Did| self.node(did).map_or_else(|| did.short(), |node| node.to_string());
+        let account = |did: &Did| self.node(did).map_or_else(|| did.short(), |node| format!("n{}", node.0));
         format!("{}->{}/{}", account(&stream.origin), account(&stream.destination), stream.class)
     }
 

@@ -53,7 +53,7 @@ mod tests {
         let saw = ledger.finish();
         assert_eq!(saw.len(), 1);
         assert!(
-            saw[0].starts_with("node 1 signed two different transactions as node 1->node 3/application#41"),
+            saw[0].starts_with("node 1 signed two different transactions as n1->n3/application#41"),
             "{saw:?}"
         );
     }

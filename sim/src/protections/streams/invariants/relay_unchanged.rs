@@ -106,14 +106,11 @@ mod tests {
 
         let mut ledger = Ledger::over(RelayUnchanged::ID, plan.clone());
         ledger.dispatched(2, &transaction(1, 3, 41, 7));
-        let saw = "node 2 ran node 1->node 3/application#41, which was signed for another node";
+        let saw = "node 2 ran n1->n3/application#41, which was signed for another node";
         assert_eq!(ledger.finish(), [saw]);
 
         let mut ledger = Ledger::over(RelayUnchanged::ID, plan);
         ledger.view.certain(2, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 1)]));
-        assert_eq!(
-            ledger.finish(),
-            ["node 2 has a record of node 1->node 3/application, which it only relayed"]
-        );
+        assert_eq!(ledger.finish(), ["node 2 has a record of n1->n3/application, which it only relayed"]);
     }
 }

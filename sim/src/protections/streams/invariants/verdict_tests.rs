@@ -63,7 +63,7 @@ fn verdicts_follow_from_what_arrived() {
     judged(&mut bad, 5, VerdictKind::Advance);
     assert_eq!(
         bad.finish(),
-        ["node 3 judged node 1->node 3/application#5 as advance, but earlier arrivals make it replay"]
+        ["node 3 judged n1->n3/application#5 as advance, but earlier arrivals make it replay"]
     );
 }
 

@@ -112,11 +112,11 @@ pub enum StoreAct {
     SharedSnapshot,
 }
 
-/// `sender record of node 1->node 3/control`.
+/// `sender record of n1->n3/control`.
 impl fmt::Display for RecordOf {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { origin, destination, class, table } = self;
-        write!(formatter, "{} record of {origin}->{destination}/{class}", kebab(table))
+        write!(formatter, "{} record of n{}->n{}/{class}", kebab(table), origin.0, destination.0)
     }
 }
 

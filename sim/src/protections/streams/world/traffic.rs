@@ -7,6 +7,7 @@ use super::prelude::*;
 use crate::protections::streams::conformance::framing::Form;
 use crate::protections::streams::conformance::references::CheckedSentReferences;
 use crate::protections::streams::conformance::scheduler::CheckedOutbound;
+use crate::protections::streams::{Act, Replay};
 use crate::world::network::{Signal, SignalArrival, SignalKind};
 use groundhog_engine::streams::lanes::{LanesConfig, TransferId};
 use groundhog_engine::streams::references::Answer as ReferenceAnswer;
@@ -258,6 +259,10 @@ impl StreamsWorld<'_> {
         let Some((bytes, (connection, hops))) = way else {
             return self.record(&Event::ReplayMissed { node });
         };
+        if let Act::Replay(Replay { frame, .. }) = &action.act {
+            let FrameName { origin, destination, class, sequence, .. } = *frame;
+            self.name_replayed(|| format!("n{}->n{}/{class}#{sequence}", origin.0, destination.0));
+        }
         let tag = Tag { replay: Some(action.id), hops, ..tag };
         self.send_frame(tag.over(&connection, node, lane, bytes));
     }

@@ -4,6 +4,7 @@
 //! what happened to earlier copies.
 
 use super::prelude::*;
+use crate::ledger::alias::{Alias, AliasKind};
 use crate::protections::streams::event::transaction::Transaction;
 use crate::protections::streams::{Act, Flood, MailAct, Replay};
 use crate::world::plants::Planted;
@@ -120,6 +121,7 @@ impl StreamsWorld<'_> {
     /// Queues the first copy of a signed message and schedules the others.
     pub(super) fn send_signed(&mut self, message: MessageId, signed: SignedMessage) {
         let node = signed.from;
+        self.alias(|whose| Alias::new(node, message, signed.transaction.named(whose), AliasKind::Preferred));
         let &Burst { copies, copy_every_us, .. } = burst_of(&self.streams().plan, message);
         let now = self.now();
         for copy in 1..copies {

@@ -1,0 +1,79 @@
+//! The other names that a protection has for a message, so that reports can use one name throughout.
+//!
+//! An alias reaches the sink as a log line of [`run_with_logs`](crate::run::run_with_logs). It is not an event.
+
+use super::event::{Event, EventKind, Seen};
+use super::observer::Line;
+use crate::units::{Life, MessageId, NodeId};
+use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
+use std::any::Any;
+use std::fmt;
+
+/// Another name of a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Alias {
+    /// The node that uses the name.
+    pub node: NodeId,
+    /// The message.
+    pub message: MessageId,
+    /// The name: a single word.
+    pub name: String,
+    /// How reports should treat the name.
+    pub kind: AliasKind,
+}
+
+/// How reports should treat an alias.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AliasKind {
+    /// All nodes use it, and it is more informative than the message's id.
+    Preferred,
+    /// An id on the wire, which the message's id can replace.
+    WireId,
+    /// It states this sequence number, which must remain visible.
+    Sequence(u64),
+}
+
+impl Alias {
+    /// Creates an alias.
+    pub const fn new(node: NodeId, message: MessageId, name: String, kind: AliasKind) -> Self {
+        Self { node, message, name, kind }
+    }
+}
+
+impl Line<'_> {
+    /// The alias that this log line declares, if any.
+    pub fn alias(&self) -> Option<&Alias> {
+        let Event::Seen { event } = *self.event else { return None };
+        (event as &dyn Any).downcast_ref()
+    }
+}
+
+impl Seen for Alias {
+    fn place(&self) -> (Option<NodeId>, Option<Life>) {
+        (Some(self.node), None)
+    }
+}
+
+impl Reported for Alias {
+    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
+        write!(out, "{} is message {}", self.name, self.message)
+    }
+}
+
+impl observe::Event for Alias {
+    fn kind(&self) -> u8 {
+        EventKind::Seen as u8
+    }
+
+    fn word(&self) -> &'static str {
+        "log"
+    }
+}
+
+impl Encode for Alias {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.name.as_str().encode(out);
+    }
+}
