@@ -1,7 +1,7 @@
-//! Verdicts, exit codes and the failure block that ends a command's output.
+//! Verdicts, exit codes and the block that describes a failure.
 
 use crate::story::Story;
-use crate::text::{LABEL, labelled, wrapped_after};
+use crate::text::{LABEL, listed, wrapped_after};
 use serde::{Deserialize, Serialize, Serializer};
 use std::cmp::Reverse;
 
@@ -91,7 +91,7 @@ pub struct Failure {
     pub what: String,
     /// A description of the failure.
     pub saw: String,
-    /// Further details as labels and values. The labels become JSON field names.
+    /// Further details as labels and values. A value may have several lines. The labels become JSON field names.
     #[serde(default, serialize_with = "as_object", skip_serializing_if = "Vec::is_empty")]
     pub details: Vec<(&'static str, String)>,
     /// The path of the HTML report.
@@ -116,6 +116,12 @@ fn as_object<S: Serializer>(details: &[(&'static str, String)], serializer: S) -
 }
 
 impl Failure {
+    /// The label of the detail that describes the plan, one action or fault per line.
+    pub const PLAN: &'static str = "plan";
+
+    /// The label of the detail that states what faults did to the violation's subject, one effect per line.
+    pub const CAUSE: &'static str = "cause";
+
     /// Creates a failure without details.
     pub fn new(exit: Exit, what: impl Into<String>, saw: impl Into<String>) -> Self {
         let (what, saw, details) = (what.into(), saw.into(), Vec::new());
@@ -139,7 +145,7 @@ impl Failure {
         let saw = wrapped_after(head, &self.saw, width, INDENT);
         let mut text = format!("{}   {}{saw}\n", self.exit.coloured(colour), self.what);
         for (label, words) in &self.details {
-            text.push_str(&labelled(label, words, LABEL, width));
+            text.push_str(&listed(label, words, LABEL, width));
         }
         for (label, pasted) in [("see", &self.see), ("keep", &self.keep), ("repeat", &self.repeat)] {
             if let Some(pasted) = pasted {

@@ -99,7 +99,7 @@ pub use {
     terminal::terminal_about,
     text::{labelled, table, wrapped},
     totals::cut_id,
-    write::{PLAN, write_nights, write_sizing},
+    write::{PLAN, write_nights, write_sizing, write_with_timelines},
 };
 
 /// The version of Groundhog.

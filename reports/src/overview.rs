@@ -1,6 +1,7 @@
 //! The opening lines of a scenario's summary: stalls, throughput, refusals, backlog and limits.
 
 use crate::format::{count, counted, duration};
+use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
 use crate::totals::Totals;
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape, Span};
@@ -47,8 +48,27 @@ pub(crate) fn load(totals: &Totals) -> Vec<(&'static str, String)> {
         ("backlog", backlog(totals)),
         ("peak use", peak_use(totals)),
         ("changed limits", changed_limits(totals)),
+        ("excused", excused([totals])),
     ];
     lines.into_iter().filter_map(|(label, text)| Some((label, text?))).collect()
+}
+
+/// The violations that deviations excused in all scenarios, if there are several scenarios.
+pub(crate) fn excused_in(scenarios: &[ScenarioFacts]) -> Option<String> {
+    if scenarios.len() > 1 { excused(scenarios.iter().map(|scenario| &scenario.totals)) } else { None }
+}
+
+/// The number of excused violations by deviation, most frequent first.
+fn excused<'t>(all: impl IntoIterator<Item = &'t Totals>) -> Option<String> {
+    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+    for used in all.into_iter().flat_map(|totals| totals.deviations.values()).filter(|used| used.times > 0) {
+        *counts.entry(used.deviation).or_default() += used.times;
+    }
+    let total = counted(counts.values().sum(), "violation");
+    let mut counts = Vec::from_iter(counts);
+    counts.sort_by_key(|(_, times)| Reverse(*times));
+    let by_deviation = listed(counts.iter().map(|(id, times)| format!("{id} {}", count(*times))).collect())?;
+    Some(format!("{total}: {by_deviation}"))
 }
 
 /// A sentence about the messages that the latency figure `id` has no sample of.

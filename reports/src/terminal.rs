@@ -173,6 +173,9 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
             lines.text.push('\n');
         }
     }
+    if let Some(excused) = overview::excused_in(report.scenarios) {
+        lines.item("excused", &excused);
+    }
     let adjusted =
         report.scenarios.iter().filter(|scenario| !scenario.totals.adjustments().is_empty()).count();
     if adjusted > 0 && !look.verbose && report.scenarios.len() > 1 {

@@ -11,6 +11,7 @@ use crate::plot::Charts;
 use crate::report::Report;
 use crate::sizing::SearchReport;
 use crate::summary::summary;
+use crate::timeline::Timeline;
 use std::path::{Path, PathBuf};
 
 const PAGE: &str = "report.html";
@@ -30,6 +31,19 @@ pub(crate) const CHECKPOINTS: &str = "checkpoints.txt";
 /// # Errors
 /// If a file cannot be written. No file is left half-written.
 pub fn write(folder: &Path, report: &Report<'_>, is_running: bool) -> Result<PathBuf, ReportError> {
+    write_with_timelines(folder, report, &[], is_running)
+}
+
+/// Like [`write()`]. If a failure's diagram is among `timelines`, the HTML report includes its hidden events.
+///
+/// # Errors
+/// If a file cannot be written. No file is left half-written.
+pub fn write_with_timelines(
+    folder: &Path,
+    report: &Report<'_>,
+    timelines: &[Timeline],
+    is_running: bool,
+) -> Result<PathBuf, ReportError> {
     // Every second of a long run would write hundreds of them.
     let histograms = if is_running { Vec::new() } else { histograms(report) };
     if !histograms.is_empty() {
@@ -49,7 +63,7 @@ pub fn write(folder: &Path, report: &Report<'_>, is_running: bool) -> Result<Pat
     let beside = beside.into_iter().filter_map(|(name, what, text)| Some((name, what, text?)));
     let beside: Vec<Attachment> = beside.collect();
     let mut charts = Charts::default();
-    let mut files = vec![(PAGE.to_owned(), page_of(report, &beside, &mut charts))];
+    let mut files = vec![(PAGE.to_owned(), page_of(report, timelines, &beside, &mut charts))];
     if !is_running {
         write_charts(folder, &charts)?;
     }

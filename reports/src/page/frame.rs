@@ -1,11 +1,12 @@
 //! The HTML elements that all reports share.
 
-use super::story::story;
+use super::story::{filter_rules, timeline};
 use crate::failure::{Failure, worst_first};
 use crate::format::count;
 use crate::plot::style_sheet;
 use crate::sections::Section;
 use crate::sections::style::{StyledCell, Tone};
+use crate::timeline::Timeline;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 const STYLE: &str = include_str!("style.css");
@@ -20,7 +21,7 @@ pub(super) fn page(title: &str, body: &Markup) -> String {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
                 title { (title) " \u{2013} Groundhog" }
-                style { (PreEscaped(STYLE)) (PreEscaped(style_sheet())) }
+                style { (PreEscaped(STYLE)) (PreEscaped(filter_rules())) (PreEscaped(style_sheet())) }
             }
             body { (body) }
         }
@@ -34,8 +35,8 @@ pub(super) fn verdict_line(verdict: &StyledCell, words: &str) -> Markup {
     html! { p.verdict.(class) { b { (verdict.text) } (words) } }
 }
 
-/// Renders failures, worst first.
-pub(super) fn failures(failures: &[Failure]) -> Markup {
+/// Renders failures, worst first. A diagram that is among `timelines` can be expanded.
+pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
     let sorted = worst_first(failures);
     // Only the first diagram starts expanded.
     let first = sorted.iter().position(|failure| failure.story.is_some());
@@ -46,14 +47,28 @@ pub(super) fn failures(failures: &[Failure]) -> Markup {
                 p { (failure.saw) }
                 @if let Some(repeat) = &failure.repeat { pre { (repeat) } }
                 @if !failure.details.is_empty() {
-                    (facts(&failure.details.iter().map(|(label, text)| (*label, html! { (text) })).collect::<Vec<_>>()))
+                    (facts(&failure.details.iter().map(|(label, text)| (*label, detail(text))).collect::<Vec<_>>()))
                 }
-                @if let Some(told) = &failure.story {
-                    details open[Some(place) == first] { summary { "Timeline" } (story(told)) }
+                @if let Some(story) = &failure.story {
+                    details open[Some(place) == first] {
+                        summary { "Timeline" }
+                        @if !story.planned.is_empty() && !failure.details.iter().any(|(label, _)| *label == Failure::PLAN) {
+                            ul { @for sentence in &story.planned { li { (sentence) } } }
+                        }
+                        @match timelines.iter().find(|timeline| timeline.story() == story) {
+                            Some(complete) => (timeline(complete)),
+                            None => (timeline(&Timeline::of_story(story))),
+                        }
+                    }
                 }
             }
         }
     }
+}
+
+/// The value of a failure's detail. Its lines are separate items.
+fn detail(text: &str) -> Markup {
+    html! { @if text.contains('\n') { ul { @for line in text.lines() { li { (line) } } } } @else { (text) } }
 }
 
 /// A definition list.

@@ -15,6 +15,7 @@ use crate::report::{Part, Report, Run, ScenarioFacts};
 use crate::sections::style::StyledCell;
 use crate::sections::{Section, coverage_of, coverage_of_run, spans, swarm};
 use crate::terminal::{message_words, size};
+use crate::timeline::Timeline;
 use crate::totals::{Broken, Totals};
 use frame::{facts, failures, page, section, verdict_line};
 use groundhog_sim::outcome::{Outcome, Violation};
@@ -33,7 +34,12 @@ pub(crate) type Attachment = (&'static str, &'static str, String);
 type Chapter<'r> = (&'r str, Markup);
 
 /// The page of a report, as HTML.
-pub(crate) fn page_of(report: &Report<'_>, beside: &[Attachment], charts: &mut Charts) -> String {
+pub(crate) fn page_of(
+    report: &Report<'_>,
+    timelines: &[Timeline],
+    beside: &[Attachment],
+    charts: &mut Charts,
+) -> String {
     let ((seeds, passed), scenarios) = (report.seeds_and_passed(), report.scenarios);
     let (title, words) = match (report.run, scenarios) {
         (Some((plan, outcome)), _) => {
@@ -49,7 +55,10 @@ pub(crate) fn page_of(report: &Report<'_>, beside: &[Attachment], charts: &mut C
     let is_many = scenarios.len() > 1;
     let mut chapters = Vec::new();
     if is_many || !report.parts.is_empty() {
-        chapters.push(("Results", section(&checked(report))));
+        chapters.push(("Results", html! {
+            (section(&checked(report)))
+            @if let Some(excused) = overview::excused_in(scenarios) { (facts(&[("Excused", html! { (excused) })])) }
+        }));
     }
     for scenario in scenarios {
         if is_many {
@@ -72,7 +81,7 @@ pub(crate) fn page_of(report: &Report<'_>, beside: &[Attachment], charts: &mut C
         header {
             h1 { (title) }
             (verdict_line(&report.exit.into(), &words))
-            (failures(report.failures))
+            (failures(report.failures, timelines))
             nav aria-label="Contents" { @for (id, title, _) in &chapters { a href=(format!("#{id}")) { (title) } } }
         }
         main { @for (id, title, body) in &chapters {
@@ -117,6 +126,8 @@ fn verdict_words(outcome: &Outcome, totals: &Totals) -> String {
         "no invariant was violated before the run was stopped".to_owned()
     } else if outcome.dispatched == 0 {
         "no message was delivered".to_owned()
+    } else if !totals.deviations.is_empty() {
+        "every invariant held, apart from the excused violations below".to_owned()
     } else {
         "every invariant held".to_owned()
     }

@@ -1,49 +1,144 @@
 //! Renders a sequence diagram as an HTML table. Each row draws its own slice, so the diagram stays aligned when text
 //! wraps.
+//!
+//! Expanding and filtering need no script: style rules select rows by the state of the form controls.
 
-use crate::story::{Mark, Place, Step, Story};
-use groundhog_sim::units::NodeId;
+use crate::story::{Mark, Place, Step};
+use crate::timeline::{Entry, Fold, Part, Timeline};
+use groundhog_sim::units::{NodeId, SimTime};
 use maud::{Markup, html};
+use std::collections::BTreeSet;
 
 /// How far below the top of its row a step is drawn.
 const MIDDLE: &str = "13";
 
-/// The picture, with what was planned above it.
-pub(super) fn story(story: &Story) -> Markup {
-    let nodes = &story.nodes;
-    let is_new = |place: usize| {
-        let step = &story.steps[place];
-        place == 0 || step.passed > 0 || story.steps[place - 1].at != step.at
-    };
+/// The number of nodes, and of messages, that a filter offers.
+const MAX_CHOICES: usize = 32;
+
+/// The style rules of the filters.
+pub(super) fn filter_rules() -> String {
+    let rule = |class: String| format!(".timeline:has(option.{class}:checked) tr.event:not(.{class})");
+    let rules: Vec<String> =
+        (0..MAX_CHOICES).flat_map(|index| [format!("n{index}"), format!("m{index}")]).map(rule).collect();
+    format!("{}{{display:none!important}}", rules.join(","))
+}
+
+/// The diagram with its filters.
+pub(super) fn timeline(timeline: &Timeline) -> Markup {
+    let table = Table::new(timeline);
+    let columns = &timeline.story.nodes;
+    let mut time = None;
     html! {
-        @if !story.planned.is_empty() {
-            p { "The complete plan:" }
-            ul { @for sentence in &story.planned { li { (sentence) } } }
-        }
-        table.story style=(format!("--nodes:{}", nodes.len())) {
-            thead { tr { th { "time" } th.lives { div { @for node in nodes { span { (name(*node)) } } } } th { "event" } } }
-            tbody {
-                @for (place, step) in story.steps.iter().enumerate() {
-                    (gap(step.passed))
-                    tr.breach[matches!(step.place, Place::Broken(_))] {
-                        td { @if is_new(place) { (step.at) } }
-                        td.lives { (lives(step, nodes)) }
-                        td { (words(step)) }
+        div.timeline {
+            div.filters {
+                label { "Node " select name="node" {
+                    option { "all" }
+                    @for (index, node) in table.nodes.iter().enumerate() { option.chosen.(format!("n{index}")) { (name(*node)) } }
+                } }
+                @if !table.messages.is_empty() {
+                    label { "Message " select name="message" {
+                        option { "all" }
+                        @for (index, name) in table.messages.iter().enumerate() { option.chosen.(format!("m{index}")) { (name) } }
+                    } }
+                }
+                @if entries(timeline).any(|entry| entry.is_detail) {
+                    label { input.everything type="checkbox"; " Show internal steps and hidden events" }
+                }
+            }
+            table.story style=(format!("--nodes:{}", columns.len())) {
+                thead { tr { th { "time" } th.lives { div { @for node in columns { span { (name(*node)) } } } } th { "event" } } }
+                @for part in &timeline.parts {
+                    @match part {
+                        Part::Shown(entry) => tbody { (table.row(entry, time.replace(entry.step.at))) },
+                        Part::Hidden(fold) => (table.fold(fold)),
                     }
                 }
-                (gap(story.passed))
             }
         }
-        @if !story.notes.is_empty() { p.note { (story.notes) } }
+        @if !timeline.story.notes.is_empty() { p.note { (timeline.story.notes) } }
+    }
+}
+
+fn entries(timeline: &Timeline) -> impl Iterator<Item = &Entry> {
+    timeline.parts.iter().flat_map(|part| match part {
+        Part::Shown(entry) => std::slice::from_ref(entry),
+        Part::Hidden(fold) => &fold.entries,
+    })
+}
+
+fn nodes_of(step: &Step) -> Vec<NodeId> {
+    match step.place {
+        Place::At(node, _) => vec![node],
+        Place::Between(from, to) => vec![from, to],
+        Place::Across | Place::Broken(_) => Vec::new(),
+    }
+}
+
+/// The columns of a diagram and the choices of its filters.
+struct Table<'t> {
+    columns: &'t [NodeId],
+    nodes: Vec<NodeId>,
+    messages: &'t [String],
+}
+
+impl<'t> Table<'t> {
+    fn new(timeline: &'t Timeline) -> Self {
+        let columns = &timeline.story.nodes;
+        let all: BTreeSet<NodeId> = entries(timeline).flat_map(|entry| nodes_of(&entry.step)).collect();
+        let others = all.into_iter().filter(|node| !columns.contains(node));
+        let nodes = columns.iter().copied().chain(others).take(MAX_CHOICES).collect();
+        Self { columns, nodes, messages: &timeline.messages[..timeline.messages.len().min(MAX_CHOICES)] }
+    }
+
+    fn fold(&self, fold: &Fold) -> Markup {
+        html! {
+            @if fold.events > 0 || !fold.entries.is_empty() {
+                tbody.fold {
+                    @if fold.events > 0 {
+                        tr.gap { td colspan="3" {
+                            @if fold.entries.is_empty() { "\u{2026} " (fold.summary()) }
+                            @else { label { input type="checkbox"; " " (fold.summary()) } }
+                        } }
+                    }
+                    @for entry in &fold.entries { (self.row(entry, None)) }
+                }
+            }
+        }
+    }
+
+    /// `previous` is the time of the row above, if that is visible by default.
+    fn row(&self, entry: &Entry, previous: Option<SimTime>) -> Markup {
+        let step = &entry.step;
+        html! {
+            tr class=(self.classes(entry).join(" ")) {
+                td { span.same[previous == Some(step.at)] { (step.at) } }
+                td.lives { (lives(step, self.columns)) }
+                td { (words(step)) }
+            }
+        }
+    }
+
+    /// Violations pass every filter. Crashes, boots and faults pass the message filter.
+    fn classes(&self, entry: &Entry) -> Vec<String> {
+        if matches!(entry.step.place, Place::Broken(_)) {
+            return vec!["breach".to_owned()];
+        }
+        let mut classes = vec!["event".to_owned()];
+        if entry.is_detail {
+            classes.push("detail".to_owned());
+        }
+        let nodes = nodes_of(&entry.step);
+        let nodes = (0..self.nodes.len()).filter(|index| nodes.contains(&self.nodes[*index]));
+        classes.extend(nodes.map(|index| format!("n{index}")));
+        let is_landmark = matches!(entry.step.place, Place::At(_, Mark::Death | Mark::Boot | Mark::Fault));
+        let messages = (0..self.messages.len()).filter(|index| is_landmark || entry.messages.contains(index));
+        classes.extend(messages.map(|index| format!("m{index}")));
+        classes
     }
 }
 
 fn name(node: NodeId) -> String {
     format!("n{}", node.0)
-}
-
-fn gap(events: u64) -> Markup {
-    html! { @if events > 0 { tr { td colspan="3" { "\u{2026} " (crate::counted(events, "event")) " not shown" } } } }
 }
 
 fn words(step: &Step) -> Markup {
@@ -84,7 +179,7 @@ fn lives(step: &Step, nodes: &[NodeId]) -> Markup {
             }
             @match step.place {
                 Place::At(node, mark) => { @if let Some(place) = column(node) { (marked(&across(place), mark)) } }
-                Place::Between(from, to) => (arrow(from, to)),
+                Place::Between(from, to) => { @if column(from).or(column(to)).is_some() { (arrow(from, to)) } }
                 Place::Across => line.across x1="0" x2="100%" y1=(MIDDLE) y2=(MIDDLE) {},
                 Place::Broken(_) => line.broken x1="0" x2="100%" y1=(MIDDLE) y2=(MIDDLE) {},
             }

@@ -43,6 +43,19 @@ pub fn labelled(label: &str, text: &str, label_width: usize, width: usize) -> St
     format!("{}\n", format!("{label}{}", wrapped(text, width, label_width)).trim_end())
 }
 
+/// Like [`labelled`], for a text whose lines are separate items. Several items are marked with dashes.
+pub(crate) fn listed(label: &str, text: &str, label_width: usize, width: usize) -> String {
+    if !text.contains('\n') {
+        return labelled(label, text, label_width, width);
+    }
+    let labels = std::iter::once(label).chain(std::iter::repeat(""));
+    let item = |(label, item): (&str, &str)| {
+        let item = wrapped(item, width, label_width + 2);
+        format!("  {label:<width$}- {item}\n", width = label_width - 2)
+    };
+    labels.zip(text.lines()).map(item).collect()
+}
+
 /// Replaces control characters, and the others that XML cannot represent even as entities, with spaces. Line feeds stay.
 pub(crate) fn xml_characters(text: &str) -> String {
     let is_forbidden = |letter: char| letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}');

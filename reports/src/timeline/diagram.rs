@@ -1,25 +1,28 @@
-//! Selects the nodes and events of a sequence diagram. Omitted events are counted.
+//! Builds a sequence diagram from the events of a run.
 
 use super::caption::Describer;
+use super::folded::Timeline;
 use super::layout;
-use super::rows::{self, Row, Rows};
+use super::names::MessageNames;
+use super::rows::{Role, Row, Rows};
+use super::selection::Selection;
 use crate::format::{count, first_of};
-use crate::story::{Mark, Place, Story};
+use crate::story::{Place, Story};
 use crate::text::wrapped;
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
-use groundhog_sim::plan::Plan;
-use groundhog_sim::units::NodeId;
+use groundhog_sim::plan::{Action, Plan};
+use groundhog_sim::units::{MessageId, NodeId, SimTime};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The height of a diagram, excluding notes.
-const MOST_LINES: usize = 52;
+/// The height of a diagram, excluding violations and notes.
+const MAX_LINES: usize = 72;
 
 /// Plans with more actions and faults are not listed.
-const MOST_PLANNED: usize = 12;
+const MAX_PLANNED: usize = 12;
 
-const MOST_NAMED: usize = 8;
+const MAX_NAMED: usize = 8;
 
 /// The end of a timeline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,123 +50,204 @@ impl Until {
 /// Builds a sequence diagram from the events of a run.
 #[derive(Default)]
 pub struct Diagram {
-    planned: Vec<String>,
+    /// The plan, if it is short enough to list.
+    plan: Option<Plan>,
     rows: Rows,
     until: Until,
-    /// Nodes that were asked for: no other has a column.
+    /// If not empty, only these nodes have a column.
     wanted: BTreeSet<NodeId>,
     /// The nodes involved in the violation, most relevant first.
     concerned: Vec<NodeId>,
-    taken: u64,
-    over: bool,
+    /// The violations that have a row.
+    shown: Vec<Violation>,
+    /// All violations that came with an event.
     seen: Vec<Violation>,
-    /// Other invariants that were violated earlier.
-    others: BTreeSet<&'static str>,
+    taken: u64,
+    is_unabridged: bool,
+    /// The time of the violation that ends the diagram.
+    ended: Option<SimTime>,
 }
 
 impl Diagram {
     /// Creates an empty diagram. If `wanted` is not empty, only those nodes get columns.
     pub fn new(plan: &Plan, until: Until, wanted: BTreeSet<NodeId>, describer: Option<Describer>) -> Self {
-        let is_short = plan.actions.len() + plan.faults.len() <= MOST_PLANNED;
-        let planned = if is_short { plan.sentences() } else { Vec::new() };
-        Self { planned, rows: Rows::new(plan, describer), until, wanted, ..Self::default() }
+        let is_short = plan.actions.len() + plan.faults.len() <= MAX_PLANNED;
+        let rows = Rows::new(plan, describer);
+        Self { plan: is_short.then(|| plan.clone()), rows, until, wanted, ..Self::default() }
     }
 
-    /// Adds the next event. If it is not `shown`, it only updates the state that later rows need.
+    /// Removes the limit on the height. Repeated rows still collapse.
+    #[must_use]
+    pub fn unabridged(self) -> Self {
+        Self { is_unabridged: true, ..self }
+    }
+
+    /// Adds the next line. If it is not `shown`, it is counted as omitted.
     pub fn take(&mut self, line: &Line<'_>, shown: bool) {
-        if self.over {
+        if let Some(ended) = self.ended {
+            self.rows.names.take(line);
+            // A model may object one event after the outcome that ends the diagram.
+            line.broken.iter().filter(|_| line.at == ended).for_each(|violation| self.broken(violation));
             return;
         }
-        self.taken += 1;
+        self.taken += u64::from(!line.is_log());
         self.rows.take(line, shown);
-        for violation in line.broken.iter().filter(|_| shown) {
-            self.broken(violation);
-            if self.over || self.until == Until::End {
-                let ends = line.subjects.iter().flat_map(|stream| [stream.origin, stream.destination]);
-                self.concerned.extend(ends);
-            }
+        if !shown {
+            return;
+        }
+        // The violation that ends the diagram comes last.
+        let (last, others): (Vec<_>, Vec<_>) =
+            line.broken.iter().partition(|violation| self.until.is(violation));
+        others.into_iter().chain(last).for_each(|violation| self.broken(violation));
+        if self.ended.is_some() || (self.until == Until::End && !line.broken.is_empty()) {
+            self.concerned
+                .extend(line.subjects.iter().flat_map(|stream| [stream.origin, stream.destination]));
         }
     }
 
-    /// A picture is about one invariant, unless it is of a whole run.
+    /// Shows the first violation of each invariant, or all violations in a diagram of a whole run.
     fn broken(&mut self, violation: &Violation) {
-        let turns = self.until.is(violation) && !self.over;
-        if turns || self.until == Until::End {
-            self.concerned.extend(violation.node);
-            self.rows.broken(violation);
-        } else {
-            self.others.insert(violation.invariant);
-        }
-        self.over |= turns;
         self.seen.push(violation.clone());
+        let is_last = self.ended.is_none() && self.until.is(violation);
+        if is_last || self.until == Until::End {
+            self.concerned.extend(violation.node);
+        } else if self.shown.iter().any(|shown| shown.invariant == violation.invariant) {
+            return;
+        }
+        if is_last {
+            self.ended = Some(violation.at);
+        }
+        self.rows.broken(violation);
+        self.shown.push(violation.clone());
+    }
+
+    /// The names of the messages so far.
+    pub const fn names(&self) -> &MessageNames {
+        &self.rows.names
     }
 
     /// Selects the steps that fit one screen of `width` columns.
-    pub fn story(mut self, outcome: &Outcome, width: usize) -> Story {
+    pub fn story(self, outcome: &Outcome, width: usize) -> Story {
+        self.timeline(outcome, width).story
+    }
+
+    /// Like [`story`](Self::story), and keeps the hidden events.
+    pub fn timeline(mut self, outcome: &Outcome, width: usize) -> Timeline {
         // End-of-run checks have no event.
         for violation in &outcome.violations {
-            if !self.over && !self.seen.contains(violation) {
+            if self.ended.is_none() && !self.seen.contains(violation) {
                 self.broken(violation);
             }
         }
-        let (nodes, others) = self.nodes(layout::most_columns(width));
-        let chosen = self.chosen(&nodes, width);
-        let (steps, passed) = rows::steps(&self.rows.all, |row| chosen[row]);
-        let broken = Vec::from_iter(self.others).join(", ");
-        let others: Vec<String> = others.iter().map(|node| format!("n{}", node.0)).collect();
-        let after = outcome.events.saturating_sub(self.taken);
-        let notes = [
-            (!broken.is_empty()).then(|| format!("Also violated by then: {broken}.")),
-            (!others.is_empty()).then(|| format!("Nodes not shown: {}.", first_of(&others, MOST_NAMED))),
-            (after > 0).then(|| format!("Events after this point: {}.", count(after))),
-        ];
-        let notes = notes.into_iter().flatten().collect::<Vec<_>>().join(" ");
-        Story { planned: self.planned, nodes, steps, passed, notes }
+        let rows = self.rows.finish();
+        let focus = self.focus(&rows);
+        let (nodes, others) = self.nodes(&rows, layout::most_columns(width));
+        let mut disks: BTreeSet<NodeId> = self.shown.iter().filter_map(|violation| violation.node).collect();
+        disks.extend(&self.wanted);
+        let height = match self.until {
+            Until::End => None,
+            _ if self.is_unabridged => Some(usize::MAX),
+            _ => Some(MAX_LINES),
+        };
+        let selection = Selection { columns: &nodes, disks: &disks, focus: &focus, width, height };
+
+        let mut indexes = BTreeMap::new();
+        let mut messages = Vec::new();
+        for message in focus.iter().chain(rows.iter().rev().flat_map(|row| &row.messages)) {
+            indexes.entry(*message).or_insert_with(|| {
+                messages.push(self.rows.names.name(*message));
+                messages.len() - 1
+            });
+        }
+        let parts = selection.parts(&rows, &indexes);
+        let mut timeline =
+            Timeline::new(Story { planned: self.planned(), nodes, ..Story::default() }, parts, messages);
+
+        let mut notes = self.legend(&timeline.story);
+        let has_hidden_disk = |node: &&NodeId| {
+            !disks.contains(node) && rows.iter().any(|row| row.role == Role::Disk && row.nodes() == [**node])
+        };
+        let hidden_disks: Vec<NodeId> =
+            timeline.story.nodes.iter().filter(has_hidden_disk).copied().collect();
+        for (what, nodes) in [("Disk operations not shown", hidden_disks), ("Nodes not shown", others)] {
+            if !nodes.is_empty() {
+                let names: Vec<String> = nodes.iter().map(|node| format!("n{}", node.0)).collect();
+                notes.push(format!("{what}: {}.", first_of(&names, MAX_NAMED)));
+            }
+        }
+        if let after @ 1.. = outcome.events.saturating_sub(self.taken) {
+            notes.push(format!("Events after this point: {}.", count(after)));
+        }
+        timeline.story.notes = notes.join(" ");
+        timeline
     }
 
-    /// The nodes with columns, and the others that take part: first those that the invariant is about, then those at which most
-    /// happens.
-    fn nodes(&self, most: usize) -> (Vec<NodeId>, Vec<NodeId>) {
+    /// The messages that the last violation names, or else those of the last row that names any.
+    fn focus(&self, rows: &[Row]) -> BTreeSet<MessageId> {
+        let is_last = |row: &Row| {
+            let Place::Broken(invariant) = row.place else { return false };
+            self.shown.iter().any(|violation| violation.invariant == invariant && self.until.is(violation))
+        };
+        let Some(last) = rows.iter().position(is_last) else { return BTreeSet::new() };
+        let at_node = |row: &&Row| rows[last].speaker.is_none() || row.speaker == rows[last].speaker;
+        let latest = rows[..=last].iter().rev().filter(at_node).find(|row| !row.messages.is_empty());
+        latest.map(|row| row.messages.clone()).unwrap_or_default()
+    }
+
+    /// The plan in words, with the names of the messages that each action sends.
+    fn planned(&self) -> Vec<String> {
+        let names = &self.rows.names;
+        let messages = |action: &Action| {
+            let replayed = self.rows.replays.get(&(action.at_us, action.node));
+            match (names.last_of(action.id), replayed.copied()) {
+                (Some(last), _) if last.ordinal > 0 => {
+                    format!(" ({} to {})", names.name(MessageId { ordinal: 0, ..last }), names.name(last))
+                }
+                (Some(only), _) | (None, Some(only)) => format!(" ({})", names.name(only)),
+                (None, None) => String::new(),
+            }
+        };
+        self.plan.iter().flat_map(|plan| plan.sentences_with(messages)).collect()
+    }
+
+    /// Explains the names of records, and the ambiguous ids, that appear in `story`.
+    fn legend(&self, story: &Story) -> Vec<String> {
+        let records = self.rows.records.iter().map(|(record, content)| (record.short(), content));
+        let named = records.filter(|(name, _)| story.steps.iter().any(|step| step.words.contains(name)));
+        let records = named.map(|(name, content)| format!("{name} is the {content}."));
+        let ids = self.rows.names.shared_ids(|node, id| {
+            let mut steps =
+                story.steps.iter().filter(|step| matches!(step.place, Place::At(at, _) if at == node));
+            steps.any(|step| step.words.split([' ', ',', ':']).any(|word| word == id))
+        });
+        records.chain(ids).take(MAX_NAMED).collect()
+    }
+
+    /// The nodes with columns, and the others that take part. Those of the violation come first, then the busiest.
+    fn nodes(&self, rows: &[Row], most: usize) -> (Vec<NodeId>, Vec<NodeId>) {
         let asked = self.wanted.iter().chain(&self.concerned);
-        let mut parts: BTreeMap<NodeId, u64> = asked.map(|node| (*node, 0)).collect();
-        for row in self.rows.all.iter().filter(|row| row.shown) {
-            row.nodes().into_iter().for_each(|node| *parts.entry(node).or_default() += row.events);
+        let mut events: BTreeMap<NodeId, u64> = asked.map(|node| (*node, 0)).collect();
+        for row in
+            rows.iter().filter(|row| row.matches_filter && matches!(row.role, Role::Landmark | Role::Step))
+        {
+            row.nodes().into_iter().for_each(|node| *events.entry(node).or_default() += 1);
         }
         let rank = |node: NodeId| {
-            let place = self.concerned.iter().position(|concerned| *concerned == node);
-            (!self.wanted.contains(&node), place.unwrap_or(usize::MAX))
+            let index = self.concerned.iter().position(|concerned| *concerned == node);
+            (!self.wanted.contains(&node), index.unwrap_or(usize::MAX))
         };
-        let mut nodes: Vec<NodeId> = parts.keys().copied().collect();
-        nodes.sort_by_key(|node| (rank(*node), Reverse(parts[node]), *node));
+        let mut nodes: Vec<NodeId> = events.keys().copied().collect();
+        nodes.sort_by_key(|node| (rank(*node), Reverse(events[node]), *node));
         let most = if self.wanted.is_empty() { most } else { most.min(self.wanted.len()) };
         let others = nodes.split_off(nodes.len().min(most));
         nodes.sort_unstable();
         (nodes, others)
     }
+}
 
-    /// Selects rows by importance, then by closeness to the violation. [`Until::End`] has no height limit.
-    fn chosen(&self, nodes: &[NodeId], width: usize) -> Vec<bool> {
-        let has_column = |row: &Row| row.nodes().last().is_none_or(|node| nodes.contains(node));
-        let rank = |row: &Row| match row.place {
-            Place::Broken(_) => 0,
-            Place::At(node, mark) if mark != Mark::Plain && self.concerned.contains(&node) => 1,
-            _ => 2,
-        };
-        let rows = self.rows.all.iter().enumerate().filter(|(_, row)| row.shown && has_column(row));
-        let mut ranked: Vec<_> = rows.map(|(place, row)| (rank(row), Reverse(place))).collect();
-        ranked.sort_unstable();
-        let mut chosen = vec![false; self.rows.all.len()];
-        let mut room = if self.until == Until::End { usize::MAX } else { MOST_LINES };
-        for (rank, Reverse(place)) in ranked {
-            let lines = layout::lines_of(&self.rows.all[place], nodes, width);
-            if rank > 0 && lines > room {
-                break;
-            }
-            room = room.saturating_sub(lines);
-            chosen[place] = true;
-        }
-        chosen
-    }
+/// Whether the columns of a diagram fit `width`.
+pub fn fits(story: &Story, width: usize) -> bool {
+    story.nodes.len() <= layout::most_columns(width)
 }
 
 /// Renders a diagram with its legend in `width` columns.

@@ -17,7 +17,7 @@ const MOST_COLUMN: usize = 44;
 const TIME: usize = 13;
 
 /// The header is repeated after this many lines.
-const LINES_A_HEADER: usize = 60;
+const LINES_A_HEADER: usize = 100;
 
 /// How many nodes' columns fit.
 pub fn most_columns(width: usize) -> usize {
@@ -27,7 +27,7 @@ pub fn most_columns(width: usize) -> usize {
 /// How many lines a row takes.
 pub fn lines_of(row: &Row, nodes: &[NodeId], width: usize) -> usize {
     let mut sheet = Sheet::new(nodes, width);
-    sheet.step(&row.step(&BTreeSet::new(), 0));
+    sheet.step(&row.step(&BTreeSet::new()));
     sheet.lines
 }
 
@@ -144,7 +144,7 @@ impl<'n> Sheet<'n> {
     fn arrow(&mut self, step: &Step, from: NodeId, to: NodeId) {
         let (label, length) = (&step.words, step.words.chars().count());
         let Some(head) = self.line_of(to) else { return };
-        let tail = self.line_of(from).filter(|tail| tail.abs_diff(head) >= length + 7);
+        let tail = self.line_of(from).filter(|tail| tail.abs_diff(head) >= length + 5);
         // Fall back to text if the label does not fit or the sender has no column.
         let Some(tail) = tail else {
             return self.at(step, to, &format!("<- n{} {label}", from.0), Mark::Plain);
@@ -177,7 +177,8 @@ fn write_over(letters: &mut [char], from: usize, text: &str) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::rows::steps;
+    use super::super::Timeline;
+    use super::super::selection::Selection;
     use super::*;
 
     fn row(us: u64, place: Place, text: &str) -> Row {
@@ -194,7 +195,7 @@ mod tests {
 
     /// Everything that a picture can hold.
     fn rows() -> Vec<Row> {
-        let saw = "node 3 dispatched node 0->node 3/storage#0 twice (t=0.206189 s, t=0.260000 s)";
+        let saw = "node 3 dispatched n0->n3/storage#0 twice (t=0.206189 s, t=0.260000 s)";
         vec![
             row(4_126, Place::Across, "all faults have ended"),
             at(204_627, 0, "signs and sends storage#0 to n3", Mark::Plain),
@@ -213,8 +214,17 @@ mod tests {
     }
 
     fn picture(rows: &[Row], nodes: &[NodeId], width: usize) -> String {
-        let (steps, passed) = steps(rows, |row| !rows[row].words().contains("passed over"));
-        text(&Story { nodes: nodes.to_vec(), steps, passed, ..Story::default() }, width)
+        let filtered = |row: &Row| Row { matches_filter: !row.text.contains("passed over"), ..row.clone() };
+        let rows: Vec<Row> = rows.iter().map(filtered).collect();
+        let selection = Selection {
+            columns: nodes,
+            disks: &BTreeSet::new(),
+            focus: &BTreeSet::new(),
+            width,
+            height: None,
+        };
+        let story = Story { nodes: nodes.to_vec(), ..Story::default() };
+        text(Timeline::new(story, selection.parts(&rows, &Default::default()), Vec::new()).story(), width)
     }
 
     #[test]
@@ -239,8 +249,8 @@ mod tests {
   0.250000 s |                     | <- n9 app#7         |
   0.260000 s |                     |                     | dispatches n0
              |                     |                     | storage#0
-!!! streams/at-most-once: node 3 dispatched node 0->node 3/storage#0 twice
-!!! (t=0.206189 s, t=0.260000 s)
+!!! streams/at-most-once: node 3 dispatched n0->n3/storage#0 twice (t=0.206189
+!!! s, t=0.260000 s)
 ";
         assert_eq!(told, expected, "\n{told}");
     }

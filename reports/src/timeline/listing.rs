@@ -15,7 +15,8 @@ pub fn abbreviated(saw: &str) -> String {
     let short = |word: &str| {
         let digits = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
         let ends = word[digits..].chars().all(|letter| !letter.is_ascii_alphanumeric());
-        let shown = if digits >= LEAST_DIGEST && ends { DIGITS } else { digits };
+        let is_number = word[..digits].bytes().all(|byte| byte.is_ascii_digit());
+        let shown = if digits >= LEAST_DIGEST && ends && !is_number { DIGITS } else { digits };
         format!("{}{}", &word[..shown], &word[digits..])
     };
     saw.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()).map(short).collect()
@@ -89,6 +90,7 @@ mod tests {
         for (saw, short) in [
             ("of record 888392bba05886073c16e6215515fd5fa486aac8; a", "of record 888392; a"),
             ("at 1767225600205 ms", "at 1767225600205 ms"),
+            ("#18446744073709551615", "#18446744073709551615"),
             ("(0123456789abcdef)", "(012345)"),
             ("deadbeefdeadbeefx \u{2026}\u{e9}", "deadbeefdeadbeefx \u{2026}\u{e9}"),
             ("", ""),

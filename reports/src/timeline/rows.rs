@@ -1,62 +1,70 @@
-//! Converts events to diagram rows. Similar events are merged, and disk operations are only counted.
+//! Converts each event to a row of a diagram.
 
-use super::caption::{Caption, Describer, Message, SequenceNumbers, plain, spaced};
-use super::listing::abbreviated;
+use super::caption::{Caption, Describer, SequenceNumbers, copy_suffix, plain, spaced};
+use super::names::MessageNames;
 use crate::story::{Mark, Place, Step};
-use groundhog_engine::host::observe::CommitEvent;
+use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_sim::ledger::event::{Event, LastStep};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
-use groundhog_sim::plan::{Fault, FaultKind, Plan};
-use groundhog_sim::units::{FaultId, FrameNumber, Life, NodeId, SimTime};
-use std::collections::{BTreeMap, BTreeSet};
+use groundhog_sim::plan::{DiskOperation, Fault, FaultKind, Plan};
+use groundhog_sim::units::{FaultId, FrameNumber, Life, MessageId, NodeId, REPLAYED, SimTime};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Similar rows are merged within this time and within `NEAR` rows.
-const TOGETHER_NS: u64 = 500_000;
-const NEAR: usize = 8;
+/// The number of most recent details that are kept.
+const MAX_DETAILS: usize = 2_000;
 
-/// One event, or several similar ones.
+/// The kind of event that reports an external program's file operation.
+const SYSTEM_CALL: &str = "call";
+
+/// How important a row is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// A crash, a boot, a fault or a violation.
+    Landmark,
+    Step,
+    /// An operation that changes or flushes the disk, and that no fault struck.
+    Disk,
+    /// An internal step, which only the HTML report can show.
+    Detail,
+}
+
+/// One event or violation.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// The time of the first event.
     pub at: SimTime,
-    /// The time of the last event.
-    until: SimTime,
-    pub events: u64,
     pub place: Place,
-    /// A template in which `#` stands for the sequence numbers.
-    text: String,
-    numbers: Vec<u64>,
-    pub shown: bool,
+    pub text: String,
+    pub role: Role,
+    /// The node whose names for messages the text uses.
+    pub speaker: Option<NodeId>,
+    /// The messages that the text names. Set by [`Rows::finish`].
+    pub messages: BTreeSet<MessageId>,
+    pub matches_filter: bool,
 }
 
 impl Row {
     pub fn new(at: SimTime, place: Place, text: &str) -> Self {
-        Self { at, until: at, events: 1, place, text: text.to_owned(), numbers: Vec::new(), shown: true }
-    }
-
-    /// The text with its sequence numbers: `control#0-3,5`.
-    pub fn words(&self) -> String {
-        let mut ranges: Vec<(u64, u64)> = Vec::new();
-        for number in &self.numbers {
-            match ranges.last_mut() {
-                Some((_, last)) if last.checked_add(1) == Some(*number) => *last = *number,
-                Some((_, last)) if last == number => {}
-                _ => ranges.push((*number, *number)),
-            }
-        }
-        let range = |(first, last): &(u64, u64)| {
-            if first == last { first.to_string() } else { format!("{first}-{last}") }
+        let role = match place {
+            Place::At(_, Mark::Death | Mark::Boot | Mark::Fault) | Place::Broken(_) => Role::Landmark,
+            _ => Role::Step,
         };
-        let ranges: Vec<String> = ranges.iter().map(range).collect();
-        self.text.replacen('#', &format!("#{}", ranges.join(",")), usize::from(!ranges.is_empty()))
+        Self {
+            at,
+            place,
+            text: text.to_owned(),
+            role,
+            speaker: None,
+            messages: BTreeSet::new(),
+            matches_filter: true,
+        }
     }
 
-    pub fn step(&self, down: &BTreeSet<NodeId>, passed: u64) -> Step {
-        Step { at: self.at, place: self.place, words: self.words(), down: down.clone(), passed }
+    pub fn step(&self, down: &BTreeSet<NodeId>) -> Step {
+        Step { at: self.at, place: self.place, words: self.text.clone(), down: down.clone(), passed: 0 }
     }
 
-    /// The nodes in whose columns it stands.
+    /// The nodes in whose columns it appears.
     pub fn nodes(&self) -> Vec<NodeId> {
         match self.place {
             Place::At(node, _) => vec![node],
@@ -66,30 +74,13 @@ impl Row {
     }
 }
 
-/// The rows that are `chosen` as steps, and how many events come after the last of them.
-pub fn steps(rows: &[Row], chosen: impl Fn(usize) -> bool) -> (Vec<Step>, u64) {
-    let (mut steps, mut down, mut passed) = (Vec::new(), BTreeSet::new(), 0);
-    for (place, row) in rows.iter().enumerate() {
-        if chosen(place) {
-            steps.push(row.step(&down, std::mem::take(&mut passed)));
-        } else {
-            passed += row.events;
-        }
-        match row.place {
-            Place::At(node, Mark::Death) => _ = down.insert(node),
-            Place::At(node, Mark::Boot) => _ = down.remove(&node),
-            _ => {}
-        }
-    }
-    (steps, passed)
-}
-
-/// A frame on its way, or lost with the node that it had reached.
-#[derive(Clone, Copy, Debug)]
+/// A frame that was sent.
+#[derive(Clone, Debug)]
 struct Frame {
     from: NodeId,
     to: NodeId,
-    message: Message,
+    message: Option<MessageId>,
+    label: String,
     arrived: bool,
 }
 
@@ -105,183 +96,215 @@ fn fault_label(plan: &Plan, fault: &Fault) -> Option<(NodeId, String)> {
 
 #[derive(Default)]
 pub struct Rows {
-    pub all: Vec<Row>,
+    all: Vec<Row>,
+    /// Each with the number of other rows before it.
+    details: VecDeque<(usize, Row)>,
+    pub names: MessageNames,
+    /// What the records of the nodes' stores hold, as far as captions have stated it.
+    pub records: BTreeMap<RecordName, String>,
+    /// The message that an attacker replayed, by time in microseconds and node.
+    pub replays: BTreeMap<(u64, NodeId), MessageId>,
     faults: BTreeMap<FaultId, (NodeId, String)>,
     numbers: SequenceNumbers,
     describer: Option<Describer>,
     frames: BTreeMap<FrameNumber, Frame>,
-    /// Each node's disk operations since they were last reported.
-    operations: BTreeMap<NodeId, u64>,
+    dispatched: BTreeSet<MessageId>,
+    /// An external program's system calls are events of their own, which its disk operations only repeat.
+    is_external: bool,
+    has_faults: bool,
+    /// The number of rows when each node first became ready.
+    first_ready: BTreeMap<NodeId, usize>,
 }
 
 impl Rows {
     pub fn new(plan: &Plan, describer: Option<Describer>) -> Self {
         let faults = plan.faults.iter().filter_map(|fault| Some((fault.id, fault_label(plan, fault)?)));
-        Self { faults: faults.collect(), describer, ..Self::default() }
+        Self {
+            faults: faults.collect(),
+            describer,
+            has_faults: !plan.faults.is_empty(),
+            is_external: plan.protection.is_external(),
+            ..Self::default()
+        }
     }
 
-    /// Adds the next event. If it is not `shown`, it only updates the state that later rows need.
-    pub fn take(&mut self, line: &Line<'_>, shown: bool) {
+    /// Adds the next line.
+    pub fn take(&mut self, line: &Line<'_>, matches_filter: bool) {
+        self.names.take(line);
+        if line.alias().is_some() {
+            return;
+        }
+        self.dispatched.extend(line.event.dispatched());
+        if let Event::Ready { node, life: Life(0) } = *line.event {
+            self.first_ready.insert(node, self.all.len());
+        }
         let caption = match (line.event, self.describer) {
+            (Event::Seen { .. }, _) if self.is_external && line.event.word() == SYSTEM_CALL => {
+                Some(Caption::new(line, Mark::Plain, line.description().to_owned()).with_role(Role::Disk))
+            }
             (Event::Engine { .. } | Event::Seen { .. }, Some(describe)) => describe(line, &mut self.numbers),
-            (Event::Commit { node, life, event }, _) => self.commit(line, *node, *life, event),
+            (Event::Commit { life, event, .. }, _) => commit(line, *life, event),
             (event, _) => self.world(line, event),
         };
-        if let Some(Caption { place, number, text }) = caption {
-            self.push(line.at, place, number, text, shown);
+        let caption = caption.unwrap_or_else(|| Caption::verbatim(line, Mark::Plain).with_role(Role::Detail));
+        self.records.extend(caption.record);
+        let row = Row::new(line.at, caption.place, &caption.text);
+        let row = Row { role: caption.role.unwrap_or(row.role), speaker: line.node, matches_filter, ..row };
+        if row.role == Role::Detail {
+            self.details.push_back((self.all.len(), row));
+            self.details.drain(..self.details.len().saturating_sub(MAX_DETAILS));
+        } else {
+            self.all.push(row);
         }
     }
 
     pub fn broken(&mut self, violation: &Violation) {
-        self.push(violation.at, Place::Broken(violation.invariant), None, abbreviated(&violation.saw), true);
+        let row = Row::new(violation.at, Place::Broken(violation.invariant), &violation.saw);
+        self.all.push(Row { speaker: violation.node, ..row });
+    }
+
+    /// Takes all rows, in order, and gives each message its one name.
+    pub fn finish(&mut self) -> Vec<Row> {
+        let mut details = std::mem::take(&mut self.details).into_iter().peekable();
+        let mut rows = Vec::new();
+        for (index, mut row) in std::mem::take(&mut self.all).into_iter().enumerate() {
+            rows.extend(
+                std::iter::from_fn(|| details.next_if(|(before, _)| *before <= index)).map(|(_, row)| row),
+            );
+            // Creating an empty store is routine, if it succeeds.
+            let ready = row.speaker.and_then(|node| self.first_ready.get(&node));
+            if row.role == Role::Disk && ready.is_some_and(|ready| index < *ready) {
+                row.role = Role::Detail;
+            }
+            rows.push(row);
+        }
+        rows.extend(details.map(|(_, row)| row));
+        for row in &mut rows {
+            let renamed = self.names.rename(row.speaker, &row.text);
+            row.text = renamed.text;
+            row.messages = renamed.messages;
+        }
+        rows
     }
 
     fn world(&mut self, line: &Line<'_>, event: &Event<'_>) -> Option<Caption> {
         match *event {
-            Event::DiskAnswered { node, injected: false, .. } => {
-                *self.operations.entry(node).or_default() += 1;
-                None
-            }
+            Event::DiskAnswered { .. } => self.disk_operation(line),
             Event::Booted { life: Life(0), .. } | Event::Ready { .. } | Event::Intended { .. } => None,
             Event::Booted { life, .. } => {
                 Some(Caption::new(line, Mark::Boot, format!("boots, incarnation {}", life.0)))
             }
-            Event::Died { node, death, during, .. } => {
+            Event::Died { death, during, .. } => {
                 let step = during.map_or_else(String::new, |LastStep(step, batch, _)| match batch.0 {
                     0 => format!("; {}", spaced(step.id())),
                     batch => format!("; batch {batch}: {}", spaced(step.id())),
                 });
-                Some(Caption::new(
-                    line,
-                    Mark::Death,
-                    format!("{}{step}{}", spaced(death.id()), self.take_disk_operations(node)),
-                ))
+                Some(Caption::new(line, Mark::Death, format!("{}{step}", spaced(death.id()))))
             }
-            Event::PowerLost { kept, lost, .. } => Some(Caption::new(
-                line,
-                Mark::Plain,
-                format!("{lost} of {} unflushed changes lost", kept + lost),
-            )),
+            Event::PowerLost { kept, lost, .. } => {
+                let text = format!("{lost} of {} unflushed changes lost", kept + lost);
+                Some(Caption::new(line, Mark::Plain, text).with_role(Role::Landmark))
+            }
+            Event::Quiesced if !self.has_faults => None,
             Event::Quiesced => Some(Caption::new(line, Mark::Plain, "all faults have ended".to_owned())),
             Event::FaultBegan { fault } => self.fault(fault, "begins"),
             Event::FaultEnded { fault } => self.fault(fault, "ends"),
-            Event::ClockSet { .. } | Event::DiskAnswered { .. } => Some(Caption::verbatim(line, Mark::Fault)),
-            Event::OpenFailed { .. } | Event::Panicked { .. } => Some(Caption::verbatim(line, Mark::Wrong)),
+            Event::ClockSet { .. } => Some(Caption::verbatim(line, Mark::Fault)),
+            Event::OpenFailed { .. } | Event::Panicked { .. } => {
+                Some(Caption::verbatim(line, Mark::Wrong).with_role(Role::Landmark))
+            }
+            Event::NotSent { message, cause, .. } => {
+                let what =
+                    if self.dispatched.contains(&message) { "is not sent again" } else { "is not sent" };
+                Some(Caption::new(line, Mark::Plain, format!("{message} {what}: {}", spaced(cause.id()))))
+            }
             Event::FrameSent { frame, message, copy, from, to, .. } => {
-                let number = message.and_then(|message| self.numbers.get(&message).copied());
-                let sent = Message::new(line, number, copy);
-                self.frames.insert(frame, Frame { from, to, message: sent, arrived: false });
-                let who = if message.is_none() { "attacker sends " } else { "sends " };
-                // The signing event already shows the first copy.
-                if copy > 0 {
-                    Some(Caption::of_message(from, sent, who, &format!(" to n{}", to.0)))
-                } else {
-                    None
-                }
+                let message = message.or_else(|| self.replayed_message(line, from));
+                let label = match message {
+                    Some(message) => format!("{message}{}", copy_suffix(copy)),
+                    None => "a frame".to_owned(),
+                };
+                let sender = if copy == REPLAYED { "attacker sends" } else { "sends" };
+                let text = format!("{sender} {label} to n{}", to.0);
+                self.frames.insert(frame, Frame { from, to, message, label, arrived: false });
+                // The arrow of its delivery is enough for an original.
+                (copy > 0).then(|| Caption::new(line, Mark::Plain, text))
             }
             Event::FrameDelivered { frame, duplicate, .. } => {
                 let frame = self.frames.get_mut(&frame)?;
                 frame.arrived = true;
-                let Frame { from, to, message, .. } = *frame;
-                // An arrow shows where it comes from.
-                let name = message.name(from) + if duplicate { " again" } else { "" };
-                Some(Caption { place: Place::Between(from, to), number: message.number, text: name })
+                let text = frame.label.clone() + if duplicate { " again" } else { "" };
+                Some(Caption::at(Place::Between(frame.from, frame.to), text))
             }
-            Event::FrameLost { frame, cause, .. } => {
-                let Frame { from, to, message, arrived } = *self.frames.get(&frame)?;
-                let (node, to) = if arrived { (to, String::new()) } else { (from, format!(" to n{}", to.0)) };
-                Some(Caption::of_message(node, message, "", &format!("{to} lost: {}", spaced(cause.id()))))
-            }
+            Event::FrameLost { frame, cause, .. } => self.lost_frame(frame, &spaced(cause.id())),
             _ => Some(Caption::verbatim(line, Mark::Plain)),
+        }
+    }
+
+    fn replayed_message(&mut self, line: &Line<'_>, attacker: NodeId) -> Option<MessageId> {
+        let message = self.names.rename(None, line.description()).messages.pop_first()?;
+        self.replays.insert((line.at.as_us(), attacker), message);
+        Some(message)
+    }
+
+    fn lost_frame(&self, frame: FrameNumber, cause: &str) -> Option<Caption> {
+        let Frame { from, to, message, label, arrived } = self.frames.get(&frame)?;
+        let is_dispatched = message.is_some_and(|message| self.dispatched.contains(&message));
+        let (node, text) = match (arrived, is_dispatched) {
+            // Only the frame's buffer is gone.
+            (true, true) => return None,
+            (true, false) => (to, format!("{label} lost: {cause}")),
+            (false, true) => (from, format!("a frame with {label} does not reach n{}: {cause}", to.0)),
+            (false, false) => (from, format!("{label} to n{} lost: {cause}", to.0)),
+        };
+        Some(Caption::at(Place::At(*node, Mark::Plain), text))
+    }
+
+    fn disk_operation(&self, line: &Line<'_>) -> Option<Caption> {
+        use DiskOperation::{CreateDirectory, Length, List, LockDirectory, Open, Read};
+        let Event::DiskAnswered { number, operation, error, injected, .. } = *line.event else { return None };
+        let description = line.description();
+        let text = description.strip_prefix(&format!("op {number} ")).unwrap_or(description);
+        let text = text.split(' ').map(short_path).collect::<Vec<_>>().join(" ");
+        if injected {
+            Some(Caption::new(line, Mark::Fault, text).with_role(Role::Step))
+        } else if self.is_external
+            || matches!(operation, CreateDirectory | Length | List | LockDirectory | Open | Read)
+        {
+            None
+        } else {
+            let mark = if error.is_some() { Mark::Wrong } else { Mark::Plain };
+            Some(Caption::new(line, mark, text).with_role(Role::Disk))
         }
     }
 
     fn fault(&self, fault: FaultId, what: &str) -> Option<Caption> {
         let (node, label) = self.faults.get(&fault)?;
-        Some(Caption {
-            place: Place::At(*node, Mark::Fault),
-            number: None,
-            text: format!("fault {what}: {label}"),
-        })
-    }
-
-    fn commit(
-        &mut self,
-        line: &Line<'_>,
-        node: NodeId,
-        life: Life,
-        event: &CommitEvent<'_>,
-    ) -> Option<Caption> {
-        match *event {
-            CommitEvent::BatchDurable { batch } => Some(Caption::new(
-                line,
-                Mark::Plain,
-                format!("batch {} durable{}", batch.0, self.take_disk_operations(node)),
-            )),
-            CommitEvent::Opened { restored, unrestorable, .. } => {
-                let operations = self.take_disk_operations(node);
-                // Every node opens an empty store at its first boot.
-                let is_new = life == Life(0) && restored == 0 && unrestorable == 0;
-                if is_new { None } else { Some(Caption::new(line, Mark::Plain, plain(line) + &operations)) }
-            }
-            CommitEvent::BatchFailed { .. } => {
-                Some(Caption::new(line, Mark::Wrong, plain(line) + &self.take_disk_operations(node)))
-            }
-            CommitEvent::LoadFailed { .. } => Some(Caption::verbatim(line, Mark::Wrong)),
-            _ => None,
-        }
-    }
-
-    fn take_disk_operations(&mut self, node: NodeId) -> String {
-        match self.operations.remove(&node).unwrap_or(0) {
-            0 => String::new(),
-            1 => " (1 disk op)".to_owned(),
-            operations => format!(" ({operations} disk ops)"),
-        }
-    }
-
-    /// Adds a row, or merges it into a similar one, so that a burst takes one line.
-    fn push(&mut self, at: SimTime, place: Place, number: Option<u64>, text: String, shown: bool) {
-        let near = self.all.iter_mut().rev().take(NEAR);
-        // Never merge across a crash, boot, fault or violation.
-        let mut near =
-            near.take_while(|row| matches!(row.place, Place::At(_, Mark::Plain) | Place::Between(..)));
-        let alike = |row: &&mut Row| {
-            let is_near = at.0.saturating_sub(row.until.0) <= TOGETHER_NS;
-            number.is_some() && is_near && (row.place, &row.text, row.shown) == (place, &text, shown)
-        };
-        if let Some(row) = near.find(alike) {
-            row.until = at;
-            row.events += 1;
-            row.numbers.extend(number);
-            return;
-        }
-        self.all.push(Row { numbers: number.into_iter().collect(), shown, ..Row::new(at, place, &text) });
+        Some(Caption::at(Place::At(*node, Mark::Fault), format!("fault {what}: {label}")))
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// What the rows say that these make, each at a time in microseconds.
-    fn said(pushed: &[(u64, Place, u64, &str)]) -> Vec<String> {
-        let mut rows = Rows::default();
-        for (us, place, number, text) in pushed {
-            rows.push(SimTime::from_us(*us), *place, Some(*number), (*text).to_owned(), true);
-        }
-        rows.all.iter().map(Row::words).collect()
+/// Keeps only the last component of a deep path, because a column is narrow. The listing has the whole path.
+fn short_path(word: &str) -> String {
+    match word.rsplit_once('/') {
+        Some((directory, name)) if directory.contains('/') => format!(".../{name}"),
+        _ => word.to_owned(),
     }
+}
 
-    #[test]
-    fn like_rows_of_neighbouring_messages_are_one_unless_something_stands_between() {
-        let (from, to) = (NodeId(0), NodeId(3));
-        let travels = |us, number| (us, Place::Between(from, to), number, "app#");
-        assert_eq!(said(&[travels(1, 1), travels(2, 2), travels(3, 9), travels(4, 0)]), ["app#1-2,9,0"]);
-        let works = (1, Place::At(to, Mark::Plain), 1, "takes app#");
-        assert_eq!(said(&[travels(1, 1), works, travels(2, 2)]), ["app#1-2", "takes app#1"]);
-        let dies = (1, Place::At(to, Mark::Death), 1, "dies");
-        assert_eq!(said(&[travels(1, 1), dies, travels(2, 2)]).len(), 3);
-        assert_eq!(said(&[travels(1, 1), travels(900, 2)]).len(), 2);
+fn commit(line: &Line<'_>, life: Life, event: &CommitEvent<'_>) -> Option<Caption> {
+    match *event {
+        CommitEvent::BatchDurable { batch } => {
+            Some(Caption::new(line, Mark::Plain, format!("reports batch {} durable", batch.0)))
+        }
+        // Every node opens an empty store at its first boot.
+        CommitEvent::Opened { restored: 0, unrestorable: 0, .. } if life == Life(0) => None,
+        CommitEvent::Opened { .. } => {
+            Some(Caption::new(line, Mark::Plain, plain(line)).with_role(Role::Landmark))
+        }
+        CommitEvent::BatchFailed { .. } | CommitEvent::LoadFailed { .. } => {
+            Some(Caption::verbatim(line, Mark::Wrong))
+        }
+        _ => None,
     }
 }

@@ -97,6 +97,10 @@ fn is(kind: &Value, value: &Value) -> bool {
 fn summaries() -> [String; 2] {
     let failure =
         Failure::new(Exit::Broken, "streams/at-most-once", "twice").detail("smallest case", "1 action");
+    let failure = failure
+        .detail(Failure::PLAN, "a message\na crash")
+        .detail(Failure::CAUSE, "a lost rename")
+        .detail("first broke", "commit/release");
     let pasted = |text: &str| Some(text.to_owned());
     let failures = [Failure {
         see: pasted("report.html"),

@@ -100,6 +100,7 @@ fn a_campaign_has_a_line_for_each_thing_checked_and_the_verdict_last() {
   crash-mid-batch         FAILED           3 of 4 seeds passed
   a-scenario-with-a-very-long-name
                           FAILED           3 of 4 seeds passed
+  excused         36 violations: failed-batch-landed 36
 FAILED   6 of 8 seeds of 2 scenarios passed, in 1.00 s of real time
 "
     );
@@ -131,4 +132,30 @@ proptest! {
             prop_assert!(!line.chars().any(char::is_control));
         }
     }
+}
+
+#[test]
+fn excused_violations_are_counted_by_deviation_for_a_run_and_for_a_campaign() {
+    let plan = crate::samples::plan("crash-mid-batch", 1);
+    let deviations = BTreeMap::from([("cancelled-caller", 1), ("failed-batch-landed", 3)]);
+    let outcome = Outcome { deviations, ..crate::samples::held(1) };
+    let look = Look { width: 100, verbose: false, ..LOOK };
+    let check = |report: &Report<'_>, expected: &str| {
+        let text = terminal(report, look);
+        assert!(text.contains(&format!("  excused         {expected}\n")), "{text}");
+        let folder = tempfile::tempdir().expect("a folder");
+        let page = groundhog_reports::write(folder.path(), report, true).expect("it is written");
+        let page = std::fs::read_to_string(page).expect("a page");
+        assert!(page.contains(&format!("<dt>Excused</dt><dd>{expected}</dd>")), "{expected}");
+    };
+    of_run(&plan, &outcome, &[], |report| {
+        check(report, "4 violations: failed-batch-landed 3, cancelled-caller 1");
+        let scenarios = [report.scenarios[0].clone(), report.scenarios[0].clone()];
+        check(
+            &Report { scenarios: &scenarios, run: None, ..*report },
+            "8 violations: failed-batch-landed 6, cancelled-caller 2",
+        );
+    });
+    let clean = Outcome { deviations: BTreeMap::new(), ..outcome };
+    assert!(!shown(&plan, &clean, Exit::Passed, look).contains("excused"));
 }

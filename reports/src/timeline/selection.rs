@@ -1,0 +1,236 @@
+//! Decides which rows a diagram shows, and folds the others.
+
+use super::folded::{Entry, Fold, Part};
+use super::layout;
+use super::rows::{Role, Row};
+use crate::story::{Mark, Place};
+use groundhog_sim::units::{MessageId, NodeId};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Rows collapse if at least this many have the same shape.
+const MIN_REPEATS: usize = 4;
+
+/// A summary of fewer consecutive rows would save too little.
+const MIN_FOLDED: usize = 3;
+
+/// The number of hidden events that are kept for the HTML report.
+const MAX_HIDDEN: usize = 1_500;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Visibility {
+    Shown,
+    /// It resembles an earlier and a later row.
+    Repeat,
+    /// It does not fit, or a filter excludes it.
+    Omitted,
+    Detail,
+}
+
+/// What a diagram is about, and its size.
+pub struct Selection<'a> {
+    /// The nodes that have a column.
+    pub columns: &'a [NodeId],
+    /// The nodes whose disk operations are shown.
+    pub disks: &'a BTreeSet<NodeId>,
+    /// The messages that the violations concern.
+    pub focus: &'a BTreeSet<MessageId>,
+    pub width: usize,
+    /// The height in lines. Without one, repeated rows do not collapse either.
+    pub height: Option<usize>,
+}
+
+impl Selection<'_> {
+    /// Splits the rows into steps and folds. `messages` gives the index of each message's name.
+    pub fn parts(&self, rows: &[Row], messages: &BTreeMap<MessageId, usize>) -> Vec<Part> {
+        let mut visibility: Vec<Visibility> = rows.iter().map(|row| self.initial(row)).collect();
+        if let Some(height) = self.height {
+            let in_focus = self.in_focus(rows);
+            collapse_repeats(rows, &in_focus, &mut visibility);
+            self.limit_height(rows, &in_focus, height, &mut visibility);
+        }
+        fold(rows, &visibility, messages)
+    }
+
+    fn initial(&self, row: &Row) -> Visibility {
+        let has_column = row.nodes().last().is_none_or(|node| self.columns.contains(node));
+        match row.role {
+            Role::Detail => Visibility::Detail,
+            Role::Disk if !row.nodes().iter().any(|node| self.disks.contains(node)) => Visibility::Detail,
+            _ if row.matches_filter && has_column => Visibility::Shown,
+            _ => Visibility::Omitted,
+        }
+    }
+
+    /// Whether each row concerns a message in focus. A row that names none continues the work of its node.
+    fn in_focus(&self, rows: &[Row]) -> Vec<bool> {
+        let mut busy = BTreeSet::new();
+        let mut in_focus = Vec::new();
+        for row in rows {
+            let node = row.nodes().last().copied();
+            if !row.messages.is_disjoint(self.focus) {
+                busy.insert(node);
+            } else if !row.messages.is_empty() {
+                busy.remove(&node);
+            }
+            in_focus.push(busy.contains(&node));
+        }
+        in_focus
+    }
+
+    /// Keeps rows by importance, then by closeness to the violation.
+    fn limit_height(&self, rows: &[Row], in_focus: &[bool], height: usize, visibility: &mut [Visibility]) {
+        let rank = |index: usize| match rows[index].role {
+            _ if matches!(rows[index].place, Place::Broken(_)) => 0,
+            Role::Landmark => 1,
+            Role::Step if !rows[index].messages.is_disjoint(self.focus) => 2,
+            _ if in_focus[index] => 3,
+            _ => 4,
+        };
+        let shown = (0..rows.len()).filter(|index| visibility[*index] == Visibility::Shown);
+        let mut ranked: Vec<_> = shown.map(|index| (rank(index), Reverse(index))).collect();
+        ranked.sort_unstable();
+        let mut room = height;
+        // Half of the room is kept for the steps, however many faults there are.
+        let mut room_for_landmarks = height / 2;
+        for (rank, Reverse(index)) in ranked {
+            if rank == 0 {
+                continue;
+            }
+            if room == 0 || (rank == 1 && room_for_landmarks == 0) {
+                visibility[index] = Visibility::Omitted;
+                continue;
+            }
+            let lines = layout::lines_of(&rows[index], self.columns, self.width);
+            room = room.saturating_sub(lines);
+            room_for_landmarks = room_for_landmarks.saturating_sub(lines);
+        }
+    }
+}
+
+/// The text of a row without the words that contain a number, and its nodes.
+fn shape(row: &Row) -> (Vec<NodeId>, String) {
+    let words = row.text.split(' ').filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
+    (row.nodes(), words.collect::<Vec<_>>().join(" "))
+}
+
+/// Between two landmarks, hides all but the first and the last row of each frequent shape.
+fn collapse_repeats(rows: &[Row], in_focus: &[bool], visibility: &mut [Visibility]) {
+    let shown: Vec<usize> = (0..rows.len()).filter(|index| visibility[*index] == Visibility::Shown).collect();
+    for stretch in shown.split(|index| rows[*index].role == Role::Landmark) {
+        // The rows about the violation's message collapse only among themselves.
+        let mut alike: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        for index in stretch {
+            alike.entry((in_focus[*index], shape(&rows[*index]))).or_default().push(*index);
+        }
+        for ((is_focus, shape), indexes) in &alike {
+            let ends_in_focus = !is_focus
+                && alike.get(&(true, shape.clone())).is_some_and(|later| later.last() > indexes.last());
+            if indexes.len() >= MIN_REPEATS {
+                let end = if ends_in_focus { indexes.len() } else { indexes.len() - 1 };
+                indexes[1..end].iter().for_each(|index| visibility[*index] = Visibility::Repeat);
+            }
+        }
+    }
+    let runs = shown.split(|index| visibility[*index] != Visibility::Repeat);
+    let short: Vec<usize> = runs.filter(|run| run.len() < MIN_FOLDED).flatten().copied().collect();
+    short.into_iter().for_each(|index| visibility[index] = Visibility::Shown);
+}
+
+fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, usize>) -> Vec<Part> {
+    let hidden = visibility.iter().filter(|visibility| **visibility != Visibility::Shown).count();
+    let mut to_drop = hidden.saturating_sub(MAX_HIDDEN);
+    let mut parts = Vec::new();
+    let mut down = BTreeSet::new();
+    let mut fold = Fold::default();
+    // Once a row is omitted, the rows above may not be those that a repeat resembles.
+    let mut has_omissions = false;
+    for (row, visibility) in rows.iter().zip(visibility) {
+        let entry = || Entry {
+            step: row.step(&down),
+            messages: row.messages.iter().filter_map(|message| messages.get(message).copied()).collect(),
+            is_detail: *visibility == Visibility::Detail,
+        };
+        if *visibility == Visibility::Shown {
+            parts.push(Part::Hidden(std::mem::take(&mut fold)));
+            parts.push(Part::Shown(entry()));
+            has_omissions = false;
+        } else {
+            match to_drop {
+                0 => fold.entries.push(entry()),
+                _ => to_drop -= 1,
+            }
+            has_omissions |= *visibility == Visibility::Omitted;
+            if *visibility != Visibility::Detail {
+                fold.events += 1;
+                let from = fold.repeats.map_or(row.at, |(from, _)| from);
+                fold.repeats = if has_omissions { None } else { Some((from, row.at)) };
+            }
+        }
+        match row.place {
+            Place::At(node, Mark::Death) => _ = down.insert(node),
+            Place::At(node, Mark::Boot) => _ = down.remove(&node),
+            _ => {}
+        }
+    }
+    parts.push(Part::Hidden(fold));
+    parts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::story::Story;
+    use crate::timeline::Timeline;
+    use groundhog_sim::units::{ActionId, SimTime};
+
+    const NODE: NodeId = NodeId(0);
+
+    /// Ten messages, each with a write, then a crash and a violation that concerns message 4.
+    fn steps(height: Option<usize>) -> Vec<String> {
+        let message = |ordinal| MessageId { action: ActionId(0), ordinal };
+        let mut rows = Vec::new();
+        for ordinal in 0..10 {
+            let row = |text: String| {
+                Row::new(SimTime::from_us(ordinal.into()), Place::At(NODE, Mark::Plain), &text)
+            };
+            rows.push(Row { messages: [message(ordinal)].into(), ..row(format!("takes {ordinal}")) });
+            rows.push(row(format!("writes {ordinal}")));
+        }
+        rows.push(Row::new(SimTime::from_us(20), Place::At(NODE, Mark::Death), "crash"));
+        rows.push(Row::new(SimTime::from_us(20), Place::Broken("model"), "expected a refusal"));
+        let selection = Selection {
+            columns: &[NODE],
+            disks: &BTreeSet::new(),
+            focus: &[message(4)].into(),
+            width: 80,
+            height,
+        };
+        let timeline = Timeline::new(Story::default(), selection.parts(&rows, &BTreeMap::new()), Vec::new());
+        timeline.story.steps.into_iter().map(|step| step.words).collect()
+    }
+
+    #[test]
+    fn repeated_rows_collapse_except_those_of_the_violations_message() {
+        let expected = [
+            "takes 0",
+            "writes 0",
+            "... 6 more events like those above, until 0.000003 s",
+            "takes 4",
+            "writes 4",
+            "... 8 more events like those above, until 0.000008 s",
+            "takes 9",
+            "writes 9",
+            "crash",
+            "expected a refusal",
+        ];
+        assert_eq!(steps(Some(50)), expected);
+        assert_eq!(steps(None).len(), 22);
+    }
+
+    #[test]
+    fn a_violation_is_shown_however_little_room_there_is() {
+        assert_eq!(steps(Some(0)), ["expected a refusal"]);
+        assert_eq!(steps(Some(3)), ["takes 4", "writes 4", "crash", "expected a refusal"]);
+    }
+}
