@@ -2,7 +2,7 @@
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus, RegressionCase};
-use crate::runner::exit::{answered, at_once, print_failures};
+use crate::runner::exit::{answered, at_once, print_failures, print_with_statistics};
 use crate::runner::options::Jobs;
 use crate::support::Result;
 use crate::support::external::{self, with_program};
@@ -81,9 +81,9 @@ fn run(arguments: &Run) -> Result<Exit> {
     let part = account.part();
     let cases = format!("{} of {}", count(part.passed), counted(part.of, "regression case"));
     let (verdict, runs) = (part.verdict.coloured(text::colour()), counted(account.runs, "run"));
-    text::out(&format!("{verdict}   {cases}, {runs} under {SCHEDULE_SEEDS} schedule seeds\n"));
+    let line = format!("{verdict}   {cases}, {runs} under {SCHEDULE_SEEDS} schedule seeds\n");
     account.failures.extend((account.left > 0).then(|| left(account.left)));
-    Ok(print_failures(&account.failures, false))
+    Ok(print_with_statistics(&account.failures, false, || text::out(&line)))
 }
 
 fn listed(corpus: &Corpus) -> String {

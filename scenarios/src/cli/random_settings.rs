@@ -1,7 +1,7 @@
 //! `groundhog random-settings`, and the same runs as a phase of `groundhog nightly`.
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::exit::print_failures;
+use crate::runner::exit::print_with_statistics;
 use crate::runner::night::Shard;
 use crate::runner::options::{Jobs, enough_seeds};
 use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally};
@@ -115,13 +115,14 @@ fn print(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
     if failures.is_empty() && !tally.checked_anything() {
         failures.push(Failure::new(Exit::NothingChecked, PHASE, "no run was checked to its end"));
     }
-    if json {
-        text::json(tally);
-    } else {
-        let verdict = exit(&failures).coloured(text::colour());
-        text::out(&format!("{}{verdict}   {runs} with random settings\n", tally.table(text::width())));
-    }
-    print_failures(&failures, json)
+    print_with_statistics(&failures, json, || {
+        if json {
+            text::json(tally);
+        } else {
+            let verdict = exit(&failures).coloured(text::colour());
+            text::out(&format!("{}{verdict}   {runs} with random settings\n", tally.table(text::width())));
+        }
+    })
 }
 
 /// One shard's part of the phase in a nightly run.

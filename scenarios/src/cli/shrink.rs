@@ -2,7 +2,8 @@
 
 use crate::runner::campaign::signals;
 use crate::runner::diagnosis;
-use crate::runner::exit::{Unwritten, print_failures};
+use crate::runner::exit::{Unwritten, print_failures, print_with_statistics};
+use crate::runner::explanation::Explanation;
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::results::failures::of_violation;
 use crate::runner::shrinking::{self, Budget, Small, folder_of};
@@ -48,9 +49,6 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Sentences of a plan that are printed at most: a plan that could not be cut down has hundreds.
-const MOST_SENTENCES: usize = 40;
-
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { plan: path, json, polls: Polls { max_polls }, .. } = arguments;
     let plan = target::plan(path)?;
@@ -87,17 +85,24 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
     };
     let mut unwritten = Unwritten::default();
-    let written = unwritten.take(small.write(&file)).map(|_| file.display().to_string());
-    if *json {
-        tell_a_machine(&small, &file, written.is_some());
-    } else {
-        tell(&small, written.as_deref().unwrap_or("not written"));
-    }
+    let explanation = small.explain();
+    let written =
+        unwritten.take(small.write(&file, explanation.as_ref())).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written.as_deref().unwrap_or(path)]));
-    let mut failures = vec![of_violation(&small.shrunk.violation, repeat)];
-    failures[0].details.extend(diagnosis::details(&small.shrunk.plan, invariant, Some(folder)));
+    let mut failure = of_violation(&small.shrunk.violation, repeat);
+    failure.details.extend(diagnosis::details(&small.shrunk.plan, invariant, Some(folder)));
+    if let Some(explanation) = &explanation {
+        failure = explanation.add_to(failure);
+    }
+    let mut failures = vec![failure];
     unwritten.tell(&mut failures);
-    Ok(print_failures(&failures, *json))
+    Ok(print_with_statistics(&failures, *json, || {
+        if *json {
+            tell_a_machine(&small, explanation.as_ref(), &file, written.is_some());
+        } else {
+            tell(&small, written.as_deref().unwrap_or("not written"));
+        }
+    }))
 }
 
 /// Chooses an output path that overwrites neither a plan nor a timeline.
@@ -143,7 +148,7 @@ fn tell(small: &Small, written: &str) {
         "Time ran out: the plan may not be minimal. Increase --for to shrink it further."
     };
     let (line, runs, minimal) = (small.line(), count(shrunk.runs), text::wrapped(minimal, width, 0));
-    text::out(&format!("{line}, {runs} runs\n{minimal}\n\n{}", small.words(width, MOST_SENTENCES)));
+    text::out(&format!("{line}, {runs} runs\n{minimal}\n"));
     if shrunk.holds_without_bugs == Some(true) {
         let bugs = shrunk.plan.bugs.join(", ");
         let holds = format!("The same plan without {bugs} does not violate this invariant.");
@@ -152,7 +157,7 @@ fn tell(small: &Small, written: &str) {
     text::out(&format!("\nplan      {written}\n"));
 }
 
-fn tell_a_machine(small: &Small, file: &Path, written: bool) {
+fn tell_a_machine(small: &Small, explanation: Option<&Explanation>, file: &Path, written: bool) {
     let (shrunk, violation) = (&small.shrunk, &small.shrunk.violation);
     text::json(&serde_json::json!({
         "invariant": violation.invariant,
@@ -166,6 +171,7 @@ fn tell_a_machine(small: &Small, file: &Path, written: bool) {
         "from": shrunk.from,
         "to": shrunk.to,
         "words": shrunk.plan.sentences(),
+        "cause": explanation.map(|explanation| &explanation.cause),
         "runs": shrunk.runs,
         "one_minimal": shrunk.one_minimal,
         "holds_without_bugs": shrunk.holds_without_bugs,

@@ -6,6 +6,7 @@
 use crate::compat::side_files::parse_plan;
 use crate::runner::campaign::pool;
 use crate::runner::diagnosis;
+use crate::runner::explanation::explained;
 use crate::support::Result;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
@@ -187,7 +188,8 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
             }
             runs += 1;
             let run = format!("{name} under schedule seed {schedule_seed}");
-            let outcome = match simulate::simulate(&Plan { schedule_seed, ..plan.clone() }, manner) {
+            let scheduled = Plan { schedule_seed, ..plan.clone() };
+            let outcome = match simulate::simulate(&scheduled, manner) {
                 Ok(outcome) => outcome,
                 Err(error) => {
                     let saw = format!("regression case {name}: {error}");
@@ -197,7 +199,12 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
             let broken = outcome.violations.iter().find(|violation| violation.invariant == shows);
             match (broken, outcome.cut) {
                 (Some(broken), _) if !must_break => {
-                    return failed(Exit::Broken, shows, format!("regression case {run}: {}", broken.saw));
+                    let failure =
+                        explained(failed(Exit::Broken, shows, broken.saw.clone())?, &scheduled, manner);
+                    return Some(Failure {
+                        saw: format!("regression case {run}: {}", failure.saw),
+                        ..failure
+                    });
                 }
                 // A run that was told to stop says nothing of its plan.
                 (_, Some(_)) if is_stopped() => return None,

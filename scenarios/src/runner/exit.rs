@@ -5,6 +5,7 @@ use crate::runner::campaign::signals;
 use crate::support::Result;
 use crate::support::invocation::{given, this_call};
 use crate::support::print::text;
+use groundhog_reports::timeline::{fits, picture};
 use groundhog_reports::{Exit, FORMAT, Failure, RunFolder, block, counted, exit};
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -22,6 +23,27 @@ pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
     } else if !block.is_empty() {
         text::out(&format!("\n{block}"));
     }
+    exit(failures)
+}
+
+/// Prints violations, then the `statistics`, then the other failures, which qualify the statistics. With `json`, the
+/// failures go to standard error.
+pub fn print_with_statistics(failures: &[Failure], json: bool, statistics: impl FnOnce()) -> Exit {
+    let (violations, others): (Vec<_>, Vec<_>) =
+        failures.iter().cloned().partition(|failure| failure.exit == Exit::Broken);
+    if !json {
+        // The worst violation is the last. Only it has a diagram, so that the others stay in view.
+        for (index, violation) in violations.iter().rev().enumerate() {
+            text::out(&(block(std::slice::from_ref(violation), text::width(), text::colour()) + "\n"));
+            if let Some(story) =
+                violation.story.as_ref().filter(|story| index == 0 && fits(story, text::width()))
+            {
+                text::out(&(picture(story, text::width()) + "\n"));
+            }
+        }
+    }
+    statistics();
+    print_failures(if json || text::is_lost() { failures } else { &others }, json);
     exit(failures)
 }
 

@@ -5,6 +5,7 @@ pub mod campaign;
 pub mod corpus;
 pub mod diagnosis;
 pub mod exit;
+pub mod explanation;
 pub mod incidents;
 #[cfg(feature = "builtin")]
 pub mod judge;

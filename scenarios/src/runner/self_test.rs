@@ -199,7 +199,8 @@ pub fn examine(bug: Bug, terms: &Terms<'_>, controls: &Controls) -> Result<Optio
         match shrinking::shrink(plan, case.outcome.invariant, Some(*fingerprint), &budget, terms.give_up) {
             Ok(small) => {
                 if let Some(folder) = terms.out {
-                    small.write(&folder.join(format!("{}.json", groundhog_reports::file_stem(bug.id()))))?;
+                    let file = folder.join(format!("{}.json", groundhog_reports::file_stem(bug.id())));
+                    small.write(&file, small.explain().as_ref())?;
                 }
                 let (size, one_minimal, words) = (small.shrunk.to, small.shrunk.one_minimal, small.line());
                 case.shrunk = Some(Shrunk { seed: plan.seed, size, one_minimal, words });

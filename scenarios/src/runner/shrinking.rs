@@ -5,12 +5,12 @@
 
 use crate::runner::campaign::monitor::{GiveUp, watched};
 use crate::runner::campaign::{check, pool, signals};
-use crate::runner::results::failures::saw;
-use crate::runner::timeline;
+use crate::runner::explanation::{Explanation, TEXT_COLUMNS, saw};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
-use groundhog_reports::timeline::{Until, picture};
-use groundhog_reports::{Failure, ReportError, Story, counted, write_files};
+use crate::support::simulate::Manner;
+use groundhog_reports::timeline::picture;
+use groundhog_reports::{Failure, ReportError, counted, write_files};
 use groundhog_sim::explore::shrink::{self, Over, Plans, Runner, Seen, ShrinkError, Shrunk, Size};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::ledger::LedgerOptions;
@@ -39,9 +39,6 @@ pub fn time_limit() -> Duration {
 
 /// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(300);
-
-/// How wide a text file is.
-pub const TEXT_COLUMNS: usize = 80;
 
 /// What shrinking may use.
 #[derive(Clone, Copy, Debug)]
@@ -128,50 +125,55 @@ impl Small {
         format!("{sizes}, shrunk in {:.1} s{stopped}", self.took.as_secs_f64())
     }
 
-    /// The plan in words, a sentence a line, at most so many of them.
-    pub fn words(&self, width: usize, most: usize) -> String {
-        let sentences = self.shrunk.plan.sentences();
-        let line = |sentence: &String| format!("  {}\n", text::wrapped(sentence, width, 4));
-        let words: String = sentences.iter().take(most).map(line).collect();
-        match sentences.len().saturating_sub(most) {
-            0 => words,
-            more => format!("{words}  and {more} more; see the .txt file next to the plan\n"),
-        }
+    /// Runs the plan again to explain its violation.
+    pub fn explain(&self) -> Option<Explanation> {
+        Explanation::attempt(&self.shrunk.plan, self.shrunk.violation.invariant, &Manner::default())
     }
 
-    /// The text that lies beside the plan: the invariant, the plan in words, and a picture of its run.
-    fn text(&self, picture: &str) -> String {
+    /// The text file next to the plan: the violation, the plan in words, the cause and the diagram.
+    fn text(&self, explanation: Option<&Explanation>) -> String {
         let Shrunk { plan, violation, .. } = &self.shrunk;
+        let indented = |sentences: &[String]| -> String {
+            sentences
+                .iter()
+                .map(|sentence| format!("  {}\n", text::wrapped(sentence, TEXT_COLUMNS, 4)))
+                .collect()
+        };
         let bugs = match &plan.bugs[..] {
             [] => String::new(),
             bugs => format!(", injected bug {}", bugs.join(", ")),
         };
+        let (saw, sentences, ending) = match explanation {
+            Some(Explanation { saw, plan, cause, timeline, .. }) => {
+                let picture = picture(timeline.story(), TEXT_COLUMNS);
+                (saw.clone(), indented(plan), format!("Cause:\n\n{}\n{picture}", indented(cause)))
+            }
+            None => (
+                saw(violation),
+                indented(&plan.sentences()),
+                "Another run of this plan did not show the violation.\n".to_owned(),
+            ),
+        };
+        let saw = text::wrapped(&saw, TEXT_COLUMNS, 2);
         format!(
-            "{}\n  {}\n\nShrunk from {} seed {}{bugs}:\n\n{}\n{picture}",
-            violation.invariant,
-            text::wrapped(&saw(violation), TEXT_COLUMNS, 2),
-            plan.scenario,
-            self.seed,
-            self.words(TEXT_COLUMNS, usize::MAX),
+            "{}\n  {saw}\n\nShrunk from {} seed {}{bugs}:\n\n{sentences}\n{ending}",
+            violation.invariant, plan.scenario, self.seed
         )
     }
 
-    /// Writes the plan and its `.txt` timeline, and returns the diagram.
-    pub fn write(&self, file: &Path) -> Result<Option<Story>, ReportError> {
+    /// Writes the plan and its `.txt` description.
+    pub fn write(&self, file: &Path, explanation: Option<&Explanation>) -> Result<(), ReportError> {
         if let Some(why) = &self.defect {
             text::err(format_args!(
                 "note: the simulator failed on a shrink candidate, please report it: {why}\n"
             ));
         }
-        let Shrunk { plan, violation, .. } = &self.shrunk;
-        let story = timeline::story(plan, Until::Invariant(violation.invariant.to_owned()), TEXT_COLUMNS);
-        let picture = match &story {
-            Ok(story) => picture(story, TEXT_COLUMNS),
-            Err(error) => format!("{error}\n"),
-        };
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
-        let files = [(format!("{name}.json"), plan.to_json()), (format!("{name}.txt"), self.text(&picture))];
-        write_files(folder_of(file), &files).map(|_| story.ok())
+        let files = [
+            (format!("{name}.json"), self.shrunk.plan.to_json()),
+            (format!("{name}.txt"), self.text(explanation)),
+        ];
+        write_files(folder_of(file), &files).map(drop)
     }
 }
 

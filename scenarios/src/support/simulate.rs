@@ -1,6 +1,6 @@
 //! Runs one plan in the simulator.
 
-use groundhog_sim::invariants::{InvariantKind, InvariantSelection};
+use groundhog_sim::invariants::{Explanation, InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::ledger::observer::{Line, Sink};
 use groundhog_sim::outcome::Outcome;
@@ -94,13 +94,26 @@ pub fn gather_with_logs<T: Send + 'static>(
     gather_from(run::run_with_logs, plan, manner, gatherer, take)
 }
 
-fn gather_from<T: Send + 'static>(
-    run: fn(&Plan, RunOptions) -> Result<Outcome, RunError>,
+/// An outcome, and an explanation for each of its violations.
+pub type Explained = (Outcome, Vec<Explanation>);
+
+/// Like [`gather_with_logs`], and also returns what faults did to the subject of each violation.
+pub fn gather_explained<T: Send + 'static>(
     plan: &Plan,
     manner: &Manner,
     gatherer: T,
     take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
-) -> Result<(Outcome, T), RunError> {
+) -> Result<(Explained, T), RunError> {
+    gather_from(run::run_explained, plan, manner, gatherer, take)
+}
+
+fn gather_from<R, T: Send + 'static>(
+    run: fn(&Plan, RunOptions) -> Result<R, RunError>,
+    plan: &Plan,
+    manner: &Manner,
+    gatherer: T,
+    take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
+) -> Result<(R, T), RunError> {
     let gatherer = Arc::new(Mutex::new(Some(gatherer)));
     let inside = Arc::clone(&gatherer);
     let sink = Box::new(move |line: &Line<'_>| {

@@ -14,6 +14,7 @@ mod determinism;
 mod examination;
 mod exec;
 mod explained;
+mod failure_output;
 mod golden;
 mod guarantees;
 mod guard_scenarios;

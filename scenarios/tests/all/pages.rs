@@ -31,12 +31,58 @@ const SHOW: &str = "<!doctype html><pre id=found></pre>
 <iframe src=page.html style='border:0;height:900px;width:400px'></iframe>
 <iframe src=page.html style='border:0;height:900px;width:1400px'></iframe>";
 
-/// What the browser finds of a page.
-fn look(browser: &str, page: &Path) -> String {
+/// Uses the controls of the timeline, and reports each expectation that the visible rows do not meet.
+const USE_CONTROLS: &str = "<script>
+addEventListener('load', () => {
+  const found = [];
+  const expect = (what, holds) => holds || found.push(what);
+  const rows = () => [...document.querySelectorAll('.story tr.event')].filter(row => row.offsetHeight)
+    .map(row => row.lastElementChild.textContent);
+  const choose = (name, text) => {
+    const select = document.querySelector(`select[name=${name}]`);
+    select.selectedIndex = [...select.options].findIndex(option => option.text === text);
+    expect(`${text} is offered`, select.selectedIndex >= 0);
+  };
+  const count = text => rows().filter(row => row.includes(text)).length;
+  const [initial, acts] = [rows().length, count('act on')];
+
+  const gap = [...document.querySelectorAll('.gap label')].find(label => label.textContent.includes('like those above'));
+  gap.click();
+  expect('a gap expands', rows().length >= initial + parseInt(gap.textContent) && count('act on') > acts);
+  gap.click();
+  expect('a gap folds again', rows().length === initial && count('intend') === 0);
+  document.querySelector('.everything').click();
+  expect('internal steps appear', count('intend') > 0);
+  document.querySelector('.everything').click();
+
+  choose('node', 'n0');
+  expect('only n0 remains', count('sign ') > 0 && rows().every(row => /^(n. . )?n0 /.test(row)));
+  choose('node', 'all');
+  choose('message', 'message 0#5');
+  expect('a hidden message appears alone', count('act on') === 1 && count('act on message 0#5') === 1);
+  expect('crashes remain', count('boots') > 0);
+  choose('node', 'n0');
+  expect('filters combine', count('act on') === 0 && count('message 0#5') > 0);
+  expect('violations remain', [...document.querySelectorAll('.breach')].every(row => row.offsetHeight));
+  parent.document.getElementById('found').append(innerWidth + ' px: ' + (found.join('; ') || 'fine') + '\\n');
+});
+</script>";
+
+/// Opens a page at two widths and asserts that `script` finds nothing wrong.
+fn assert_fine(page: &Path, script: &str) {
+    let browser = std::env::var("GROUNDHOG_BROWSER").unwrap_or_else(|_| "chromium".to_owned());
+    let found = look(&browser, page, script);
+    let mut widths: Vec<&str> = found.lines().collect();
+    widths.sort_unstable();
+    assert_eq!(widths, ["1400 px: fine", "400 px: fine"], "{}", page.display());
+}
+
+/// What `script` finds on a page.
+fn look(browser: &str, page: &Path, script: &str) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     let text = fs::read_to_string(page).expect("a page");
     let (head, rest) = text.split_once("<head>").expect("a page has a head");
-    fs::write(folder.path().join("page.html"), format!("{head}<head>{LOOK}{rest}")).expect("a file");
+    fs::write(folder.path().join("page.html"), format!("{head}<head>{script}{rest}")).expect("a file");
     let shown = folder.path().join("shown.html");
     fs::write(&shown, SHOW).expect("a file");
     let mut command = Command::new(browser);
@@ -60,7 +106,6 @@ fn look(browser: &str, page: &Path) -> String {
 #[test]
 #[ignore = "needs chromium, or the browser named in GROUNDHOG_BROWSER"]
 fn nothing_on_a_page_is_cut_off_and_no_script_fails() {
-    let browser = std::env::var("GROUNDHOG_BROWSER").unwrap_or_else(|_| "chromium".to_owned());
     let folder = tempfile::tempdir().expect("a folder");
     let call = |arguments: &[&str]| {
         let output = groundhog_in(folder.path(), arguments);
@@ -72,9 +117,16 @@ fn nothing_on_a_page_is_cut_off_and_no_script_fails() {
     let search: Vec<&str> = SMALL_SEARCH.split(' ').chain(["--out", "size"]).collect();
     assert!(groundhog_in(folder.path(), &search).status.success());
     for page in ["size/report.html", "one/report.html", "night/report.html", "night/nightly.html"] {
-        let found = look(&browser, &folder.path().join(page));
-        let mut widths: Vec<&str> = found.lines().collect();
-        widths.sort_unstable();
-        assert_eq!(widths, ["1400 px: fine", "400 px: fine"], "{page}");
+        assert_fine(&folder.path().join(page), LOOK);
     }
+}
+
+#[test]
+#[ignore = "needs chromium, or the browser named in GROUNDHOG_BROWSER"]
+fn a_timeline_expands_and_is_filtered_by_node_and_message() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let output =
+        groundhog_in(folder.path(), &["run", "corrupt-row", "--bug", "one-sided-horizon", "--out", "one"]);
+    assert_eq!(output.status.code(), Some(1), "{}{}", out(&output), err(&output));
+    assert_fine(&folder.path().join("one/report.html"), USE_CONTROLS);
 }

@@ -136,7 +136,7 @@ fn it_goes_to_the_invariant_that_the_verdict_names_and_a_window_has_only_what_br
     let plan = Written::new("crash-mid-batch", &["--bug", "no-directory-flush", "--seed", "2"]);
     let shows = |more: &[&str], nodes: &[&str]| {
         let text = out(&plan.replay(more));
-        let verdict = "\nFAILED   streams/at-most-once   node 7 dispatched node 21->node 7/control";
+        let verdict = "\nFAILED   streams/at-most-once   node 7 dispatched n21->n7/control";
         assert!(text.contains(verdict) && text.contains("!!! streams/at-most-once: node 7 "), "{text}");
         let columns: Vec<&str> = text.lines().next().unwrap_or_default().split_whitespace().collect();
         assert!(nodes.iter().all(|node| columns.contains(node)), "{text}");

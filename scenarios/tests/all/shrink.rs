@@ -38,7 +38,7 @@ fn failing_plan(folder: &Path, more: &[&str]) {
 }
 
 #[test]
-fn what_a_run_broke_is_cut_down_to_a_small_plan_that_its_last_line_shows_again() {
+fn what_a_run_broke_is_cut_down_to_a_small_plan_that_its_repeat_command_shows_again() {
     let folder = tempfile::tempdir().expect("a folder");
     let output = groundhog_in(folder.path(), &[&["run"], FAILING, &["--invariants", "outcome"]].concat());
     assert_eq!(output.status.code(), Some(1), "{}", err(&output));
@@ -63,7 +63,7 @@ fn what_a_run_broke_is_cut_down_to_a_small_plan_that_its_last_line_shows_again()
     assert_eq!(again.status.code(), Some(1));
     let again = out(&again);
     // The timeline ends where the invariant breaks, and the block says the same of it.
-    assert!(again.contains(&format!("first violation of {invariant}")), "{again}");
+    assert!(again.contains(&format!("!!! {invariant}: ")), "{again}");
     let head = |text: &str| crate::common::block(text)[0].to_owned();
     assert_eq!(head(&again), head(&text));
     // A small case is not cut down again, and running it moves nothing.
@@ -94,8 +94,7 @@ fn a_plan_is_shrunk_beside_itself_and_what_comes_out_depends_on_no_core() {
     let text = out(&output);
     assert!(text.contains("The plan is minimal"), "{text}");
     assert!(text.contains("The same plan without early-release does not violate"), "{text}");
-    let sentences = text.lines().filter(|line| line.starts_with("  at ")).count();
-    assert!(sentences >= 1, "{text}");
+    assert!(labelled(&block(&text), "plan").contains("at "), "{text}");
     assert!(block(&text)[0].starts_with(&format!("FAILED   {invariant} ")), "{text}");
     let line = repeat(&text);
     assert!(line.ends_with("replay plan-shrunk.json"), "{line}");

@@ -8,10 +8,10 @@ use groundhog_sim::streams::event::transaction::{Answer, Transaction};
 use groundhog_sim::streams::event::{Event, Report, Seen};
 use groundhog_sim::units::NodeId;
 
-pub fn describe(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {
+pub fn describe(line: &Line<'_>, _: &mut SequenceNumbers) -> Option<Caption> {
     match Event::read(line.event) {
         Some(Event::Engine { node, event: Report::Own(event), .. }) => of_engine(line, node, &event),
-        Some(Event::Seen(event)) => of_node(line, &event, numbers),
+        Some(Event::Seen(event)) => of_node(line, &event),
         _ => Some(Caption::verbatim(line, Mark::Plain)),
     }
 }
@@ -19,13 +19,15 @@ pub fn describe(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Captio
 fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Caption> {
     use EngineEvent::{CustodyStall, LimitMet, LinkLocal, Retired, Transition, Unrestorable};
     Some(match *event {
-        Transition { decision: Decision::Verdict { verdict, sequence, .. }, staged, .. } => {
+        Transition { decision: Decision::Verdict { verdict, sequence, .. }, staged, record, .. } => {
             let batch = staged.map_or_else(String::new, |batch| format!(", batch {}", batch.0));
             let message = Message::new(line, Some(sequence.0), 0);
             Caption::of_message(node, message, "", &format!(": {}{batch}", verdict.id()))
+                .with_record(record, record_of(line, "receiver"))
         }
-        Transition { decision: Decision::Reserved { lease, .. }, staged, .. } => {
+        Transition { decision: Decision::Reserved { lease, .. }, staged, record, .. } => {
             Caption::new(line, Mark::Plain, format!("reserves up to #{lease} in batch {}", staged?.0))
+                .with_record(record, record_of(line, "sender"))
         }
         Unrestorable { .. } | LimitMet { .. } => Caption::verbatim(line, Mark::Wrong),
         Retired { .. } | CustodyStall { .. } | LinkLocal { .. } => Caption::verbatim(line, Mark::Plain),
@@ -33,13 +35,21 @@ fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Capti
     })
 }
 
-fn of_node(line: &Line<'_>, event: &Seen, numbers: &mut SequenceNumbers) -> Option<Caption> {
+/// `receiver record of n0->n1/control`.
+fn record_of(line: &Line<'_>, side: &str) -> String {
+    match line.subjects.first() {
+        Some(stream) => {
+            format!("{side} record of n{}->n{}/{}", stream.origin.0, stream.destination.0, line.lane(stream))
+        }
+        None => format!("{side} record of a stream with an account that no node has"),
+    }
+}
+
+fn of_node(line: &Line<'_>, event: &Seen) -> Option<Caption> {
     let message_of = |transaction: Transaction, copy| Message::new(line, Some(transaction.sequence.0), copy);
     Some(match *event {
         Seen::Exposed { message, node, transaction, .. } => {
-            numbers.insert(message, transaction.sequence.0);
-            let to = line.subjects.first().map(|stream| format!(" to n{}", stream.destination.0));
-            Caption::of_message(node, message_of(transaction, 0), "signs ", &to.unwrap_or_default())
+            Caption::of_message(node, message_of(transaction, 0), "signs ", &format!(" (message {message})"))
         }
         Seen::Dispatched { node, transaction, .. } => {
             Caption::of_message(node, message_of(transaction, 0), "dispatches ", "")
@@ -65,7 +75,8 @@ fn of_node(line: &Line<'_>, event: &Seen, numbers: &mut SequenceNumbers) -> Opti
 
 #[cfg(test)]
 mod tests {
-    use crate::runner::timeline::story;
+    use crate::runner::timeline::diagram;
+    use crate::support::simulate::{Manner, gather_with_logs};
     use crate::support::target;
     use groundhog_reports::timeline::{Until, picture};
     use groundhog_sim::plan::Plan;
@@ -73,7 +84,10 @@ mod tests {
 
     fn drawn(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
         crate::builtin::register();
-        story(plan, until, width).map(|story| picture(&story, width))
+        let diagram = diagram(plan, until, Default::default());
+        let (outcome, diagram) =
+            gather_with_logs(plan, &Manner::default(), diagram, |diagram, line| diagram.take(line, true))?;
+        Ok(picture(&diagram.story(&outcome, width), width))
     }
 
     fn of_plan(plan: &Plan, width: usize) -> Result<String, RunError> {
@@ -101,7 +115,7 @@ mod tests {
                 after.iter().all(|line| line.starts_with(|letter: char| letter.is_alphanumeric())),
                 "{picture}"
             );
-            assert!(lines.len() <= 70, "{picture}");
+            assert!(lines.len() <= 100, "{picture}");
             assert!(lines.iter().all(|line| line.chars().count() <= width), "{picture}");
             assert!(picture.contains("!!! commit/release:") && picture.contains("reserves "), "{picture}");
             assert_eq!(picture, of_plan(&plan, width).expect("the plan runs"));

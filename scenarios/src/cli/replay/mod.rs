@@ -8,6 +8,7 @@ pub use filter::plan_node;
 use crate::cli::run::failures_of_one;
 use crate::runner::diagnosis;
 use crate::runner::exit::{at_once, print_failures};
+use crate::runner::explanation::explained;
 use crate::runner::options::Polls;
 use crate::runner::timeline;
 use crate::support::durations::seconds;
@@ -19,12 +20,15 @@ use crate::support::simulate::{self, Manner};
 use crate::support::{Result, target};
 use clap::Args;
 use filter::{Filter, Streams, Traffic};
-use groundhog_reports::timeline::{Diagram, Until, picture};
+use groundhog_reports::timeline::{Diagram, MessageNames, Until, picture};
 use groundhog_reports::{Exit, count, counted, hex};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
 use printer::Printer;
+
+/// The default of `--last`.
+const LAST: usize = 40;
 
 #[derive(Args)]
 pub struct Arguments {
@@ -43,19 +47,22 @@ pub struct Arguments {
     /// The time to show on each side of --around.
     #[arg(long, value_name = "SECONDS", value_parser = seconds, default_value = "0.05", requires = "around")]
     pub within: u64,
-    /// Number of events to show up to the violation.
-    #[arg(long, value_name = "N", default_value_t = 40, conflicts_with_all = ["all", "around", "columns"],
+    /// List this many events up to the violation [default: 40, or all with --list on a minimal case]
+    #[arg(long, value_name = "N", conflicts_with_all = ["all", "around", "columns"],
         value_parser = events)]
-    pub last: usize,
+    pub last: Option<usize>,
     /// Show every event.
     #[arg(long, conflicts_with = "around")]
     pub all: bool,
     /// Stop at the first violation of this invariant [default: the one in the verdict]
     #[arg(long, value_name = "ID", conflicts_with_all = ["all", "around"], value_parser = target::invariant)]
     pub invariant: Option<String>,
-    /// Draw a sequence diagram with a column for each relevant node.
+    /// Draw a sequence diagram with a column for each relevant node [default for a minimal case]
     #[arg(long, conflicts_with = "json")]
     pub columns: bool,
+    /// List the events, one per line [default for any other plan]
+    #[arg(long, conflicts_with = "columns")]
+    pub list: bool,
     /// Print JSON lines: one per event, then one with the fingerprint and the violations.
     #[arg(long)]
     pub json: bool,
@@ -70,25 +77,41 @@ fn events(text: &str) -> Result<usize, String> {
 }
 
 impl Arguments {
-    /// Builds the filter. Finding the streams or the verdict's invariant takes a preliminary run.
-    fn asked(&self, plan: &Plan, manner: &Manner) -> Result<(Filter, Until)> {
-        let whole = (self.all || self.around.is_some()).then_some(Until::End);
-        let mut until = self.invariant.clone().map(Until::Invariant).or(whole);
-        let mut traffic = Traffic::default();
-        if until.is_none() || !self.stream.is_empty() {
-            let (outcome, found) = simulate::gather(plan, manner, traffic, Traffic::take)?;
-            traffic = found;
-            let failures = failures_of_one(plan, &outcome, "");
-            let broken = failures.into_iter().find(|failure| failure.exit == Exit::Broken);
-            until = until.or_else(|| Some(Until::Invariant(broken?.what)));
-        }
-        Ok((Filter::new(plan, self, &traffic)?, until.unwrap_or_default()))
+    /// Runs the plan once to find its streams, the names of its messages and the verdict's invariant.
+    fn asked(&self, plan: &Plan, manner: &Manner) -> Result<(Filter, Until, MessageNames)> {
+        let take = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
+            traffic.take(line);
+            names.take(line);
+        };
+        let (outcome, (traffic, names)) = simulate::gather_with_logs(plan, manner, Default::default(), take)?;
+        let until = if let Some(invariant) = &self.invariant {
+            Until::Invariant(invariant.clone())
+        } else if self.all || self.around.is_some() {
+            Until::End
+        } else {
+            let mut failures = failures_of_one(plan, &outcome, "").into_iter();
+            let broken = failures.find(|failure| failure.exit == Exit::Broken);
+            broken.map_or(Until::Broken, |broken| Until::Invariant(broken.what))
+        };
+        Ok((Filter::new(plan, self, &traffic)?, until, names))
+    }
+
+    /// A minimal case is drawn unless an option asks for events.
+    fn draws_diagram(&self, plan: &Plan) -> bool {
+        let asks_for_events =
+            self.list || self.json || self.all || self.last.is_some() || self.around.is_some();
+        self.columns || (plan.shows.is_some() && !asks_for_events)
+    }
+
+    /// The number of events to list. `--list` shows a minimal case from its start.
+    fn last(&self, plan: &Plan) -> usize {
+        self.last.unwrap_or(if self.list && plan.shows.is_some() { usize::MAX } else { LAST })
     }
 
     /// The command that replays again what this one does, with these streams.
     fn again(&self, streams: &[Streams]) -> String {
-        const OTHERS: [&str; 9] =
-            ["node", "around", "within", "last", "all", "invariant", "columns", "json", "max-polls"];
+        const OTHERS: [&str; 10] =
+            ["node", "around", "within", "last", "all", "invariant", "columns", "list", "json", "max-polls"];
         let streams = streams.iter().map(|stream| format!(" --stream '{stream}'"));
         with_program(command(["replay", &self.plan]) + &given(&OTHERS) + &streams.collect::<String>())
     }
@@ -98,15 +121,22 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::plan(&arguments.plan)?;
     let manner = Manner { max_polls: arguments.polls.max_polls, ..Manner::default() };
     let shown = at_once(&arguments.again(&arguments.stream), || {
-        let (filter, until) = arguments.asked(&plan, &manner)?;
+        let (filter, until, names) = arguments.asked(&plan, &manner)?;
         let again = arguments.again(&filter.streams);
-        let outcome = match arguments.columns {
-            true => print_diagram(&plan, &manner, filter, until),
-            false => print_listing(arguments, &plan, &manner, filter, until),
+        let outcome = if arguments.draws_diagram(&plan) {
+            print_diagram(&plan, &manner, filter, until)?
+        } else {
+            print_listing(
+                arguments,
+                &plan,
+                &manner,
+                Printer::new(filter, names, until, arguments.last(&plan), arguments.json),
+            )?
         };
-        let mut failures = failures_of_one(&plan, &outcome?, &again);
+        let mut failures = failures_of_one(&plan, &outcome, &again);
         for failure in failures.iter_mut().filter(|failure| failure.exit == Exit::Broken) {
             failure.details.extend(diagnosis::details(&plan, &failure.what, None));
+            *failure = explained(failure.clone(), &plan, &manner);
         }
         Result::<_>::Ok(failures)
     });
@@ -114,34 +144,34 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 }
 
 fn print_diagram(plan: &Plan, manner: &Manner, filter: Filter, until: Until) -> Result<Outcome> {
-    let columns = timeline::diagram(plan, until, filter.columns().clone());
+    let mut columns = timeline::diagram(plan, until, filter.columns().clone());
+    if plan.shows.is_some() {
+        columns = columns.unabridged();
+    }
     let take = |(columns, filter): &mut (Diagram, Filter), line: &Line<'_>| {
         columns.take(line, filter.wants(line));
     };
-    let (outcome, (columns, filter)) = simulate::gather(plan, manner, (columns, filter), take)?;
+    let (outcome, (columns, filter)) = simulate::gather_with_logs(plan, manner, (columns, filter), take)?;
     let width = text::width();
     let mut told = outcome.clone();
     told.violations.retain(|violation| filter.is_near(violation.at));
     let picture = picture(&columns.story(&told, width), width);
-    text::out(&format!("{picture}\n{}", ending(&outcome)));
+    let hint = wrapped(
+        "Use --list for one line per event, or --columns --all for a diagram of the whole run.",
+        width,
+        0,
+    );
+    text::out(&format!("{picture}{hint}\n\n{}", ending(&outcome)));
     Ok(outcome)
 }
 
-fn print_listing(
-    arguments: &Arguments,
-    plan: &Plan,
-    manner: &Manner,
-    filter: Filter,
-    until: Until,
-) -> Result<Outcome> {
-    let words = filter.words();
-    let printer = Printer::new(filter, until.clone(), arguments.last, arguments.json);
+fn print_listing(arguments: &Arguments, plan: &Plan, manner: &Manner, printer: Printer) -> Result<Outcome> {
     let (outcome, mut printer) = simulate::gather_with_logs(plan, manner, printer, Printer::take)?;
     printer.finish(outcome.events, &outcome.violations);
     if arguments.json {
         text::out(&last_object(&outcome));
     } else {
-        let said = said(&outcome, printer.counts, &words, &until);
+        let said = said(&outcome, printer.counts, &printer.filter.words(), &printer.until);
         text::out(&format!("\n{}\n{}", wrapped(&said, text::width(), 0), ending(&outcome)));
     }
     Ok(outcome)

@@ -3,7 +3,7 @@
 use super::filter::{Filter, name};
 use crate::support::print::escape::escape;
 use crate::support::print::text;
-use groundhog_reports::timeline::{Until, event_line, violation_lines};
+use groundhog_reports::timeline::{MessageNames, Until, event_line, violation_lines};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
 use std::collections::VecDeque;
@@ -14,8 +14,9 @@ const LEAST_GAP: u64 = 10;
 
 /// Takes every event of a run and prints those that are wanted.
 pub struct Printer {
-    filter: Filter,
-    until: Until,
+    pub filter: Filter,
+    pub until: Until,
+    names: MessageNames,
     /// How many are shown, where it ends before the run does.
     last: usize,
     json: bool,
@@ -35,12 +36,13 @@ pub struct Printer {
 }
 
 impl Printer {
-    pub fn new(filter: Filter, until: Until, last: usize, json: bool) -> Self {
+    pub fn new(filter: Filter, names: MessageNames, until: Until, last: usize, json: bool) -> Self {
         let (width, colour, output) = (text::width(), text::colour(), BufWriter::new(std::io::stdout()));
         let (kept, over, seen, counts, next) = Default::default();
         Self {
             filter,
             until,
+            names,
             last,
             json,
             width,
@@ -58,7 +60,7 @@ impl Printer {
     /// Takes the next event.
     pub fn take(&mut self, line: &Line<'_>) {
         self.seen.extend(line.broken.iter().cloned());
-        if self.over {
+        if self.over || line.alias().is_some() {
             return;
         }
         let is_wanted = self.filter.wants(line);
@@ -133,12 +135,14 @@ impl Printer {
         }
         format!(
             "{}\n{}",
-            event_line(&line.head(), line.description(), self.width),
+            event_line(&line.head(), &self.names.description(line), self.width),
             self.broken(line.broken.iter())
         )
     }
 
     fn broken<'v>(&self, violations: impl Iterator<Item = &'v Violation>) -> String {
-        violations.map(|violation| violation_lines(violation, self.width, self.colour)).collect()
+        violations
+            .map(|violation| violation_lines(&self.names.violation(violation), self.width, self.colour))
+            .collect()
     }
 }

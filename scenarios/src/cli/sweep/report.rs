@@ -3,14 +3,18 @@
 use super::{Known, Sweep};
 use crate::runner::campaign::monitor::{GiveUp, Reason};
 use crate::runner::diagnosis;
-use crate::runner::exit::{Unwritten, print_failures};
-use crate::runner::results::failures::{Smallest, also_broke, saw};
+use crate::runner::exit::{Unwritten, print_with_statistics};
+use crate::runner::explanation::{explained, saw};
+use crate::runner::results::failures::{Smallest, also_broke};
+use crate::runner::results::overlap;
 use crate::runner::shrinking::shrink;
 use crate::support::external::with_program;
 use crate::support::invocation::{command, given, this_call};
 use crate::support::print::text;
+use crate::support::simulate::{Manner, simulate};
 use groundhog_reports::{Exit, Failure, count, counted, exit, labelled, real, write_files};
 use groundhog_sim::explore::sweep::{Broken, Stopped, struck};
+use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protection;
 use std::path::PathBuf;
@@ -18,35 +22,30 @@ use std::path::PathBuf;
 /// Failing points that are cut down after one sweep, at most.
 const MOST_CUT_DOWN: usize = 5;
 
-/// One failing point: the worst that broke there, and what else did.
-struct Point<'p> {
-    /// From 1 on, the worst first.
-    number: usize,
+/// One way to fail: the most severe invariant, its first failing point, and the other invariants.
+struct Finding<'k> {
     invariant: &'static str,
     also: Vec<&'static str>,
-    broken: &'p Broken,
+    place: Place<'k>,
 }
 
-/// The failing points that were found first, each with everything that broke there first.
-fn points(known: &Known) -> Vec<Point<'_>> {
-    let mut points: Vec<Point<'_>> = Vec::new();
-    for invariant in protection::invariants().iter().map(|invariant| invariant.id) {
-        let Some(broken) = known.tally.broken.get(invariant) else { continue };
-        match points.iter_mut().find(|point| point.broken.deaths == broken.deaths) {
-            Some(point) => point.also.push(invariant),
-            None => points.push(Point { number: points.len() + 1, invariant, also: Vec::new(), broken }),
-        }
-    }
-    points
+#[derive(Clone, Copy)]
+enum Place<'k> {
+    /// The swept plan fails without an added crash.
+    Plan(&'k Violation),
+    Point(&'k Broken),
 }
 
 impl Sweep<'_> {
     /// Writes and reports failing plans. They are shrunk only if `give_up` is set.
     pub fn finish(&self, reason: Option<&Reason>, give_up: Option<GiveUp<'_>>) -> Exit {
         let (known, mut unwritten) = (self.known().clone(), Unwritten::default());
-        // The worst last, where the eye falls first.
-        let points = points(&known).into_iter().rev();
-        let points = points.flat_map(|point| self.of_point(&point, give_up, &mut unwritten)).collect();
+        // The worst comes last.
+        let findings = self.findings(&known);
+        let findings = findings.iter().enumerate().rev();
+        let points = findings
+            .flat_map(|(index, finding)| self.of_finding(index + 1, finding, give_up, &mut unwritten))
+            .collect();
         let mut failures = self.failures(&known, reason, points);
         if failures.is_empty() && self.plan.actions.is_empty() {
             let saw = "the plan has no action, so no message is sent";
@@ -54,50 +53,84 @@ impl Sweep<'_> {
         }
         unwritten.tell(&mut failures);
         let exit = exit(&failures);
-        if self.arguments.json {
-            let ran_every_image = known.tally.levels.iter().all(|level| level.beyond == 0);
-            let is_complete =
-                ran_every_image && known.stopped.is_none() && known.points == known.survey.points();
-            text::json(&serde_json::json!({
-                "scenario": self.target.scenario(),
-                "seed": self.plan.seed,
-                "bugs": self.plan.bugs,
-                "flaws": self.plan.bugs,
-                "complete": is_complete,
-                "verdict": exit,
-                "exit_code": exit.code(),
-                "failures": failures,
-                "points": { "done": known.points, "of": known.survey.points(), "resumed": known.resumed },
-                "nodes": known.survey.nodes,
-                "depths": known.tally.levels,
-                "runs": known.tally.runs(),
-                "real_time_ms": u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX),
-            }));
-        } else {
-            text::out(&self.lines(&known, &exit.coloured(text::colour())));
+        print_with_statistics(&failures, self.arguments.json, || {
+            if self.arguments.json {
+                let ran_every_image = known.tally.levels.iter().all(|level| level.beyond == 0);
+                let is_complete =
+                    ran_every_image && known.stopped.is_none() && known.points == known.survey.points();
+                text::json(&serde_json::json!({
+                    "scenario": self.target.scenario(),
+                    "seed": self.plan.seed,
+                    "bugs": self.plan.bugs,
+                    "flaws": self.plan.bugs,
+                    "complete": is_complete,
+                    "verdict": exit,
+                    "exit_code": exit.code(),
+                    "failures": failures,
+                    "points": { "done": known.points, "of": known.survey.points(), "resumed": known.resumed },
+                    "nodes": known.survey.nodes,
+                    "depths": known.tally.levels,
+                    "runs": known.tally.runs(),
+                    "real_time_ms": u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX),
+                }));
+            } else {
+                text::out(&self.lines(&known, &exit.coloured(text::colour())));
+            }
+        })
+    }
+
+    /// The findings, most severe first. Points whose runs violate a common invariant are one finding.
+    fn findings<'k>(&self, known: &'k Known) -> Vec<Finding<'k>> {
+        let mut places = Vec::new();
+        for invariant in protection::invariants().iter().map(|invariant| invariant.id) {
+            let without_crash = known.survey.broken.iter().find(|violation| violation.invariant == invariant);
+            places.extend(without_crash.map(|violation| (invariant, Place::Plan(violation))));
+            places.extend(known.tally.broken.get(invariant).map(|broken| (invariant, Place::Point(broken))));
         }
-        print_failures(&failures, self.arguments.json)
+        let violated = |(invariant, place): &(&'static str, Place<'_>)| {
+            let violations = match place {
+                Place::Plan(_) => known.survey.broken.clone(),
+                Place::Point(_) if self.monitor.is_stopped() => Vec::new(),
+                Place::Point(broken) => {
+                    let outcome = simulate(&self.plan_of(broken), &self.manner());
+                    outcome.map(|outcome| outcome.violations).unwrap_or_default()
+                }
+            };
+            violations.iter().map(|violation| violation.invariant).chain([*invariant]).collect()
+        };
+        let finding = |group: Vec<(&'static str, Place<'k>)>| {
+            let (invariant, place) = group[0];
+            let mut also: Vec<_> =
+                group.iter().map(|(other, _)| *other).filter(|other| *other != invariant).collect();
+            also.dedup();
+            Finding { invariant, also, place }
+        };
+        overlap::groups(places, violated).into_iter().map(finding).collect()
+    }
+
+    /// The swept plan with the crashes of a failing point.
+    fn plan_of(&self, broken: &Broken) -> Plan {
+        self.with_downtime(struck(&self.plan, &broken.deaths))
+    }
+
+    fn manner(&self) -> Manner {
+        Manner { invariants: self.arguments.invariants, ..Manner::stopped_by(&self.monitor.stop) }
+    }
+
+    /// The command that runs the swept plan itself.
+    fn run_command(&self) -> String {
+        with_program(
+            command(["run", &self.arguments.target])
+                + &self.target.seed_option(self.plan.seed)
+                + &given(&["set", "bug", "swarm", "invariants"]),
+        )
     }
 
     /// Everything that failed, the failing `points` among it.
     fn failures(&self, known: &Known, reason: Option<&Reason>, points: Vec<Failure>) -> Vec<Failure> {
         let Known { survey, tally, .. } = known;
-        // The command that runs the swept plan itself.
-        let run = with_program(
-            command(["run", &self.arguments.target])
-                + &self.target.seed_option(self.plan.seed)
-                + &given(&["set", "bug", "swarm", "invariants"]),
-        );
-        let mut failures = Vec::new();
-        // What breaks before anything crashes: one run, so one failure.
-        let found = |id: &str| survey.broken.iter().find(|violation| violation.invariant == id);
-        let mut violations = protection::invariants().into_iter().filter_map(|invariant| found(invariant.id));
-        if let Some(worst) = violations.next() {
-            let what = format!("without an added crash: {}", saw(worst));
-            let also: Vec<&str> = violations.map(|violation| violation.invariant).collect();
-            failures.push(also_broke(Failure::new(Exit::Broken, worst.invariant, what).repeat(&run), &also));
-        }
-        failures.extend(points);
+        let run = self.run_command();
+        let mut failures = points;
         let mut incomplete = |what: &str, saw: String, repeat: &str| {
             failures.push(Failure::new(Exit::Incomplete, what, saw).repeat(repeat));
         };
@@ -134,35 +167,49 @@ impl Sweep<'_> {
         failures
     }
 
-    /// Writes and reports failing plans. They are shrunk only if `give_up` is set.
-    fn of_point(
+    /// Writes and reports the plan of a finding. `number` starts at 1. It is shrunk only if `give_up` is set.
+    fn of_finding(
         &self,
-        point: &Point<'_>,
+        number: usize,
+        finding: &Finding<'_>,
         give_up: Option<GiveUp<'_>>,
         unwritten: &mut Unwritten,
     ) -> Vec<Failure> {
-        // The first failing point of an invariant, as a plan of its own.
-        let (invariant, folder) = (point.invariant, self.folder.path());
-        let struck = self.with_downtime(struck(&self.plan, &point.broken.deaths));
-        let plan = Plan { shows: Some(invariant.to_owned()), ..struck };
-        let file = (format!("sweep-{}.json", point.number), plan.to_json());
-        let written = unwritten.take(write_files(folder, &[file]));
-        let replay =
-            |written: Vec<PathBuf>| with_program(command(["replay", &written[0].display().to_string()]));
-        let repeat = written.map_or_else(this_call, replay);
-        let mut failure = Failure::new(Exit::Broken, invariant, first_of(point.broken)).repeat(&repeat);
+        let Finding { invariant, also, place } = finding;
+        let folder = self.folder.path();
+        let (plan, saw, found, repeat) = match place {
+            Place::Plan(violation) => {
+                (self.plan.clone(), saw(violation), "without an added crash".to_owned(), self.run_command())
+            }
+            Place::Point(broken) => {
+                let plan = Plan { shows: Some((*invariant).to_owned()), ..self.plan_of(broken) };
+                let written =
+                    unwritten.take(write_files(folder, &[(format!("sweep-{number}.json"), plan.to_json())]));
+                let replay = |written: Vec<PathBuf>| {
+                    with_program(command(["replay", &written[0].display().to_string()]))
+                };
+                let found = format!("{}; {}", deaths(broken), counted(broken.runs, "run"));
+                (plan, broken.saw.clone(), found, written.map_or_else(this_call, replay))
+            }
+        };
+        let mut failure = Failure::new(Exit::Broken, *invariant, saw).repeat(&repeat);
+        let budget = self.arguments.jobs.budget();
+        let give_up = give_up.filter(|_| number <= MOST_CUT_DOWN);
+        let smallest =
+            give_up.map(|give_up| Smallest::of(shrink(&plan, invariant, None, &budget, give_up), folder));
         if !self.monitor.is_stopped() {
             failure.details = diagnosis::details(&plan, invariant, Some(folder));
+            if !matches!(smallest, Some(Smallest::Case { .. })) {
+                failure = explained(failure, &plan, &self.manner());
+            }
         }
-        let Some(give_up) = give_up.filter(|_| point.number <= MOST_CUT_DOWN) else {
-            return vec![also_broke(failure, &point.also)];
-        };
-        let budget = self.arguments.jobs.budget();
-        let smallest = Smallest::of(shrink(&plan, invariant, None, &budget, give_up), folder);
-        let found = format!("{}; {}", deaths(point.broken), counted(point.broken.runs, "run"));
-        let failure = smallest.told(failure, self.plan.bugs.is_empty()).detail("first found", found);
-        let flaky = if let Smallest::Flaky(flaky) = smallest { Some(flaky.repeat(repeat)) } else { None };
-        flaky.into_iter().chain([also_broke(failure, &point.also)]).collect()
+        if let Some(smallest) = &smallest {
+            failure = smallest.told(failure, self.plan.bugs.is_empty());
+        }
+        let failure = also_broke(failure.detail("first found", found), also);
+        let flaky =
+            if let Some(Smallest::Flaky(flaky)) = smallest { Some(flaky.repeat(repeat)) } else { None };
+        flaky.into_iter().chain([failure]).collect()
     }
 
     fn lines(&self, known: &Known, verdict: &str) -> String {

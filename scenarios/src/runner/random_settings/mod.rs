@@ -9,7 +9,7 @@ pub use tally::{RandomTally, Verdict};
 
 use crate::runner::campaign::monitor::{GiveUp, Monitor};
 use crate::runner::campaign::pool;
-use crate::runner::results::failures;
+use crate::runner::explanation::saw;
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::{Manner, simulate};
 use crate::support::target::{self, Source, Target};
@@ -106,11 +106,7 @@ impl RandomRuns<'_> {
                 Err(error) => return incomplete("groundhog itself", &error.to_string()),
             };
         if let Some(first) = outcome.violations.first() {
-            return Verdict::Failed(Box::new(Failure::new(
-                Exit::Broken,
-                first.invariant,
-                failures::saw(first),
-            )));
+            return Verdict::Failed(Box::new(Failure::new(Exit::Broken, first.invariant, saw(first))));
         }
         match outcome.cut {
             Some(Cut::Livelock { .. }) => {

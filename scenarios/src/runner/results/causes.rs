@@ -1,15 +1,17 @@
-//! Groups failing runs by their first violated invariant, so that each cause is reported once.
+//! Groups failing runs, so that each bug is reported once.
+//!
+//! One bug usually violates several invariants, in an order that depends on the seed. Runs therefore belong to one
+//! cause if they violate a common invariant.
 
+use super::overlap;
 use crate::runner::campaign::tally::Lane;
-use groundhog_reports::timeline::Until;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::protection;
-use std::collections::BTreeMap;
 
-/// Runs in which one invariant broke first.
+/// Runs that probably show the same bug.
 #[derive(Clone, Debug)]
 pub struct Cause {
-    /// The invariant that broke first in each of them.
+    /// The invariant that was violated first in the reported run.
     pub first: &'static str,
     /// The most severe invariant violated in these runs, which is reported and shrunk for.
     pub invariant: &'static str,
@@ -28,11 +30,13 @@ impl Cause {
     pub const fn key(&self) -> (&'static str, &'static str) {
         (self.first, self.invariant)
     }
+}
 
-    /// How far its run is told.
-    pub fn until(&self) -> Until {
-        Until::Invariant(self.invariant.to_owned())
-    }
+/// The runs of one target in which the same invariant was violated first.
+struct Part<'l> {
+    target: usize,
+    first: &'static str,
+    runs: &'l groundhog_reports::Cause,
 }
 
 /// All causes, most severe last. The invariant `shows` takes priority over all others.
@@ -40,31 +44,31 @@ pub fn of(lanes: &[Lane], shows: Option<&str>) -> Vec<Cause> {
     let rank = |id: &str| {
         (Some(id) != shows, protection::invariants().iter().position(|invariant| invariant.id == id))
     };
-    let mut found: BTreeMap<&'static str, Vec<(usize, &groundhog_reports::Cause)>> = BTreeMap::new();
+    let mut parts = Vec::new();
     for (target, lane) in lanes.iter().enumerate() {
-        for (first, cause) in &lane.totals.causes {
-            found.entry(first).or_default().push((target, cause));
-        }
+        parts.extend(lane.totals.causes.iter().map(|(first, runs)| Part { target, first, runs }));
     }
-    let cause = |(first, parts): (&'static str, Vec<(usize, &groundhog_reports::Cause)>)| {
-        let broken = || parts.iter().flat_map(|(_, cause)| cause.broken.keys().copied());
-        let invariant = broken().min_by_key(|id| rank(id)).expect("something broke first");
-        let at = parts.iter().find_map(|(target, cause)| Some((*target, cause.broken.get(invariant)?)));
-        let (target, worst) = at.expect("it broke somewhere");
+    let cause = |parts: Vec<Part<'_>>| {
+        let broken = || parts.iter().flat_map(|part| part.runs.broken.keys().copied());
+        let invariant = broken().min_by_key(|id| rank(id)).expect("a failing run has a violation");
+        let candidates = parts.iter().filter_map(|part| Some((part, part.runs.broken.get(invariant)?)));
+        let reported = candidates.min_by_key(|(part, broken)| (part.target, broken.first_seed));
+        let (part, worst) = reported.expect("some run violates the invariant");
         let mut also: Vec<&str> = broken().filter(|id| *id != invariant).collect();
-        also.sort_by_key(|id| rank(id));
+        also.sort_by_key(|id| (rank(id), *id));
         also.dedup();
         Cause {
-            first,
+            first: part.first,
             invariant,
-            target,
+            target: part.target,
             seed: worst.first_seed,
             violation: worst.first.clone(),
-            seeds: parts.iter().map(|(_, cause)| cause.seeds).sum(),
+            seeds: parts.iter().map(|part| part.runs.seeds).sum(),
             also,
         }
     };
-    let mut causes: Vec<Cause> = found.into_iter().map(cause).collect();
+    let groups = overlap::groups(parts, |part| part.runs.broken.keys().copied().collect());
+    let mut causes: Vec<Cause> = groups.into_iter().map(cause).collect();
     causes.sort_by_key(|cause| std::cmp::Reverse(rank(cause.invariant)));
     causes
 }
@@ -99,14 +103,19 @@ mod tests {
     }
 
     #[test]
-    fn runs_with_the_same_first_are_one_cause_headed_by_the_worst_of_them() {
+    fn runs_that_violate_a_common_invariant_are_one_cause_headed_by_the_worst() {
         let (release, lease, once) = ("commit/release", "streams/lease", "streams/at-most-once");
-        let runs: [(usize, &[&str]); 4] =
-            [(0, &[release, lease]), (1, &[release, lease, once]), (0, &[]), (0, &[lease])];
+        let runs: [(usize, &[&str]); 5] = [
+            (0, &[release, lease]),
+            (1, &[release, lease, once]),
+            (0, &[]),
+            (0, &[lease]),
+            (0, &["store/markers"]),
+        ];
         let found = causes(&runs, None);
         let told: Vec<_> =
             found.iter().map(|cause| (cause.invariant, cause.target, cause.seed, cause.seeds)).collect();
-        assert_eq!(told, [(lease, 0, 3, 1), (once, 1, 1, 2)]);
+        assert_eq!(told, [("store/markers", 0, 4, 1), (once, 1, 1, 3)]);
         assert_eq!((found[1].first, &found[1].also), (release, &vec![release, lease]));
         assert_eq!(found[1].violation.saw, "streams/at-most-once in seed 1");
         assert_eq!(causes(&runs[1..2], Some(lease))[0].invariant, lease);

@@ -2,25 +2,16 @@
 
 use crate::runner::campaign::tally::Lane;
 use crate::runner::corpus::folder_here;
+use crate::runner::explanation::{Explanation, saw};
 use crate::runner::shrinking::{self, Small};
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
-use groundhog_reports::{CutTotal, Exit, Failure, ScenarioFacts, Story, Totals, count, counted};
+use groundhog_reports::{CutTotal, Exit, Failure, ScenarioFacts, Totals, count, counted};
 use groundhog_sim::explore::shrink::ShrinkError;
 use groundhog_sim::outcome::{Cut, LastPoll, Violation};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
-
-/// The violation's message, with its node and time unless it already mentions them.
-pub fn saw(violation: &Violation) -> String {
-    let saw = &violation.saw;
-    let node =
-        violation.node.map(|node| node.to_string()).filter(|node| !saw.starts_with(&format!("{node} ")));
-    let time = Some(format!("t={}", violation.at)).filter(|time| !saw.contains(time));
-    let more: Vec<String> = node.into_iter().chain(time).collect();
-    if more.is_empty() { saw.clone() } else { format!("{saw} ({})", more.join(", ")) }
-}
 
 /// An invariant that was broken.
 pub fn of_violation(violation: &Violation, repeat: impl Into<String>) -> Failure {
@@ -91,7 +82,7 @@ pub enum Smallest {
         /// Its file; none where it could not be written, which `words` then say.
         path: Option<PathBuf>,
         #[serde(skip)]
-        story: Option<Story>,
+        explanation: Option<Box<Explanation>>,
     },
     /// The plan is not deterministic.
     Flaky(Failure),
@@ -109,24 +100,33 @@ impl Smallest {
             Ok(small) => {
                 let name = small.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();
                 let file = folder.join(name).with_extension("json");
-                let (path, story, unwritten) = match small.write(&file) {
-                    Ok(story) => (Some(file), story, String::new()),
-                    Err(error) => (None, None, format!(", not written: {error}")),
+                let explanation = small.explain().map(Box::new);
+                let (path, unwritten) = match small.write(&file, explanation.as_deref()) {
+                    Ok(()) => (Some(file), String::new()),
+                    Err(error) => (None, format!(", not written: {error}")),
                 };
                 let words = format!("{}{unwritten}", small.line());
-                Self::Case { words, violation: small.shrunk.violation, path, story }
+                Self::Case { words, violation: small.shrunk.violation, path, explanation }
             }
             Err(error @ ShrinkError::Flaky(_)) => Self::Flaky(shrinking::flaky(&error)),
             Err(error) => Self::No(error.to_string()),
         }
     }
 
+    /// The explanation of the minimal case.
+    pub fn explanation(&self) -> Option<&Explanation> {
+        let Self::Case { explanation, .. } = self else { return None };
+        explanation.as_deref()
+    }
+
     /// Adds the minimal case to `failure`. If it `is_new`, suggests adding it to the corpus.
     pub fn told(&self, failure: Failure, is_new: bool) -> Failure {
         match self {
-            Self::Case { words, violation, path, story } => {
-                let (saw, story) = (saw(violation), story.clone());
-                let mut failure = Failure { saw, story, ..failure }.detail("smallest case", words);
+            Self::Case { words, violation, path, explanation } => {
+                let mut failure = Failure { saw: saw(violation), ..failure }.detail("smallest case", words);
+                if let Some(explanation) = explanation {
+                    failure = explanation.add_to(failure);
+                }
                 if let Some(path) = path {
                     let path = path.display().to_string();
                     if is_new {

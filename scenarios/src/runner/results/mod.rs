@@ -7,6 +7,7 @@ pub mod causes;
 pub mod failures;
 pub mod history;
 pub mod history_file;
+pub mod overlap;
 mod random;
 mod report;
 mod requirements;
@@ -18,10 +19,10 @@ use crate::runner::campaign::signals;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::corpus::{self, Account};
 use crate::runner::diagnosis::{self, Details};
-use crate::runner::exit::{Unwritten, now, print_failures};
+use crate::runner::exit::{Unwritten, now, print_with_statistics};
+use crate::runner::explanation::Explanation;
 use crate::runner::random_settings::RandomTally;
-use crate::runner::shrinking::{Budget, TEXT_COLUMNS, shrink};
-use crate::runner::timeline;
+use crate::runner::shrinking::{Budget, shrink};
 use crate::support::Result;
 use crate::support::file_names::stem_among;
 use crate::support::invocation::this_call;
@@ -31,10 +32,10 @@ use crate::support::target::{self, Source, Target};
 use causes::Cause;
 use failures::Smallest;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::timeline::Until;
+use groundhog_reports::timeline::Timeline;
 use groundhog_reports::{
-    Exit, Failure, Look, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Story, Totals, Trace, exit, hex,
-    summary, terminal_about, write, write_files,
+    Exit, Failure, Look, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Totals, Trace, exit, hex,
+    summary, terminal_about, write, write_files, write_with_timelines,
 };
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -44,7 +45,7 @@ use report::Told;
 use run_identity::Share;
 use saved::SmallestCases;
 use sha2::{Digest, Sha256};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, MutexGuard};
@@ -114,6 +115,8 @@ pub struct More {
     smallest: SmallestCases,
     /// What an external program lost, by target, seed and invariant.
     diagnoses: BTreeMap<(usize, u64, &'static str), Details>,
+    /// Explanations of the runs that have no minimal case, by target, seed and invariant.
+    explanations: BTreeMap<(usize, u64, &'static str), Explanation>,
     random: RandomTally,
     /// After how many seeds each injected bug was detected.
     detected_after: BTreeMap<String, u64>,
@@ -123,20 +126,12 @@ pub struct More {
     ran_before: Duration,
     /// Folders that were taken for failing seeds.
     taken: BTreeMap<PathBuf, RunFolder>,
-    only: Option<Retold>,
+    /// The trace of the only run, unless it has too many events.
+    trace: Option<String>,
     pages: BTreeMap<(usize, u64), PathBuf>,
     /// The numbers of causes and failed seeds at the last write, and its time.
     written: (usize, u64, Option<Instant>),
     unwritten: Unwritten,
-}
-
-/// The trace and diagram of a run.
-#[derive(Default)]
-struct Retold {
-    /// For a trace viewer; none of a run with too many events.
-    trace: Option<String>,
-    /// How an invariant came to be broken.
-    story: Option<Story>,
 }
 
 #[derive(Clone, Copy)]
@@ -157,6 +152,12 @@ impl More {
 
     fn smallest(&self, cause: &Cause) -> Option<&Smallest> {
         self.smallest.get(&cause.key()).map(|(.., smallest)| smallest)
+    }
+
+    /// The diagrams of all failures, with their hidden events.
+    fn timelines(&self) -> Vec<Timeline> {
+        let minimal = self.smallest.values().filter_map(|(.., smallest)| smallest.explanation());
+        minimal.chain(self.explanations.values()).map(|explanation| explanation.timeline.clone()).collect()
     }
 }
 
@@ -316,7 +317,8 @@ impl<'a> Results<'a> {
         let report = self.report(&told);
         let exit = if is_running { Exit::Incomplete } else { report.exit };
         self.write_random(folder.path())?;
-        let path = write(folder.path(), &Report { exit, ..report }, is_running)?;
+        let timelines = self.more().timelines();
+        let path = write_with_timelines(folder.path(), &Report { exit, ..report }, &timelines, is_running)?;
         self.save(folder.path(), state)?;
         Ok(Some(path))
     }
@@ -330,8 +332,8 @@ impl<'a> Results<'a> {
         if let Some((plan, outcome)) = &only {
             let failures = self.told(state).2;
             if self.out.is_some() || self.writes() && exit(&failures).is_failed() {
-                let retold = self.more().only.take().unwrap_or_default();
-                unwritten.take(self.page((plan, outcome), 0, failures, retold));
+                let trace = self.more().trace.take();
+                unwritten.take(self.page((plan, outcome), 0, failures, trace.as_deref()));
             }
         } else {
             report_path = unwritten.take(self.write(state)).flatten();
@@ -352,16 +354,22 @@ impl<'a> Results<'a> {
         if self.share.is_some() {
             github::tell(&report);
         }
+        print_with_statistics(&told.2, self.shown.json, || {
+            self.print_statistics(&report, report_path.as_deref())
+        })
+    }
+
+    fn print_statistics(&self, report: &Report<'_>, report_path: Option<&Path>) {
         if self.shown.json {
-            text::out(&summary(&report));
+            text::out(&summary(report));
         } else {
             let (width, colour) = (text::width() as u16, text::colour());
             text::out(&self.more().random.table(text::width()));
             let scenarios = self.targets.iter().filter_map(Target::drawn);
             let about = scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
-            text::out(&terminal_about(&report, Look { width, colour, verbose: self.shown.verbose }, &about));
+            text::out(&terminal_about(report, Look { width, colour, verbose: self.shown.verbose }, &about));
             // A nightly run has no stable fingerprint, because its seeds depend on timing.
-            if only.is_none() && self.share.is_none() {
+            if report.run.is_none() && self.share.is_none() {
                 text::out(&self.fingerprints());
             }
             if let Some(path) = report_path
@@ -372,11 +380,10 @@ impl<'a> Results<'a> {
             if self.shown.invariants != Invariants::All {
                 text::out(&format!("checked only {} invariants\n", text::id(&self.shown.invariants)));
             }
-            if self.shown.is_checked && exit(&told.2) == Exit::Passed {
+            if self.shown.is_checked && report.exit == Exit::Passed {
                 text::out("deterministic: a second process produced identical results\n");
             }
         }
-        print_failures(&told.2, self.shown.json)
     }
 
     /// Rewrites reports that may say PASSED although a later write failed.
@@ -395,30 +402,47 @@ impl<'a> Results<'a> {
 
     /// Reruns the first failing seed of each cause with tracing, and writes its report.
     pub fn write_failing(&self, manner: &Manner, monitor: &Monitor) {
-        self.causes().iter().take_while(|_| !monitor.is_stopped()).for_each(|cause| self.diagnose(cause));
+        for cause in self.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
+            self.diagnose(cause);
+            self.explain_unshrunk(cause, manner, monitor);
+        }
         let only = self.tally().only.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = only {
             let is_written = self.out.is_some() || self.writes() && self.tally().failed() > 0;
             if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
-                let until = self.causes().first().map_or(Until::Broken, Cause::until);
-                let again = monitor.run(0, 0, plan.seed, || retold(&plan, manner, until));
-                self.more().only = again.ok().filter(|_| !monitor.is_stopped()).map(|(_, retold)| retold);
+                let again = monitor.run(0, 0, plan.seed, || traced(&plan, manner));
+                self.more().trace = again.ok().filter(|_| !monitor.is_stopped()).and_then(|(_, trace)| trace);
             }
             return;
         }
         let causes = causes::of(&self.tally().lanes, None);
         for cause in causes.iter().rev().take(MOST_PAGES) {
             let plan = self.plan(cause);
-            let outcome = monitor.run(0, cause.target, cause.seed, || retold(&plan, manner, cause.until()));
+            let outcome = monitor.run(0, cause.target, cause.seed, || traced(&plan, manner));
             // What was told to stop is not the same run.
             if monitor.is_stopped() || manner.stop.load(Ordering::Relaxed) {
                 break;
             }
-            let written = outcome.map_err(Into::into).and_then(|(outcome, retold)| {
+            let written = outcome.map_err(Into::into).and_then(|(outcome, trace)| {
                 let failures = vec![self.failure(cause, &self.tally(), &self.more())];
-                self.page((&plan, &outcome), cause.target, failures, retold)
+                self.page((&plan, &outcome), cause.target, failures, trace.as_deref())
             });
             self.more().unwritten.take(written);
+        }
+    }
+
+    /// Explains the original run of a cause that has no minimal case.
+    fn explain_unshrunk(&self, cause: &Cause, manner: &Manner, monitor: &Monitor) {
+        let is_long =
+            self.tally().only.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
+        if is_long || matches!(self.more().smallest(cause), Some(Smallest::Case { .. })) {
+            return;
+        }
+        let plan = self.plan(cause);
+        let explanation =
+            monitor.run(0, cause.target, cause.seed, || Explanation::of(&plan, cause.invariant, manner));
+        if let Ok(Some(explanation)) = explanation {
+            self.more().explanations.insert((cause.target, cause.seed, cause.invariant), explanation);
         }
     }
 
@@ -438,20 +462,16 @@ impl<'a> Results<'a> {
     }
 
     /// Writes the report of one run.
-    fn page(&self, run: Run<'_>, target: usize, mut failures: Vec<Failure>, told: Retold) -> Result<()> {
+    fn page(&self, run: Run<'_>, target: usize, failures: Vec<Failure>, trace: Option<&str>) -> Result<()> {
         let (plan, outcome) = run;
-        // Without a minimal case, show the original run.
-        if let Some(failure) = failures.iter_mut().find(|failure| failure.exit == Exit::Broken) {
-            failure.story = failure.story.take().or(told.story);
-        }
         let differs = self.tally().lanes[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
         let may_rise_percent = self.targets[target].may_rise_percent();
         let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, differs) };
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
         let (all, repeat) = ((vec![scenario], Vec::new(), failures), (self.repeat)(target, plan.seed));
-        let trace = told.trace.as_deref();
         let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&all) };
-        let page = write(&self.folder(plan)?, &report, false)?;
+        let timelines = self.more().timelines();
+        let page = write_with_timelines(&self.folder(plan)?, &report, &timelines, false)?;
         self.more().pages.insert((target, plan.seed), page);
         Ok(())
     }
@@ -473,14 +493,9 @@ impl<'a> Results<'a> {
     }
 }
 
-/// Reruns a plan to record its trace and, if it fails, its diagram.
-fn retold(plan: &Plan, manner: &Manner, until: Until) -> Result<(Outcome, Retold), RunError> {
-    let both = (Trace::default(), timeline::diagram(plan, until, BTreeSet::new()));
-    let (outcome, (trace, columns)) = gather(plan, manner, both, |(trace, columns), line| {
-        trace.take(line);
-        columns.take(line, true);
-    })?;
+/// Reruns a plan to record its trace. A run with too many events has none.
+fn traced(plan: &Plan, manner: &Manner) -> Result<(Outcome, Option<String>), RunError> {
+    let (outcome, trace) = gather(plan, manner, Trace::default(), Trace::take)?;
     let trace = trace.finish(plan, &outcome);
-    let story = (!outcome.violations.is_empty()).then(|| columns.story(&outcome, TEXT_COLUMNS));
-    Ok((outcome, Retold { trace, story }))
+    Ok((outcome, trace))
 }

@@ -71,6 +71,9 @@ impl Results<'_> {
         if let Some(details) = more.diagnoses.get(&(cause.target, cause.seed, cause.invariant)) {
             failure.details.extend_from_slice(details);
         }
+        if let Some(explanation) = more.explanations.get(&(cause.target, cause.seed, cause.invariant)) {
+            failure = explanation.add_to(failure);
+        }
         if let Some(smallest) = more.smallest(cause) {
             failure = smallest.told(failure, is_new);
         }

@@ -5,14 +5,13 @@ use super::run_identity::{SAME_RUN_WINDOW, Share};
 use super::{Results, State};
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::Lane;
+use crate::runner::explanation::Explanation;
 use crate::runner::random_settings::RandomTally;
-use crate::runner::shrinking::TEXT_COLUMNS;
-use crate::runner::timeline;
 use crate::support::Result;
+use crate::support::simulate::Manner;
 use crate::support::target::unusable;
 use groundhog_reports::input::{self, read_text};
-use groundhog_reports::timeline::Until;
-use groundhog_reports::{Exit, Failure, Part, Story, write_files};
+use groundhog_reports::{Exit, Failure, Part, write_files};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -161,10 +160,10 @@ impl Results<'_> {
         self.more().add_failures(shards.map(failure).collect());
     }
 
-    /// Copies a minimal case to this output folder and rebuilds its diagram.
+    /// Copies a minimal case to this output folder and rebuilds its explanation.
     fn brought(&self, smallest: Smallest, plan: &Plan, invariant: &str, from: &Path) -> Smallest {
         let Smallest::Case { words, violation, path: Some(path), .. } = smallest else { return smallest };
-        let bring = || -> Result<(PathBuf, Option<Story>)> {
+        let bring = || -> Result<(PathBuf, Option<Explanation>)> {
             let from = from.join(path.parent().and_then(Path::file_name).unwrap_or_default());
             let name = path.file_name().unwrap_or_default();
             let mut files = Vec::new();
@@ -175,12 +174,12 @@ impl Results<'_> {
             let small = Plan::from_json(&files[0].1)?;
             // Read the files first: locking the folder archives its contents.
             let path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
-            Ok((path, timeline::story(&small, Until::Invariant(invariant.to_owned()), TEXT_COLUMNS).ok()))
+            Ok((path, Explanation::attempt(&small, invariant, &Manner::default())))
         };
-        let (path, story, why) = match bring() {
-            Ok((path, story)) => (Some(path), story, String::new()),
+        let (path, explanation, why) = match bring() {
+            Ok((path, explanation)) => (Some(path), explanation.map(Box::new), String::new()),
             Err(error) => (None, None, format!(", not copied: {error}")),
         };
-        Smallest::Case { words: words + &why, violation, path, story }
+        Smallest::Case { words: words + &why, violation, path, explanation }
     }
 }

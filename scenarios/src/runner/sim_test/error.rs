@@ -7,7 +7,7 @@ use groundhog_sim::run::RunError;
 use std::fmt;
 
 /// The width of a report. Test output is usually captured, so there is no terminal to measure.
-const WIDTH: usize = 100;
+pub(super) const WIDTH: usize = 100;
 
 /// Why a [`SimTest`](super::SimTest) failed. `Display` and `Debug` both print the full report.
 #[derive(Clone, thiserror::Error)]

@@ -1,25 +1,19 @@
 //! Shrinks a violation and describes it for a panic message.
 
+use super::error::WIDTH;
 use super::{SimTest, SimTestError};
-use crate::runner::results::failures;
+use crate::runner::explanation::{Explanation, saw};
 use crate::runner::shrinking::{self, Cores};
-use crate::support::simulate::{Manner, gather_with_logs};
-use groundhog_reports::{Exit, Failure, counted, file_stem, hex, write_files};
+use crate::support::simulate::{Manner, simulate};
+use groundhog_reports::timeline::picture;
+use groundhog_reports::{Exit, Failure, file_stem, hex, write_files};
 use groundhog_sim::explore::shrink::{ShrinkError, Shrunk, shrink};
-use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::POLL_BUDGET;
-use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-/// The most actions and faults that a report lists.
-const MAX_STEPS: usize = 20;
-
-/// The most timeline lines that a report shows.
-const MAX_LINES: usize = 40;
 
 /// Keeps `Duration::MAX` from overflowing the deadline.
 const MAX_SHRINK_TIME: Duration = Duration::from_hours(365 * 24);
@@ -27,25 +21,28 @@ const MAX_SHRINK_TIME: Duration = Duration::from_hours(365 * 24);
 /// Builds the report of a violation. Fails if the violation cannot be reproduced.
 pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimTestError, SimTestError> {
     let seed = plan.seed;
-    let (plan, violation, heading) = match shrink_within(test.shrink_time, plan, violation.invariant)? {
+    let (plan, violation, size) = match shrink_within(test.shrink_time, plan, violation.invariant)? {
         Some(Shrunk { plan, violation, from, to, one_minimal, .. }) => {
-            let title = if one_minimal { "Minimal case" } else { "Smallest case within the time limit" };
+            let title = if one_minimal { "minimal" } else { "smallest within the time limit" };
             (plan, violation, format!("{title}: {}", shrinking::sizes(from, to)))
         }
-        None => (plan.clone(), violation.clone(), "The plan, not shrunk".to_owned()),
+        None => (plan.clone(), violation.clone(), "not shrunk".to_owned()),
     };
-    let timeline =
-        Timeline { invariant: violation.invariant, lines: VecDeque::new(), omitted: 0, is_complete: false };
-    let (outcome, timeline) = gather_with_logs(&plan, &Manner::default(), timeline, Timeline::push)?;
-    let mut failure = Failure::new(Exit::Broken, violation.invariant, failures::saw(&violation))
+    let explanation = Explanation::of(&plan, violation.invariant, &Manner::default())?;
+    let mut failure = Failure::new(Exit::Broken, violation.invariant, saw(&violation))
+        .detail("case", size)
         .detail("seed", seed.to_string());
     // The shrinker may have reset some of the program's keys to their defaults.
     if !plan.config.fields().is_empty() {
         failure = failure.detail("config", format!("{:?}", plan.config));
     }
-    let mut description = format!("\n{heading}\n{}\nTimeline\n{}", steps(&plan), timeline.text());
+    let mut description = String::new();
+    if let Some(explanation) = explanation {
+        failure = explanation.add_to(failure);
+        description = format!("\n{}", picture(explanation.timeline.story(), WIDTH));
+    }
     if let Some(directory) = &test.out {
-        description += &save(directory, &plan, seed, &outcome.fingerprint);
+        description += &save(directory, &plan, seed, &simulate(&plan, &Manner::default())?.fingerprint);
     }
     Ok(SimTestError::of(failure).with_case(violation.invariant, plan, &description))
 }
@@ -73,49 +70,11 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
     }
 }
 
-fn steps(plan: &Plan) -> String {
-    let steps = plan.sentences();
-    let mut text: String = steps.iter().take(MAX_STEPS).map(|step| format!("  {step}\n")).collect();
-    if steps.len() > MAX_STEPS {
-        text += &format!("  ... and {} more\n", steps.len() - MAX_STEPS);
-    }
-    text
-}
-
 /// Returns a line for the report. The fingerprint keeps tests that share a directory from overwriting each other's plans.
 fn save(directory: &Path, plan: &Plan, seed: u64, fingerprint: &[u8; 32]) -> String {
     let name = format!("{}-{seed}-{:.8}.json", file_stem(plan.protection.id()), hex(fingerprint));
     match write_files(directory, &[(name.clone(), plan.to_json())]) {
         Ok(_) => format!("\nThe plan is saved as {}\n", directory.join(name).display()),
         Err(error) => format!("\nThe plan could not be saved: {error}\n"),
-    }
-}
-
-/// The last lines up to the first violation of an invariant.
-struct Timeline {
-    invariant: &'static str,
-    lines: VecDeque<String>,
-    omitted: u64,
-    is_complete: bool,
-}
-
-impl Timeline {
-    fn push(&mut self, line: &Line<'_>) {
-        if self.is_complete {
-            return;
-        }
-        if self.lines.len() == MAX_LINES {
-            self.lines.pop_front();
-            self.omitted += 1;
-        }
-        self.lines.push_back(format!("{}\n", line.text));
-        self.is_complete = line.broken.iter().any(|violation| violation.invariant == self.invariant);
-    }
-
-    fn text(mut self) -> String {
-        if self.omitted > 0 {
-            self.lines.push_front(format!("  ... {}\n", counted(self.omitted, "earlier line")));
-        }
-        self.lines.into_iter().collect()
     }
 }

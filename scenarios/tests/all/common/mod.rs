@@ -52,8 +52,12 @@ pub fn fingerprint(output: &Output) -> String {
     line.to_owned()
 }
 
-/// The last block on the screen.
+/// The block of the worst violation, which starts the output, or else the last block.
 pub fn block(text: &str) -> Vec<&str> {
+    let first: Vec<&str> = text.lines().take_while(|line| !line.is_empty()).collect();
+    if text.starts_with("FAILED   ") && first.iter().any(|line| line.starts_with("  repeat ")) {
+        return first;
+    }
     let mut block: Vec<&str> = text.lines().rev().take_while(|line| !line.is_empty()).collect();
     block.reverse();
     block
@@ -66,9 +70,9 @@ pub fn labelled<'t>(block: &[&'t str], label: &str) -> &'t str {
     found.unwrap_or_else(|| panic!("no {label} in {block:#?}"))
 }
 
-/// The last command that is there to be pasted.
+/// The command that repeats the failure in [`block`], or else the last such command.
 pub fn repeat(text: &str) -> &str {
-    let last = text.lines().rev().find_map(|line| line.strip_prefix("  repeat          "));
+    let last = text.lines().chain(block(text)).rev().find_map(|line| line.strip_prefix("  repeat          "));
     last.unwrap_or_else(|| panic!("no command to repeat it in {text}"))
 }
 

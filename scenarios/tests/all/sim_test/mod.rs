@@ -30,8 +30,8 @@ fn a_violation_is_shrunk_saved_and_reported_as_in_the_tutorial() {
 
     assert!(TUTORIAL.contains(include_str!("tutorial.rs")), "{error}");
     let report = error.to_string();
-    assert!(TUTORIAL.contains(report.split("Timeline").next().unwrap()), "{report}");
-    assert!(report.contains("loaded nonces=4"), "{report}");
+    assert!(TUTORIAL.contains(report.split("\n\n").next().unwrap()), "{report}");
+    assert!(report.contains("nonces: loaded"), "{report}");
 }
 
 #[test]

@@ -1,0 +1,149 @@
+//! Explains a violation: the plan in words, what faults did to its subject, and the sequence diagram.
+
+use crate::runner::timeline;
+use crate::support::simulate::{Manner, gather_explained};
+use groundhog_reports::Failure;
+use groundhog_reports::timeline::{Diagram, Timeline, Until};
+use groundhog_sim::invariants::Explanation as FaultRecord;
+use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::outcome::{Outcome, Violation};
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::RunError;
+use groundhog_sim::units::SimTime;
+use std::collections::BTreeSet;
+
+/// The width of diagrams and text files. It is fixed so that files do not depend on the terminal.
+pub const TEXT_COLUMNS: usize = 80;
+
+/// The number of sentences of a plan, and of effects, that a failure lists.
+const MAX_SENTENCES: usize = 12;
+
+/// The number of faults that a cause names.
+const MAX_FAULTS: usize = 4;
+
+/// The explanation of the first violation of one invariant in a plan.
+#[derive(Clone, Debug)]
+pub struct Explanation {
+    /// The violation, with the names that the diagram uses.
+    pub saw: String,
+    /// The plan, one action or fault per sentence. Empty for a long plan that was not shrunk.
+    pub plan: Vec<String>,
+    pub cause: Vec<String>,
+    /// The run's first violation, if it is of another invariant.
+    first_violation: Option<String>,
+    pub timeline: Timeline,
+}
+
+impl Explanation {
+    /// Runs `plan` again. Returns `None` if it does not violate `invariant` this time.
+    pub fn of(plan: &Plan, invariant: &str, manner: &Manner) -> Result<Option<Self>, RunError> {
+        let diagram = timeline::diagram(plan, Until::Invariant(invariant.to_owned()), BTreeSet::new());
+        let take = |diagram: &mut Diagram, line: &Line<'_>| diagram.take(line, true);
+        let ((outcome, records), diagram) = gather_explained(plan, manner, diagram, take)?;
+        let mut violations = outcome.violations.iter().zip(&records);
+        let Some((violation, record)) = violations.find(|(violation, _)| violation.invariant == invariant)
+        else {
+            return Ok(None);
+        };
+        let names = diagram.names();
+        let describe = |violation: &Violation| saw(&names.violation(violation));
+        let first = outcome.violations.first().filter(|first| first.invariant != invariant);
+        let first_violation = first.map(|first| format!("{}: {}", first.invariant, describe(first)));
+        let cause = cause(record, faults_until(violation.at, plan, &outcome));
+        let cause = cause.iter().map(|sentence| names.sentence(violation.node, sentence)).collect();
+        let saw = describe(violation);
+        let timeline = diagram.timeline(&outcome, TEXT_COLUMNS);
+        let mut sentences = timeline.story().planned.clone();
+        if sentences.is_empty() && plan.shows.is_some() {
+            sentences = plan.sentences();
+        }
+        Ok(Some(Self { saw, plan: sentences, cause, first_violation, timeline }))
+    }
+
+    /// Like [`of`](Self::of), for callers that report the violation even if it cannot be explained.
+    pub fn attempt(plan: &Plan, invariant: &str, manner: &Manner) -> Option<Self> {
+        Self::of(plan, invariant, manner).ok().flatten()
+    }
+
+    /// Replaces the failure's description, and adds the details and the diagram.
+    pub fn add_to(&self, failure: Failure) -> Failure {
+        let mut details = Vec::new();
+        if !self.plan.is_empty() {
+            details.push((Failure::PLAN, lines(&self.plan)));
+        }
+        details.push((Failure::CAUSE, lines(&self.cause)));
+        details.extend(self.first_violation.clone().map(|first| ("first broke", first)));
+        details.extend(failure.details);
+        Failure { saw: self.saw.clone(), details, story: Some(self.timeline.story().clone()), ..failure }
+    }
+}
+
+/// Adds the explanation of `failure`, which is a violation in `plan`.
+pub fn explained(failure: Failure, plan: &Plan, manner: &Manner) -> Failure {
+    match Explanation::attempt(plan, &failure.what, manner) {
+        Some(explanation) => explanation.add_to(failure),
+        None => failure,
+    }
+}
+
+/// The violation's message, with its node and time unless it already mentions them.
+pub fn saw(violation: &Violation) -> String {
+    let saw = &violation.saw;
+    let node =
+        violation.node.map(|node| node.to_string()).filter(|node| !saw.starts_with(&format!("{node} ")));
+    let time = Some(format!("t={}", violation.at)).filter(|time| !saw.contains(time));
+    let more: Vec<String> = node.into_iter().chain(time).collect();
+    if more.is_empty() { saw.clone() } else { format!("{saw} ({})", more.join(", ")) }
+}
+
+fn lines(sentences: &[String]) -> String {
+    let mut lines: Vec<String> = sentences.iter().take(MAX_SENTENCES).cloned().collect();
+    if sentences.len() > MAX_SENTENCES {
+        lines.push(format!("and {} more", sentences.len() - MAX_SENTENCES));
+    }
+    lines.join("\n")
+}
+
+/// The recorded effects on the violation's subject. Without any, the faults that preceded the violation.
+fn cause(record: &FaultRecord, mut faults: Vec<String>) -> Vec<String> {
+    if !record.effects.is_empty() {
+        return record.effects.clone();
+    }
+    if faults.is_empty() {
+        return vec!["no fault was involved".to_owned()];
+    }
+    if faults.len() > MAX_FAULTS {
+        faults.splice(MAX_FAULTS.., [format!("and {} more", faults.len() - MAX_FAULTS)]);
+    }
+    let faults = faults.join("; ");
+    vec![match &record.subject {
+        Some(subject) => format!("no fault damaged {subject}; the violation followed these faults: {faults}"),
+        None => format!("the violation followed these faults: {faults}"),
+    }]
+}
+
+/// The distinct labels of the faults that had taken effect by `at`.
+fn faults_until(at: SimTime, plan: &Plan, outcome: &Outcome) -> Vec<String> {
+    let clocks = plan.initial_clock_faults().into_iter().map(|fault| fault.label());
+    let spans = outcome.fault_spans.iter().filter(|span| span.from <= at).map(|span| span.label.clone());
+    let mut seen = BTreeSet::new();
+    clocks.chain(spans).filter(|label| seen.insert(label.clone())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cause_denies_faults_only_if_there_was_none() {
+        let untouched = FaultRecord::new("record a".to_owned(), Vec::new());
+        let crash = || vec!["process crash, node 1".to_owned()];
+        assert_eq!(cause(&untouched, Vec::new()), ["no fault was involved"]);
+        for record in [untouched, FaultRecord::default()] {
+            let text = cause(&record, crash()).concat();
+            assert!(text.ends_with(": process crash, node 1") && !text.contains("involved"), "{text}");
+        }
+        let damaged = FaultRecord::new("record a".to_owned(), vec!["a bit flipped".to_owned()]);
+        assert_eq!(cause(&damaged, crash()), ["a bit flipped"]);
+    }
+}

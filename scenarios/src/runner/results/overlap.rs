@@ -1,0 +1,35 @@
+//! Finds failures that are probably the same bug.
+
+use std::collections::BTreeSet;
+
+/// Groups items that violate a common invariant, directly or through other items. Keeps the order within a group, and
+/// orders the groups by their first item.
+pub fn groups<T>(items: Vec<T>, invariants: impl Fn(&T) -> BTreeSet<&'static str>) -> Vec<Vec<T>> {
+    let sets: Vec<_> = items.iter().map(invariants).collect();
+    // Each item's group is identified by its first item.
+    let mut leaders: Vec<usize> = (0..items.len()).collect();
+    for later in 0..sets.len() {
+        for earlier in (0..later).filter(|earlier| !sets[*earlier].is_disjoint(&sets[later])) {
+            let kept = leaders[earlier].min(leaders[later]);
+            let merged = leaders[earlier].max(leaders[later]);
+            leaders.iter_mut().filter(|leader| **leader == merged).for_each(|leader| *leader = kept);
+        }
+    }
+    let mut groups: Vec<Vec<T>> = items.iter().map(|_| Vec::new()).collect();
+    for (item, leader) in items.into_iter().zip(leaders) {
+        groups[leader].push(item);
+    }
+    groups.retain(|group| !group.is_empty());
+    groups
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_item_can_join_two_groups() {
+        let grouped = groups(vec!["a", "x", "b", "a b", "y x"], |item| item.split(' ').collect());
+        assert_eq!(grouped, [vec!["a", "b", "a b"], vec!["x", "y x"]]);
+    }
+}

@@ -1,0 +1,88 @@
+//! What the terminal shows of a failure: its order, its plan and cause, and its diagram.
+
+use crate::common::{block, err, groundhog_in, json, out, pasted_in, repeat};
+use tempfile::TempDir;
+
+const LOST_RENAME: &str = "run crash-mid-batch --bug no-directory-flush --seed 2";
+
+/// Runs a command that must find a violation, and returns its folder and its output.
+fn failing(arguments: &str) -> (TempDir, String) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let output = groundhog_in(folder.path(), &Vec::from_iter(arguments.split(' ')));
+    assert_eq!(output.status.code(), Some(1), "{}{}", out(&output), err(&output));
+    (folder, out(&output))
+}
+
+fn unwrapped(text: &str) -> String {
+    text.split_whitespace().filter(|word| !["|", "!!!"].contains(word)).collect::<Vec<_>>().join(" ")
+}
+
+fn assert_in_order(text: &str, phrases: &[&str]) {
+    let words = unwrapped(text);
+    let mut rest = words.as_str();
+    for phrase in phrases {
+        rest = rest.split_once(phrase).unwrap_or_else(|| panic!("no {phrase:?} in its place:\n{text}")).1;
+    }
+}
+
+#[test]
+fn a_failure_tells_the_whole_story_before_the_statistics_and_so_does_its_repeat_command() {
+    let (folder, text) = failing(LOST_RENAME);
+    assert!(
+        text.starts_with("FAILED   streams/at-most-once   node 1 dispatched n0->n1/control#0 twice"),
+        "{text}"
+    );
+    let dispatch = "dispatches n0->n1/control#0";
+    let story = ["signs n0->n1/control#0", "rename .../", dispatch, "X power failure", dispatch];
+    assert_in_order(&text, &["plan - at ", "- power failure at node 1", "cause ", "signs ", "fingerprint"]);
+    assert!(!text.contains("no fault was involved"), "{text}");
+
+    let replayed = out(&pasted_in(folder.path(), repeat(&text)));
+    let file = std::fs::read_to_string(folder.path().join("out/crash-mid-batch-2/at-most-once.txt"))
+        .expect("a file");
+    for text in [&text, &replayed, &file] {
+        assert_in_order(text, &story);
+        assert!(!unwrapped(text).contains("#0 lost"), "{text}");
+    }
+    assert_in_order(&replayed, &["plan - at ", "cause "]);
+    assert_in_order(&file, &["power failure at node 1", "Cause: "]);
+
+    let listing = out(&pasted_in(folder.path(), &format!("{} --list", repeat(&text))));
+    assert_in_order(&listing, &["intend message n0->n1/control#0", "rename data/", "(already dispatched)"]);
+    assert!(!unwrapped(&listing).contains("message 0#0"), "{listing}");
+}
+
+#[test]
+fn repeated_rows_collapse_and_the_models_objection_stays() {
+    let (_folder, text) = failing("run corrupt-row --bug one-sided-horizon");
+    assert!(text.matches("(fault)").count() <= 6, "{text}");
+    assert_in_order(
+        &text,
+        &["like those above", "attacker sends message ", "guard/verdict: ", "the model expects"],
+    );
+}
+
+#[test]
+fn a_failure_without_a_fault_says_so_and_names_its_message_as_the_engine_rows_do() {
+    let (folder, text) = failing("run same-id-everywhere --bug not-atomic");
+    assert_in_order(&text, &["handled message 0#0 again", "no fault was involved", "reserve message 0#0"]);
+    let summary =
+        json(&groundhog_in(folder.path(), &["run", "same-id-everywhere", "--bug", "not-atomic", "--json"]));
+    let details = &summary["failures"][0]["details"];
+    assert_eq!(details["cause"], "no fault was involved");
+    assert!(details["plan"].as_str().is_some_and(|plan| plan.ends_with("(message 0#0)")), "{details}");
+}
+
+#[test]
+fn one_bug_gives_one_block_in_a_campaign_and_in_a_sweep() {
+    for arguments in [
+        "run crash-mid-batch --bug memory-store-after-restart --seeds 12 --no-shrink",
+        "sweep group-commit --depth 0 --node 1 --from 0.002 --until 0.003 --bug no-directory-flush",
+    ] {
+        let (_folder, text) = failing(arguments);
+        assert_eq!(text.matches("\n  repeat ").count(), 1, "{text}");
+        for label in ["  cause ", "  also broke "] {
+            assert!(block(&text).iter().any(|line| line.starts_with(label)), "{text}");
+        }
+    }
+}
