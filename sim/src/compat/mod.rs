@@ -1,4 +1,4 @@
-//! Compatibility with releases 84f2efc and 90409bd.
+//! Compatibility with releases 84f2efc, 90409bd and 7f357194.
 
 pub mod key_notations;
 #[doc(hidden)]
@@ -7,3 +7,5 @@ pub mod modules;
 #[doc(hidden)]
 pub mod paths;
 pub mod plan_format_1;
+#[cfg(feature = "streams")]
+mod streams_model;

@@ -1,4 +1,4 @@
-//! The module paths of release 90409bd. The contents of each module here are re-exported from the module of the same
+//! The module paths of releases 90409bd and 7f357194. The contents of each module here are re-exported from the module of the same
 //! name.
 
 pub mod ledger {
@@ -24,8 +24,10 @@ pub mod streams {
 
 #[cfg(feature = "streams")]
 pub mod streams_invariants {
-    pub use crate::protections::streams::invariants::{
-        reference_custody as custody_book, stored_records as reading, universal as of_all,
+    pub use crate::protections::streams::invariants::universal as of_all;
+    pub use crate::protections::streams::model::{
+        fair_claim, lifespan, names, reference_custody, reference_custody as custody_book, reference_quota,
+        reference_slots, store_acts, stored_records, stored_records as reading,
     };
 }
 

@@ -106,8 +106,13 @@ pub(crate) fn load_visible_record(
     node: NodeId,
     name: RecordName,
 ) -> LoadedRecord {
-    let found = load_visible_records(view, node).into_iter().find(|record| record.name == name);
-    found.unwrap_or_else(|| LoadedRecord::new(name, RecordImage::Absent, false))
+    let image = view.visible_image(node, name);
+    let is_marked = if image == RecordImage::Absent {
+        view.visible_orphan_markers(node).contains(&name)
+    } else {
+        view.visible_records(node).contains(&(name, true))
+    };
+    LoadedRecord::new(name, image, is_marked)
 }
 
 pub(crate) fn load_visible_records(view: &(impl View + ?Sized), node: NodeId) -> Vec<LoadedRecord> {

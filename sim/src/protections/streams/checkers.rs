@@ -4,7 +4,6 @@ use super::conformance::Audit;
 use super::coverage;
 use super::invariants::at_most_once::AtMostOnce;
 use super::invariants::catalogue::INVARIANTS;
-use super::invariants::licences::Licences;
 use super::invariants::markers::Markers;
 use super::invariants::old_or_new::OldOrNew;
 use super::invariants::origin_rate::OriginRate;
@@ -18,6 +17,7 @@ use super::invariants::verdict::Verdict;
 use super::metrics::{self, Collector};
 use super::model::Known;
 use super::model::deliveries::Ending;
+use super::model::store_budget::OpenedWithBudget;
 use crate::cases::{CHECKED, CaseCounts};
 use crate::invariants::checker::{Checker, CheckerCounts, Checkers};
 use crate::invariants::{About, InvariantSelection};
@@ -26,6 +26,7 @@ use crate::ledger::event::Event as Recorded;
 use crate::ledger::mask::EventMask;
 use crate::ledger::totals::CRASHES;
 use crate::outcome::{Outcome, Violation};
+use std::any::Any;
 use std::sync::Arc;
 
 /// The invariants of durable windows. They skip messages decided by a connection's in-memory window, which
@@ -60,27 +61,31 @@ impl MonitorChecker {
         Self { monitor, reads, skips_link_local, found: Found::new(invariant) }
     }
 
-    /// Reports the pending violations. One that the plan licenses becomes a tolerated deviation instead.
+    /// Reports and explains the pending violations, and moves the excused cases from checked to skipped.
+    /// `checked_before` is the count before the event.
     #[cold]
-    fn report(
-        &mut self,
-        event: Option<&Event<'_>>,
-        now: &Now<'_>,
-        licences: &Licences,
-        violations: &mut Vec<Violation>,
-    ) {
-        for violation in std::mem::take(&mut self.found.pending) {
-            match licences.deviation_of(&violation, event, now) {
-                Some(deviation) => self.found.tolerated(deviation),
-                None => violations.push(violation),
+    fn report(&mut self, checked_before: u64, now: &Now<'_>, violations: &mut Vec<Violation>) {
+        let cases = &mut self.found.cases;
+        let excused = std::mem::take(&mut self.found.excused).min(cases.checked - checked_before);
+        cases.checked -= excused;
+        cases.skipped += excused;
+        for (violation, subject) in std::mem::take(&mut self.found.pending) {
+            if let Some(subject) = subject.or_else(|| subject_of_event(violation.node?, now)) {
+                now.view.explain(&violation, subject.explain(now, now.view));
             }
+            violations.push(violation);
         }
     }
 }
 
+/// A violation that names no subject is about the record that its event names.
+fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
+    Some(Subject::of(node, now.numbers.named_record()?, now).since_previous_boot())
+}
+
 impl Checker for MonitorChecker {
     type Event<'a> = Event<'a>;
-    type Context<'a> = (Now<'a>, &'a Licences);
+    type Context<'a> = Now<'a>;
 
     #[inline]
     fn kind(event: &Event<'_>) -> u8 {
@@ -92,29 +97,26 @@ impl Checker for MonitorChecker {
     }
 
     #[inline]
-    fn check(
-        &mut self,
-        event: &Event<'_>,
-        (now, licences): &Self::Context<'_>,
-        violations: &mut Vec<Violation>,
-    ) {
+    fn check(&mut self, event: &Event<'_>, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
         if self.skips_link_local && now.link.is_some() {
             return;
         }
         self.found.at = now.at;
+        let checked_before = self.found.cases.checked;
         self.monitor.event(event, now, &mut self.found);
-        if !self.found.pending.is_empty() {
-            self.report(Some(event), now, licences, violations);
+        if !self.found.pending.is_empty() || self.found.excused > 0 {
+            self.report(checked_before, now, violations);
         }
     }
 
-    fn check_end(&mut self, (now, licences): &Self::Context<'_>, violations: &mut Vec<Violation>) {
+    fn check_end(&mut self, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
         self.found.at = now.at;
+        let checked_before = self.found.cases.checked;
         self.monitor.end(now, &mut self.found);
-        self.report(None, now, licences, violations);
+        self.report(checked_before, now, violations);
     }
 
-    fn counts(&mut self, (now, _): &Self::Context<'_>) -> CheckerCounts {
+    fn counts(&mut self, now: &Self::Context<'_>) -> CheckerCounts {
         let Found { invariant, cases, .. } = self.found;
         // Built-in invariants all count their cases, so a count of zero is meaningful for them.
         let is_built_in = INVARIANTS.iter().any(|entry| entry.about.id == invariant);
@@ -132,7 +134,6 @@ impl Checker for MonitorChecker {
 pub struct Book {
     known: Known,
     collector: Collector,
-    licences: Licences,
     checkers: Checkers<MonitorChecker>,
     audit: Arc<Audit>,
 }
@@ -152,7 +153,6 @@ impl Book {
         Self {
             known: Known::new(Arc::clone(plan), names.clone()),
             collector: Collector::default(),
-            licences: Licences::of(plan),
             checkers: Checkers::new(invariants.chain(counters)),
             audit: Audit::new(&InvariantSelection::None),
         }
@@ -175,16 +175,22 @@ impl ledger::Monitor for Book {
         self.known.before(event, view);
         let now = Now { at, view, known: &self.known };
         self.collector.event(event, &now);
-        self.licences.event(event, &now);
-        self.checkers.event(event, &(now, &self.licences), broken);
+        self.checkers.event(event, &now, broken);
         self.audit.report(at, broken);
-        self.known.after(event);
+        self.known.after(at, event);
+    }
+
+    fn observation(&mut self, _: SimTime, node: NodeId, value: &dyn Any, _: &dyn View) {
+        if let Some(budget) = value.downcast_ref::<OpenedWithBudget>() {
+            self.known.budget.opened(node, budget);
+        }
     }
 
     fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome {
+        self.known.numbers.forget_event();
         let now = Now { at, view, known: &self.known };
         let mut outcome = self.collector.finish(&now);
-        self.checkers.finish(&now.plan, &(now, &self.licences), whole, broken, &mut outcome);
+        self.checkers.finish(&now.plan, &now, whole, broken, &mut outcome);
         self.audit.report(at, broken);
         self.audit.add_cases(&mut outcome);
         // Reports show metrics in order, and the crashes belong after those of the monitors.

@@ -13,6 +13,7 @@ pub mod ring;
 #[cfg(test)]
 #[path = "tests/samples/mod.rs"]
 pub(crate) mod samples;
+mod subject;
 #[cfg(test)]
 mod tests;
 pub mod workload;

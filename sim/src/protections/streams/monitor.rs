@@ -3,6 +3,7 @@
 use super::coverage::{COVERAGE_POINTS, CoveragePoint};
 use super::event::Event;
 use super::model::Known;
+use super::subject::Subject;
 use crate::cases::CaseCounts;
 use crate::figures::Figure;
 use crate::invariants::View;
@@ -64,8 +65,10 @@ pub struct Found {
     /// Empty if the monitor checks no invariant.
     pub(super) invariant: &'static str,
     pub(super) at: SimTime,
-    /// Violations from the current event, which the plan may yet license.
-    pub(super) pending: Vec<Violation>,
+    /// The violations from the current event, each with its subject if it names one.
+    pub(super) pending: Vec<(Violation, Option<Subject>)>,
+    /// The deviations that were tolerated during the current event.
+    pub(super) excused: u64,
     pub(super) deviations: BTreeMap<&'static str, u64>,
     pub(super) cases: CaseCounts,
     /// Boxed, so that the fields that every event touches share cache lines with those of the other monitors.
@@ -78,6 +81,7 @@ impl Found {
             invariant,
             at: SimTime(0),
             pending: Vec::new(),
+            excused: 0,
             deviations: BTreeMap::new(),
             cases: CaseCounts::default(),
             reached: Box::new([0; COVERAGE_POINTS.len()]),
@@ -102,13 +106,30 @@ impl Found {
     /// Reports a violation, optionally at a node. Does nothing if `saw` is `None`.
     pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: impl Into<Option<String>>) {
         if let Some(saw) = saw.into() {
-            self.pending.push(Violation { invariant: self.invariant, at: self.at, node: node.into(), saw });
+            self.pending
+                .push((Violation { invariant: self.invariant, at: self.at, node: node.into(), saw }, None));
         }
     }
 
-    /// Counts a tolerated deviation instead of a violation.
+    /// Reports a violation at `node` that is about `subject`, or counts it as the deviation that excuses it.
+    pub(crate) fn broken_unless(
+        &mut self,
+        excuse: Option<&'static str>,
+        node: NodeId,
+        subject: impl Into<Option<Subject>>,
+        saw: String,
+    ) {
+        if let Some(deviation) = excuse {
+            return self.tolerated(deviation);
+        }
+        let violation = Violation { invariant: self.invariant, at: self.at, node: Some(node), saw };
+        self.pending.push((violation, subject.into()));
+    }
+
+    /// Counts a tolerated deviation instead of a violation. If the case was counted as checked, it becomes a skipped one.
     pub fn tolerated(&mut self, deviation: &'static str) {
         *self.deviations.entry(deviation).or_default() += 1;
+        self.excused += 1;
     }
 
     /// Counts a coverage point.

@@ -48,7 +48,7 @@ pub(super) struct History {
     pub fresh: Vec<Effect>,
     /// By inode number.
     damage: BTreeMap<u64, Vec<Damage>>,
-    /// Paths that a fault has emptied and the program has not used again.
+    /// Paths that a fault has emptied and the program has not durably used again.
     pub missing: BTreeMap<DiskPath, Effect>,
     /// By the number of the operation that made the change.
     pub promises: BTreeMap<u64, FalsePromise>,
@@ -218,9 +218,14 @@ impl Disk {
         }
     }
 
-    /// The effects that have removed entries from a directory.
-    pub(crate) fn missing_in(&self, directory: &DiskPath) -> impl Iterator<Item = &Effect> {
-        self.history.missing.values().filter(|effect| above(effect.path.as_str()) == directory.as_str())
+    /// The unavoidable effects that a listing of the directory shows: files that a fault has removed or brought back.
+    pub(crate) fn listed_damage(&self, directory: &DiskPath) -> Vec<Effect> {
+        let is_inside = |path: &&DiskPath| above(path.as_str()) == directory.as_str();
+        let removed =
+            self.history.missing.keys().filter(is_inside).filter(|path| self.inode_at(path).is_none());
+        let removed = removed.flat_map(|path| self.visible_damage(path));
+        let present = self.names_in(directory).flat_map(|(path, inode)| self.damage_of(inode, path));
+        removed.chain(present.filter(|effect| effect.lost == FileVersion::Absent)).collect()
     }
 
     /// The unavoidable effects on anything that the path holds now or could hold after a power failure.

@@ -53,15 +53,23 @@ impl Disk {
             let undone = self.undone_changes(path, &before, &unflushed);
             let promised = undone.iter().find(|change| change.promise.is_some());
             let change = promised.or(undone.last());
-            let cause = match change {
-                Some(PendingChange { promise: Some(promise), .. }) => promise.cause,
-                Some(PendingChange { has_failed_flush: true, .. }) => EffectCause::FailedFlush,
-                _ => EffectCause::PowerFailure,
+            let (cause, fault) = match (change, state.damage.last()) {
+                (Some(PendingChange { promise: Some(promise), .. }), _) => {
+                    (promise.cause, promise.stamp.fault)
+                }
+                // Only a rewrite repairs a failed flush, and a program cannot rewrite a file that it could not read.
+                (Some(PendingChange { has_failed_flush: true, .. }), Some(damage))
+                    if left == FileVersion::Absent =>
+                {
+                    (damage.cause, damage.fault)
+                }
+                (Some(PendingChange { has_failed_flush: true, .. }), _) => {
+                    (EffectCause::FailedFlush, crash.fault)
+                }
+                _ => (EffectCause::PowerFailure, crash.fault),
             };
             let kind = change.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
-            let promise = change.and_then(|change| change.promise);
-            self.history.stamp =
-                Stamp { fault: promise.map_or(crash.fault, |promise| promise.stamp.fault), ..crash };
+            self.history.stamp = Stamp { fault, ..crash };
             self.record_loss(path, state, cause, kind);
         }
         for inode in self.inodes.iter().map(|(_, inode)| inode) {
@@ -110,17 +118,15 @@ impl Disk {
         self.history.fresh.extend(before.damage.iter().cloned());
         let left = self.version_at(path.as_str());
         let effect = self.history.record(cause, kind, path, before.version.clone(), left);
+        if !cause.is_unavoidable() {
+            return;
+        }
         match self.inode_at(path) {
-            Some(inode) if cause.is_unavoidable() => {
+            Some(inode) => {
                 let length = self.inodes[inode].file.as_ref().map_or(0, |content| content.now.len());
                 self.history.add_damage(self.inodes[inode].number, 0..length, effect);
             }
-            Some(_) => {}
-            None if cause.is_unavoidable() => _ = self.history.missing.insert(path.clone(), effect),
-            // A program cannot rewrite a damaged file to make its name durable, so the damage also explains its loss.
-            None => {
-                self.history.missing.extend(before.damage.last().map(|damage| (path.clone(), damage.clone())))
-            }
+            None => _ = self.history.missing.insert(path.clone(), effect),
         }
     }
 

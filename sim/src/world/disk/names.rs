@@ -123,6 +123,9 @@ impl Disk {
     }
 
     pub(super) fn set_base(&mut self, entry: u32, inode: Option<u32>) {
+        if inode.is_some() {
+            self.history.missing.remove(&self.entries[entry].path);
+        }
         let old = std::mem::replace(&mut self.entries[entry].base, inode);
         self.refer_instead(inode, old);
     }
@@ -157,9 +160,6 @@ impl Disk {
             self.inodes[self.entries[entry].directory].number
         });
         let creates = from.is_none();
-        if let Some(to) = to {
-            self.history.missing.remove(&self.entries[to].path);
-        }
         let change = NameChange { inode, from, to, directories, before, creates, clean: false, over };
         self.refer(inode);
         self.changes.insert(self.operation, change);

@@ -100,7 +100,7 @@ impl World {
         let path = disk.target(request);
         let damage = match (failure, operation, answer) {
             (Some(failure), ..) => vec![failure],
-            (None, DiskOperation::List, Ok(_)) => disk.missing_in(&path).cloned().collect(),
+            (None, DiskOperation::List, Ok(_)) => disk.listed_damage(&path),
             (None, DiskOperation::Open, Ok(_)) => return,
             (None, ..) => disk.visible_damage(&path),
         };

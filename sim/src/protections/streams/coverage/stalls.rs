@@ -1,7 +1,7 @@
 //! Coverage points of stalls: others went on beside what was stalled.
 
 use crate::protections::streams::invariants::prelude::*;
-use crate::protections::streams::invariants::stalled_class::Stall;
+use crate::protections::streams::model::stalls::Stall;
 
 /// See the module.
 #[derive(Default)]

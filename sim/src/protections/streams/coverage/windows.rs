@@ -1,7 +1,7 @@
 //! Coverage points of windows and leases: how each stream went on at its sender and at its receiver.
 
 use crate::protections::streams::invariants::prelude::*;
-use crate::protections::streams::invariants::stored_records::WINDOW_SLOTS;
+use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 
 /// A stream at one node.
 #[derive(Default)]

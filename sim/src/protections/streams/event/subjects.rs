@@ -3,7 +3,7 @@
 use crate::ledger::event::{Event as Recorded, LastStep};
 use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::observer::{Subject, Subjects as Reader};
-use crate::protections::streams::invariants::prelude::*;
+use crate::protections::streams::model::prelude::*;
 use crate::protections::streams::{FrameName, Replay};
 use groundhog_engine::host::observe::TransitionNumber;
 

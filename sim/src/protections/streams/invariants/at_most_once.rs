@@ -3,7 +3,9 @@
 //! A clock that was past a transaction's last instant and then is before it again makes a node forget what can still come:
 //! the tolerated deviation `clock-excursion`, counted where a transaction arrives in such a time.
 
+use super::excuses;
 use super::prelude::*;
+use crate::protections::streams::model::stored_records::refuses;
 
 /// Dispatched again, out of custody.
 const REDELIVERED: Answer = Answer::Verdict(VerdictKind::Redelivered);
@@ -17,15 +19,28 @@ pub const CLEARED_RECEIVER: &str = "cleared-receiver";
 /// What is known of a transaction.
 #[derive(Default)]
 pub struct Dispatches {
-    dispatched: Option<SimTime>,
-    /// Dispatches beyond the first.
-    again: usize,
+    /// The latest dispatch.
+    dispatched: Option<(SimTime, Life)>,
     /// It arrived after a reading at which it was spent, by a clock that is before that again.
     excursion: bool,
 }
 
 /// See the module.
 pub type AtMostOnce = Each<TransactionNumber, Dispatches>;
+
+/// A second dispatch is excused only if the first was in a lost version, and a later boot has restored the stream without it.
+fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>) -> excuses::Excuse {
+    let Subject { node, record, since } = subject;
+    let word = DigestKey::word(&transaction.digest);
+    let holds = |image: &RecordImage| refuses(image, transaction.sequence.0, word);
+    if life == since
+        || now.bad_record(node, record).is_some()
+        || holds(&now.view.loaded_record(node, record).image)
+    {
+        return None;
+    }
+    excuses::forgotten(subject, now, holds)
+}
 
 impl Monitor for AtMostOnce {
     reads!(Seen { Arrived Answered Dispatched });
@@ -49,19 +64,17 @@ impl Monitor for AtMostOnce {
             }
             // Judged by its answer.
             Event::Seen(Seen::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
-            Event::Seen(Seen::Dispatched { node, transaction, .. }) => {
+            Event::Seen(Seen::Dispatched { node, life, transaction, .. }) => {
                 found.checked();
                 let known = self.at(now.transaction());
-                let Some(before) = known.dispatched.replace(now.at) else { return };
+                let Some((before, since)) = known.dispatched.replace((now.at, *life)) else { return };
                 if known.excursion {
                     return found.tolerated(CLOCK_EXCURSION);
                 }
-                known.again += 1;
-                if now.begun_again(*node, &transaction.stream, Table::Receiver) >= known.again {
-                    return found.tolerated(CLEARED_RECEIVER);
-                }
-                let (sent, at) = (now.names.transaction(transaction), now.at);
-                found.broken(*node, format!("{node} dispatched {sent} twice (t={before}, t={at})"));
+                let subject = Subject { node: *node, record: now.numbers.name(now.record()), since };
+                let sent = now.names.transaction(transaction);
+                let saw = format!("{node} dispatched {sent} twice (t={before}, t={})", now.at);
+                found.broken_unless(excuse(subject, *life, transaction, now), *node, subject, saw);
             }
             _ => {}
         }
@@ -71,9 +84,7 @@ impl Monitor for AtMostOnce {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::OwnFault;
     use crate::protections::streams::invariants::fake::{COPY, Ledger, transaction};
-    use crate::units::FaultId;
     use groundhog_engine::streams::key::Class;
     use groundhog_engine::units::WallMs;
 
@@ -97,36 +108,6 @@ mod tests {
         assert_eq!(again_after(&[4_000, 3_000]), (1, 0), "never past it");
         assert_eq!(again_after(&[4_001]), (1, 0), "past it still: nothing may be dispatched");
         assert_eq!(again_after(&[]), (1, 0));
-    }
-
-    #[test]
-    fn each_clear_of_its_stream_allows_one_dispatch_more() {
-        use crate::plan::{Fault, When};
-        use crate::protections::streams::{RecordOf, StoreAct};
-        use groundhog_engine::streams::key::Table;
-        let of = |origin| RecordOf {
-            origin: NodeId(origin),
-            destination: NodeId(3),
-            class: Class::Application,
-            table: Table::Receiver,
-        };
-        let cases = [
-            (StoreAct::Clear { of: of(1) }, 1, 0),
-            (StoreAct::RemoveStore, 1, 0),
-            (StoreAct::Clear { of: of(1) }, 2, 1),
-            (StoreAct::Clear { of: of(2) }, 1, 1),
-            (StoreAct::RemoveRecord { of: of(1) }, 1, 1),
-        ];
-        for (act, again, breaks) in cases {
-            let mut plan = Ledger::plan();
-            let (kind, id) = (OwnFault::Store { node: NodeId(3), act, stopped_us: 1 }.into(), FaultId(7));
-            plan.faults.push(Fault { id, at: When::Time { us: 0 }, until_us: None, kind });
-            let mut ledger = Ledger::over(AtMostOnce::ID, plan);
-            ledger.dispatched(3, &transaction(1, 3, 41, 7));
-            ledger.event(&Event::World(World::FaultBegan { fault: id }));
-            (0..again).for_each(|_| ledger.dispatched(3, &transaction(1, 3, 41, 7)));
-            assert_eq!(ledger.finish().len(), breaks, "{act:?} {again}");
-        }
     }
 
     #[test]

@@ -1,20 +1,16 @@
 //! `streams/available`: no stream is refused as unavailable, none for lack of room while there is room, and no transaction
 //! as spent while it can be delivered.
 //!
-//! Only damage that the plan did licenses an unavailable stream (see [`super::deviations`]). Through whom a stream came is not
+//! Only damage that the open really met excuses an unavailable stream. Through whom a stream came is not
 //! seen here: a share may be met once as many records are held as it takes to meet the smallest.
 
-use super::fair_claim::fair_share;
+use super::excuses;
 use super::prelude::*;
+use crate::invariants::EffectKind;
+use crate::protections::streams::model::fair_claim::fair_share;
+use crate::protections::streams::model::stores::changed_record;
 
-/// The engine's reason for a stream whose record does not restore.
-pub const UNAVAILABLE: &str = "stream-unavailable";
-
-/// The engine's reason for a new stream that finds its table full, or its introducer at a limit.
-pub const CAPACITY: &str = "stream-capacity-exceeded";
-
-/// The engine's reason for a transaction that came to its admission too late.
-pub const SPENT: &str = "spent";
+pub use crate::protections::streams::model::refusals::{CAPACITY, SPENT, UNAVAILABLE};
 
 /// See the module.
 #[derive(Default)]
@@ -44,33 +40,20 @@ impl Available {
         instants.into_iter().all(|instant| instant.is_some_and(|instant| instant < latest))
     }
 
-    fn refused(
+    fn refused_as_full(
         &mut self,
         node: NodeId,
-        reason: &str,
         needs: u64,
         may_have_shrunk: bool,
         now: &Now<'_>,
         found: &mut Found,
     ) {
-        if reason == UNAVAILABLE {
-            found.checked();
-            let saw = "refused a stream as unavailable, but no fault had damaged its record";
-            return found.broken(node, format!("{node} {saw}"));
-        }
-        // Once a store is removed under a running node, the disk no longer shows what its tables hold.
-        let is_removed =
-            |touch: &Touch| touch.node == node && touch.has_begun && touch.while_it_runs && touch.is_of_all();
-        if reason != CAPACITY {
-            return;
-        }
-        if !self.looks(node) || now.acts.values().any(is_removed) {
+        if !self.looks(node) {
             return found.skipped();
         }
         let mut records = now.view.store_use(node).records;
         if records < needs {
-            // A missing record keeps its place in both tables. Finding those takes a scan of the store.
-            records += now.view.visible_orphan_markers(node).len() as u64;
+            records += records_without_file(node, now);
         }
         if found.checked_if(records >= needs || !may_have_shrunk) && records < needs {
             let saw = format!(
@@ -79,6 +62,32 @@ impl Available {
             found.broken(node, saw);
         }
     }
+}
+
+/// The records that keep their place in the node's tables although their files are gone.
+fn records_without_file(node: NodeId, now: &Now<'_>) -> u64 {
+    let effects = now.view.effects(node, now.life(node));
+    let removed =
+        effects.iter().filter(|effect| effect.kind == EffectKind::Removed).filter_map(changed_record);
+    let bad = now.store(node).into_iter().flat_map(|store| store.bad.keys().copied());
+    let records: BTreeSet<RecordName> = removed.chain(bad).collect();
+    records.into_iter().filter(|record| now.view.visible_image(node, *record) == RecordImage::Absent).count()
+        as u64
+}
+
+/// `record` is `None` for a search, whose stream is not observed. Any of the node's bad records may then be the reason.
+fn refused_as_unavailable(node: NodeId, record: Option<RecordName>, now: &Now<'_>, found: &mut Found) {
+    found.checked();
+    let subject = record.map(|record| Subject::of(node, record, now).since_previous_boot());
+    let excuse = match subject {
+        Some(subject) => excuses::damaged_at_open(subject, now),
+        None => {
+            let mut bad = now.store(node).into_iter().flat_map(|store| store.bad.keys());
+            bad.find_map(|record| excuses::damaged_at_open(Subject::of(node, *record, now), now))
+        }
+    };
+    let saw = format!("{node} refused a stream as unavailable, but no fault had damaged its record");
+    found.broken_unless(excuse, node, subject, saw);
 }
 
 /// The fewest streams with which some introducer is at a limit: a share of its own is full, or so many slots are above their
@@ -111,13 +120,20 @@ impl Monitor for Available {
                 let is_early = *self.latest.at(*node) <= spent(transaction);
                 found.broken(*node, is_early.then(|| format!("{node} {saw}")));
             }
-            Event::Seen(Seen::Answered { node, answer: Answer::Refused(reason), .. }) => {
+            Event::Seen(Seen::Answered { node, answer: Answer::Refused(CAPACITY), .. }) => {
                 let needs = capacity.min(least_at_limit(&now.limits));
                 let may_have_shrunk = self.may_have_retired_since_arrival(*node, now);
-                self.refused(*node, reason, needs, may_have_shrunk, now, found);
+                self.refused_as_full(*node, needs, may_have_shrunk, now, found);
             }
-            Event::Seen(Seen::ReserveAnswered { node, refusal: Some(reason), .. }) => {
-                self.refused(*node, reason, capacity, false, now, found);
+            Event::Seen(Seen::ReserveAnswered { node, refusal: Some(CAPACITY), .. }) => {
+                self.refused_as_full(*node, capacity, false, now, found);
+            }
+            Event::Seen(Seen::Answered { node, record, answer: Answer::Refused(UNAVAILABLE), .. }) => {
+                refused_as_unavailable(*node, Some(*record), now, found);
+            }
+            Event::Seen(Seen::ReserveAnswered { message, node, refusal: Some(UNAVAILABLE), .. }) => {
+                let record = now.stream_of(*message).map(|stream| record_name_of(Table::Sender, &stream));
+                refused_as_unavailable(*node, record, now, found);
             }
             _ => {}
         }

@@ -4,13 +4,12 @@
 //! message may still be lost by is what is no fault: frames lost by a link that always loses some, a caller that gives
 //! up, a typed refusal, and, on a way through a relay, a window that other copies of its stream have moved on.
 
-use super::deviations::TWO_ALLOCATORS;
-use super::licences::Licences;
-use super::lifespan::CLOCK_TOLERANCE_MS;
+use super::excuses;
 use super::prelude::*;
-use crate::plan::{Fault, FaultKind};
 use crate::protections::streams::model::deliveries::{Ending, STILL_HELD};
+use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::world::SET_UP_BEFORE_MS;
+use groundhog_engine::host::disk::DiskErrorKind;
 
 /// The tolerated deviation that stands for honest delegations that a wrong clock made look expired or unborn.
 pub const EXPIRED_BY_CLOCK: &str = "expired-by-clock";
@@ -39,20 +38,26 @@ pub struct Delivered {
     over_budget: BTreeSet<MessageId>,
     /// Nodes with a disk error that has not failed a batch yet. The batch's other operations can take any time.
     failing: BTreeSet<NodeId>,
-    /// When each node last reported the failure that a disk error caused.
+    /// The latest disk error of each node, or the failure that it caused.
     undone_at: BTreeMap<NodeId, SimTime>,
     /// For each message that failed with a batch, `undone_at` of its node at that time.
     failed: BTreeMap<MessageId, SimTime>,
+    /// Messages that a window refused because a fault had made their sender reuse the sequence, with that deviation.
+    reused: BTreeMap<MessageId, &'static str>,
     /// When and why each message last failed verification or reassembly.
     rejected: BTreeMap<MessageId, (SimTime, &'static str)>,
 }
 
 impl Delivered {
-    /// Follows each injected disk error to the one batch failure that it explains.
-    fn follow_disk_errors(&mut self, event: &Event<'_>, at: SimTime) {
+    /// Follows each disk error that is not the engine's own doing to the one batch failure that it explains.
+    fn follow_disk_errors(&mut self, event: &Event<'_>, now: &Now<'_>) {
+        let at = now.at;
         let (node, message) = match *event {
-            Event::World(World::DiskAnswered { node, error: Some(_), injected: true, .. }) => {
+            Event::World(World::DiskAnswered { node, error: Some(error), injected, .. })
+                if injected || error == DiskErrorKind::NoSpace || now.is_store_removed(node, now.view) =>
+            {
                 self.failing.insert(node);
+                self.undone_at.insert(node, at);
                 return;
             }
             Event::World(World::Booted { node, .. }) => {
@@ -79,12 +84,14 @@ impl Delivered {
     }
 
     /// Whether the specification requires the rejection that the message met before its admission.
-    fn is_rightly_rejected(&self, due: &Due, plan: &Plan, found: &mut Found) -> bool {
+    fn is_rightly_rejected(&self, due: &Due, now: &Now<'_>, found: &mut Found) -> bool {
+        let plan = &now.plan;
         let Some(&(at, reason)) = self.rejected.get(&due.message) else { return false };
         let (from, to, _) = due.ends;
         // On a ring, any member may sign and verify a hop.
-        let is_on_path =
-            |node: &NodeId| plan.ring.is_some() || [Some(from), Some(to), due.relay].contains(&Some(*node));
+        // A second runtime signs with the delegation of the node that it copies.
+        let named = [Some(from), Some(plan.accounts().of(from)), Some(to), due.relay];
+        let is_on_path = |node: &NodeId| plan.ring.is_some() || named.contains(&Some(*node));
         let path: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).filter(is_on_path).collect();
         // How far clocks must differ for the rejection to be right.
         let at_ms = at.as_us().div_ceil(1_000);
@@ -106,7 +113,20 @@ impl Delivered {
         if margin_ms == 0 {
             return true;
         }
-        let skew_ms = path.iter().map(|node| clock_error_ms(*node, at, plan)).fold(0, u64::saturating_add);
+        let is_of_delegation = matches!(reason, "delegation-expired" | "delegation-not-yet");
+        let mut behind_ms = 0;
+        let mut ahead_ms = 0;
+        for node in path {
+            // A delegation carries the error that its signer's clock had when it was issued.
+            let since = match last_rotation(node, due.intended, plan) {
+                Some(rotation) if is_of_delegation => rotation,
+                _ => due.intended,
+            };
+            let span = now.view.clock_span(node, since, at);
+            behind_ms = span.behind_ms.max(behind_ms);
+            ahead_ms = span.ahead_ms.max(ahead_ms);
+        }
+        let skew_ms = behind_ms.saturating_add(ahead_ms);
         if skew_ms >= margin_ms {
             found.tolerated(EXPIRED_BY_CLOCK);
         }
@@ -114,85 +134,57 @@ impl Delivered {
     }
 }
 
+/// When `signer` last issued a delegation before `at`, if it has done so during the run.
+fn last_rotation(signer: NodeId, at: SimTime, plan: &Plan) -> Option<SimTime> {
+    let mut earlier = plan.actions.iter().rev().filter(|action| action.at_us <= at.as_us());
+    let rotation =
+        earlier.find(|action| action.node == signer && matches!(action.act, Act::RotateDelegatee {}));
+    rotation.map(|rotation| SimTime::from_us(rotation.at_us))
+}
+
 /// When the delegation that `signer` uses at `at` expires, in milliseconds since the run began.
 fn delegation_end_ms(signer: NodeId, at: SimTime, plan: &Plan) -> u64 {
     let lifetime_ms = plan.config.delegation_lifetime_ms;
-    let mut earlier = plan.actions.iter().rev().filter(|action| action.at_us <= at.as_us());
-    match earlier.find(|action| action.node == signer && matches!(action.act, Act::RotateDelegatee {})) {
-        Some(rotation) => rotation.at_us / 1_000 + lifetime_ms,
+    match last_rotation(signer, at, plan) {
+        Some(rotation) => rotation.as_us() / 1_000 + lifetime_ms,
         None => lifetime_ms.saturating_sub(SET_UP_BEFORE_MS),
     }
 }
 
-/// Whether what a message was lost by is no fault of the protection.
-fn is_no_fault(due: &Due, cause: LossCause, plan: &Plan, found: &mut Found) -> bool {
+/// Whether the settings allow the protection to lose a message for this cause.
+fn is_permitted(due: &Due, cause: LossCause, plan: &Plan) -> bool {
     let (from, to, _) = due.ends;
     let is_end = |node: NodeId| [from, to].contains(&node);
-    let deviation = match cause {
-        LossCause::CALLER_GONE | LossCause::REFUSED | LossCause::LANE_FULL => return true,
-        LossCause::DROP_AFTER_ADMISSION => return plan.config.links.mailbox_messages > 0,
+    match cause {
+        LossCause::CALLER_GONE | LossCause::REFUSED | LossCause::LANE_FULL => true,
+        LossCause::DROP_AFTER_ADMISSION => plan.config.links.mailbox_messages > 0,
         LossCause::LINK_LOSS => {
             let mut links = plan.links.iter().filter(|link| is_end(link.a) || is_end(link.b));
             let on_ring = plan.ring.as_ref().is_some_and(|ring| ring.links.loss_per_mille > 0);
-            return on_ring || links.any(|link| link.loss_per_mille > 0);
+            on_ring || links.any(|link| link.loss_per_mille > 0)
         }
-        LossCause::VERDICT if is_cleared(due.ends, plan) => CLEARED_SENDER,
-        // What it signs may be known already.
-        LossCause::VERDICT if Licences::of(plan).has_two_allocators(from) => TWO_ALLOCATORS,
-        LossCause::VERDICT => {
-            return plan.actions.iter().any(|action| match &action.act {
-                Act::Send(burst) => (action.node, burst.to, burst.class) == due.ends && burst.is_relayed(),
-                _ => false,
-            });
-        }
-        LossCause::FAILED_BATCH => {
-            let mut acts = plan.store_acts().filter(|(_, node, ..)| is_end(*node));
-            return plan.profile.disk_capacity_bytes > 0
-                || acts.any(|(_, _, act, stopped_us)| *act == StoreAct::RemoveStore && stopped_us == 0);
-        }
+        LossCause::VERDICT => plan.actions.iter().any(|action| match &action.act {
+            Act::Send(burst) => (action.node, burst.to, burst.class) == due.ends && burst.is_relayed(),
+            _ => false,
+        }),
         // Greedy hops pass each member once at most: a budget of one less than there are members is never spent.
         LossCause::HOP_BUDGET => {
             let enough = plan.nodes.len() - 1;
-            return plan.ring.as_ref().is_some_and(|ring| usize::from(ring.hop_budget) < enough);
+            plan.ring.as_ref().is_some_and(|ring| usize::from(ring.hop_budget) < enough)
         }
         // A member whose slots are all taken cannot connect to its successors.
         LossCause::NO_ROUTE => {
-            return plan.ring.is_some()
-                && usize::from(plan.config.slot_limits().slots) < plan.nodes.len() - 1;
+            plan.ring.is_some() && usize::from(plan.config.slot_limits().slots) < plan.nodes.len() - 1
         }
-        _ => return false,
-    };
-    found.tolerated(deviation);
-    true
-}
-
-/// Whether an act of the plan takes the record of the message's sender away.
-fn is_cleared((from, to, class): Ends, plan: &Plan) -> bool {
-    plan.store_acts().any(|(_, node, act, _)| match act {
-        StoreAct::Clear { of } => {
-            of.table == Table::Sender && (of.origin, of.destination, of.class) == (from, to, class)
-        }
-        StoreAct::RemoveStore => node == from,
         _ => false,
-    })
-}
-
-/// An upper bound on the error of a node's wall clock until `at`. There is none if the plan has a fault of that clock.
-fn clock_error_ms(node: NodeId, at: SimTime, plan: &Plan) -> u64 {
-    let is_of_clock = |fault: &Fault| matches!(fault.kind, FaultKind::Clock { node: of, .. } if of == node);
-    if plan.faults.iter().any(is_of_clock) {
-        return u64::MAX;
     }
-    let clock = &plan.nodes[node.index()].clock;
-    let drift_ms = (at.as_us() / 1_000 * u64::from(clock.drift_ppm.unsigned_abs())).div_ceil(1_000_000);
-    clock.offset_ms.unsigned_abs() + clock.wrong_at_boot_ms.unsigned_abs() + drift_ms
 }
 
 impl Monitor for Delivered {
     reads!(World { Quiesced Intended Booted DiskAnswered NotSent } Seen { Unverified Answered ReserveAnswered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        self.follow_disk_errors(event, now.at);
+        self.follow_disk_errors(event, now);
         match event {
             Event::World(World::Quiesced) => {
                 // On a ring, until every view has been renewed.
@@ -221,10 +213,19 @@ impl Monitor for Delivered {
                 message: Some(message), node, answer: Answer::FailedBatch, ..
             })
             | Event::Seen(Seen::ReserveAnswered { message, node, refusal: Some(_), .. })
-                if self.settled.is_some()
-                    && now.budget.may_exceed(*node, now.plan.config.store_budget_bytes, now.view) =>
+                if self.settled.is_some() && now.budget.may_exceed(*node, now.view) =>
             {
                 self.over_budget.insert(*message);
+            }
+            Event::Seen(Seen::Answered {
+                message: Some(message),
+                transaction,
+                answer: Answer::Verdict(verdict),
+                ..
+            }) if self.settled.is_some() && !verdict.dispatches() => {
+                if let (_, Some(deviation)) = excuses::reused_sequence(transaction, Life(0), now) {
+                    self.reused.insert(*message, deviation);
+                }
             }
             _ => {}
         }
@@ -232,16 +233,21 @@ impl Monitor for Delivered {
 
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         for due in std::mem::take(&mut self.due) {
-            found.checked();
-            let lost_by = match now.fates.ending(due.message) {
+            let ending = now.fates.ending(due.message);
+            let has_met_fault = ending == Ending::Lost(LossCause::FAILED_BATCH)
+                && (self.over_budget.contains(&due.message) || self.joined_failing_batch(&due));
+            if !found.checked_if(!has_met_fault) {
+                continue;
+            }
+            let lost_by = match ending {
                 Ending::NotIntended | Ending::Dispatched => continue,
                 Ending::Held => STILL_HELD,
-                Ending::Lost(LossCause::UNVERIFIED) if self.is_rightly_rejected(&due, &now.plan, found) => {
+                Ending::Lost(LossCause::UNVERIFIED) if self.is_rightly_rejected(&due, now, found) => continue,
+                Ending::Lost(LossCause::VERDICT) if self.reused.contains_key(&due.message) => {
+                    found.tolerated(self.reused[&due.message]);
                     continue;
                 }
-                Ending::Lost(LossCause::FAILED_BATCH) if self.over_budget.contains(&due.message) => continue,
-                Ending::Lost(LossCause::FAILED_BATCH) if self.joined_failing_batch(&due) => continue,
-                Ending::Lost(cause) if is_no_fault(&due, cause, &now.plan, found) => continue,
+                Ending::Lost(cause) if is_permitted(&due, cause, &now.plan) => continue,
                 Ending::Lost(cause) => cause.id(),
                 Ending::Unexplained => "no known cause",
             };

@@ -6,8 +6,9 @@
 //! of the stream so far ahead of its own lane that the window had moved on: the window is meant to follow what is authentic,
 //! whoever brings it.
 
+use super::excuses;
 use super::prelude::*;
-use super::stored_records::WINDOW_SLOTS;
+use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 
 /// See the module.
 #[derive(Default)]
@@ -63,7 +64,13 @@ impl Monitor for Honest {
                 if is_first && found.checked_if(!is_mixed && !is_overtaken) {
                     let (name, verdict) = (now.names.transaction(transaction), verdict.id());
                     let saw = "at its first arrival, though its sender is honest";
-                    found.broken(*node, format!("{node} refused {name} as {verdict} {saw}"));
+                    let (subject, excuse) = excuses::reused_sequence(transaction, Life(0), now);
+                    found.broken_unless(
+                        excuse,
+                        *node,
+                        subject,
+                        format!("{node} refused {name} as {verdict} {saw}"),
+                    );
                 }
             }
             _ => {}

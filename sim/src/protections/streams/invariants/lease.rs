@@ -1,6 +1,7 @@
 //! `streams/lease`: no signature is exposed over a sequence that the sender's durable record does not cover; a lease covers
 //! 64, and a crash skips no more. A second runtime goes on from where the first was, as after a crash.
 
+use super::excuses;
 use super::prelude::*;
 use groundhog_engine::streams::events::Decision;
 
@@ -35,31 +36,37 @@ pub struct Lease {
 }
 
 impl Lease {
-    /// Somebody is about to lay hands on the records of a running node: it may go on under the leases that are there now.
-    fn touched(&mut self, fault: FaultId, now: &Now<'_>) {
-        let Some(touch) = now.acts.get(&fault).filter(|touch| touch.while_it_runs) else { return };
-        for ((node, stream), reserved) in &self.reservations {
-            if let (true, Some((life, _))) = (*node == touch.node, reserved.life) {
-                let record = record_name_of(Table::Sender, now.numbers.key(*stream));
-                self.certain.insert((*node, *stream), (life, certain_lease(*node, record, now)));
-            }
+    fn check_covered(
+        &mut self,
+        node: NodeId,
+        life: Life,
+        sent: &Transaction,
+        now: &Now<'_>,
+        found: &mut Found,
+    ) {
+        let sequence = Some(sent.sequence.0);
+        let (certain_in, certain) = self.certain.entry((node, now.numbers.stream())).or_default();
+        if *certain_in == life && *certain >= sequence {
+            return;
         }
+        let record = now.numbers.name(now.record());
+        *certain_in = life;
+        *certain = now.view.surviving_images(node, record).iter().map(lease_in).min().flatten();
+        if *certain >= sequence {
+            return;
+        }
+        let subject = Subject { node, record, since: now.signers.reserved_in };
+        let excuse = excuses::lost_evidence(subject, now, |image| lease_in(image) >= sequence);
+        let reserved = certain.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
+        let name = now.names.transaction(sent);
+        let saw = format!("{node} sent {name} before its sequence number was reserved on disk{reserved}");
+        found.broken_unless(excuse, node, subject, saw);
     }
 
-    fn exposed(&mut self, node: NodeId, life: Life, sent: &Transaction, now: &Now<'_>) -> Option<String> {
+    fn skipped_too_many(&mut self, node: NodeId, sent: &Transaction, now: &Now<'_>) -> Option<String> {
         let sequence = sent.sequence.0;
         let name = || now.names.transaction(sent);
         let of_stream = (node, now.numbers.stream());
-        let (of, certain) = self.certain.entry(of_stream).or_default();
-        if *of != life || certain.is_none_or(|certain| certain < sequence) {
-            (*of, *certain) = (life, certain_lease(node, now.numbers.name(now.record()), now));
-            if certain.is_none_or(|certain| certain < sequence) {
-                let reserved =
-                    certain.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
-                let saw = "before its sequence number was reserved on disk";
-                return Some(format!("sent {} {saw}{reserved}", name()));
-            }
-        }
         // A stream begins at 0: what lies below a sequence was reserved, or skipped by a restart with a lease's rest.
         let reserved = self.reservations.get(&of_stream).map_or(0, |reservations| reservations.sequences);
         let skipped = sequence.saturating_add(1).saturating_sub(reserved);
@@ -106,18 +113,8 @@ impl Lease {
     }
 }
 
-/// The lease that every surviving state of the record covers.
-fn certain_lease(node: NodeId, record: RecordName, now: &Now<'_>) -> Option<u64> {
-    let images = now.view.surviving_images(node, record);
-    let leases = images.iter().map(|image| match read_record(image)? {
-        Stored::Sender { leased, .. } => Some(leased.0),
-        Stored::Receiver { .. } => None,
-    });
-    leases.min().flatten()
-}
-
 impl Monitor for Lease {
-    reads!(World { FaultBegan Booted } Seen { SecondRuntime Exposed } Engine { Transition } Commit { BatchFailed });
+    reads!(World { Booted } Seen { SecondRuntime Exposed } Engine { Transition } Commit { BatchFailed });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let (node, wrong) = match event {
@@ -125,11 +122,11 @@ impl Monitor for Lease {
                 let state = self.nodes.at(*node);
                 return state.restarts = state.inherited + u64::from(life.0);
             }
-            Event::World(World::FaultBegan { fault }) => return self.touched(*fault, now),
             Event::Seen(Seen::SecondRuntime { node, of }) => return self.second_runtime(*node, *of),
             Event::Seen(Seen::Exposed { node, life, transaction, .. }) => {
                 found.checked();
-                (*node, self.exposed(*node, *life, transaction, now))
+                self.check_covered(*node, *life, transaction, now, found);
+                (*node, self.skipped_too_many(*node, transaction, now))
             }
             Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { .. }), .. } => {
                 return self.nodes.at(*node).failures += 1;
@@ -149,33 +146,12 @@ impl Monitor for Lease {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Fault, When};
     use crate::protections::streams::invariants::fake::{
         Image, Ledger, reservation, sender_record, transaction,
     };
-    use crate::protections::streams::{OwnFault, StoreAct};
 
     fn ledger() -> Ledger {
         Ledger::over(Lease::ID, Ledger::plan())
-    }
-
-    #[test]
-    fn a_running_node_goes_on_under_the_leases_that_it_had_when_its_store_was_removed() {
-        for (sequence, touched, breaks) in [(4, true, 0), (4, false, 1), (64, true, 1)] {
-            let mut plan = Ledger::plan();
-            let kind = OwnFault::Store { node: NodeId(1), act: StoreAct::RemoveStore, stopped_us: 0 }.into();
-            plan.faults.push(Fault { id: FaultId(0), at: When::Time { us: 0 }, until_us: None, kind });
-            let mut ledger = Ledger::over(Lease::ID, plan);
-            let lease = Image::Lease(1, (1, 3), 63);
-            ledger.view.surviving(1, sender_record(1, 3), &[lease]);
-            (0..=sequence).for_each(|first| ledger.engine(1, reservation(first, first, first.max(63), None)));
-            if touched {
-                ledger.event(&Event::World(World::FaultBegan { fault: FaultId(0) }));
-            }
-            ledger.view = Default::default();
-            ledger.exposed(1, &transaction(1, 3, sequence, 4));
-            assert_eq!(ledger.finish().len(), breaks, "{sequence} {touched}");
-        }
     }
 
     #[test]

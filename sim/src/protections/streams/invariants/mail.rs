@@ -4,9 +4,10 @@
 //! mail that was in custody. Its holder has admitted it before, as its record shows. Where a take was begun and nobody was
 //! told its end, the mail may be gone with it.
 
+use super::excuses;
 use super::prelude::*;
-use super::reference_custody::{Delivery, Memory};
 use crate::protections::streams::event::transaction::MailGone;
+use crate::protections::streams::model::reference_custody::{Delivery, Memory};
 
 /// Carriers that are asked to hold each mail at least: the owner and a successor, where there is one. More are
 /// asked where more are up.
@@ -45,15 +46,12 @@ impl Mail {
         match step {
             MailStep::Held { owner, asked, .. } => {
                 let transaction = *transaction;
-                let is_admitted = is_admitted(owner, &transaction, now);
+                check_admitted(node, owner, &transaction, now, found);
                 let available = available_carriers(node, now);
                 let new =
                     Held { node, transaction, asked, available, gone: None, stored: false, refused: false };
                 let held = self.held.entry(number).or_insert(new);
                 (held.gone, held.asked) = (None, held.asked.max(asked));
-                let can_judge = is_admitted || !is_record_disturbed(owner, &transaction, now);
-                return (found.checked_if(can_judge) && !is_admitted)
-                    .then_some("is held, but its holder has not admitted it");
             }
             MailStep::Gone { why } => self.held.get_mut(&number)?.gone = Some(why),
             MailStep::Stored => self.held.get_mut(&number)?.stored = true,
@@ -75,20 +73,21 @@ fn available_carriers(destination: NodeId, now: &Now<'_>) -> usize {
     now.ready.iter().filter(|node| **node != destination).count()
 }
 
-/// Whether a node's record says that it has admitted this.
-fn is_admitted(node: NodeId, transaction: &Transaction, now: &Now<'_>) -> bool {
-    let name = record_name_of(Table::Receiver, &transaction.stream);
-    let Some(window) = window_in(&now.view.visible_image(node, name)) else { return false };
+/// Checks that the holder's record shows the mail for `node` as admitted.
+fn check_admitted(node: NodeId, holder: NodeId, transaction: &Transaction, now: &Now<'_>, found: &mut Found) {
+    found.checked();
+    let record = record_name_of(Table::Receiver, &transaction.stream);
     let word = DigestKey::word(&transaction.digest);
-    matches!(window.classify(transaction.sequence.0, word), VerdictKind::Replay | VerdictKind::Stale)
-}
-
-/// Whether a fault or an operator has changed the holder's record, so that it no longer shows what was admitted.
-fn is_record_disturbed(node: NodeId, transaction: &Transaction, now: &Now<'_>) -> bool {
-    let name = record_name_of(Table::Receiver, &transaction.stream);
-    let image = now.view.visible_image(node, name);
-    let is_damaged = image != RecordImage::Absent && !is_in_place(name, &image);
-    is_damaged || now.begun_again(node, &transaction.stream, Table::Receiver) > 0
+    let is_admitted = |image: &RecordImage| {
+        let verdict = window_in(image).map(|window| window.classify(transaction.sequence.0, word));
+        matches!(verdict, Some(VerdictKind::Replay | VerdictKind::Stale))
+    };
+    if !is_admitted(&now.view.visible_image(holder, record)) {
+        let subject = Subject { node: holder, record, since: Life(0) };
+        let name = now.names.transaction(transaction);
+        let saw = format!("mail {name} for {node} is held, but its holder has not admitted it");
+        found.broken_unless(excuses::lost_evidence(subject, now, is_admitted), node, subject, saw);
+    }
 }
 
 /// What is wrong with an answer to a delivery out of the inbox.
@@ -97,7 +96,10 @@ fn misjudged(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'stat
     match verdict {
         VerdictKind::Replay => {
             let other_way = now.custody.other_way.get(now.transaction()) == Some(&true);
-            let explained = delivery.taking || other_way || delivery.wall > delivery.spent;
+            let explained = delivery.taking
+                || delivery.memory != Memory::Kept
+                || other_way
+                || delivery.wall > delivery.spent;
             (!explained).then_some("as a replay, though nobody had taken it")
         }
         VerdictKind::Stale => delivery.is_held(delivery.wall).then_some("as stale, though it was in custody"),

@@ -5,6 +5,7 @@
 //! itself accepted and released, was written by a later batch of the same life, whose directory flush covers the marker.
 //! A record that may be retired may stand unmarked: its marker goes first.
 
+use super::excuses;
 use super::prelude::*;
 
 /// Epochs that a record's marker may take to become certain: the next batch's.
@@ -24,69 +25,64 @@ pub struct Node {
     durable_by: FxHashMap<RecordName, u64>,
     /// The epoch of the last error of the disk.
     error_at: Option<u64>,
-    told: FxHashSet<RecordName>,
-    /// Records that were damaged before they were marked.
-    damaged: FxHashSet<RecordName>,
+    /// Whether a disk operation has failed since the node booted.
+    has_boot_failed_operation: bool,
+    /// Records that were reported, so that each is reported once.
+    reported: FxHashSet<RecordName>,
 }
 
 /// See the module.
 pub type Markers = PerNode<Node>;
 
-impl Markers {
-    /// An open marks a damaged record but must not rewrite it, so it cannot make the record's name durable.
-    fn booted(&mut self, node: NodeId, now: &Now<'_>) {
-        let state = self.at(node);
-        state.error_at = None;
-        if now.boots_from_backup {
-            state.durable_by.clear();
-        }
-        for (record, marked) in now.view.visible_records(node) {
-            if !marked && !is_in_place(record, &now.view.visible_image(node, record)) {
-                state.damaged.insert(record);
-            }
+impl Node {
+    /// Effects before incarnation `after` do not excuse the violation.
+    fn report(&mut self, subject: Subject, after: Life, saw: String, now: &Now<'_>, found: &mut Found) {
+        let excuse = excuses::marker_or_record_changed(subject, now, after);
+        if excuse.is_some() || self.reported.insert(subject.record) {
+            found.broken_unless(excuse, subject.node, subject, saw);
         }
     }
 
     /// An open has marked every record and flushed the directory before it is ready.
     fn opened(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
-        let state = self.at(node);
-        let had_errors = state.error_at.is_some();
-        let damaged = std::mem::take(&mut state.damaged);
-        *state =
-            Node { damaged, told: std::mem::take(&mut state.told), epoch: EPOCHS_TO_MARK, ..Node::default() };
+        let had_errors = self.has_boot_failed_operation;
+        *self =
+            Self { reported: std::mem::take(&mut self.reported), epoch: EPOCHS_TO_MARK, ..Self::default() };
         for (record, marked) in now.view.visible_records(node) {
             found.checked_if(marked || !had_errors);
             if marked {
-                state.durable_by.insert(record, 0);
-            } else if !had_errors && is_whole(now, node, record) && state.told.insert(record) {
-                let saw = format!("{node} opened its store but left record {record} without a marker");
-                found.broken(node, saw);
+                self.durable_by.insert(record, 0);
+            } else if !had_errors && is_whole(now, node, record) {
+                let saw = format!(
+                    "{node} opened its store but left {} without a marker",
+                    now.record_title(node, record)
+                );
+                self.report(Subject::of(node, record, now), now.life(node), saw, now, found);
             }
         }
     }
 
     fn lost_power(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
-        let state = self.at(node);
         let after = format!("after a power failure {node} has");
         for record in now.view.visible_orphan_markers(node) {
-            if found.checked_if(!state.damaged.contains(&record)) && state.told.insert(record) {
-                found.broken(node, format!("{after} the marker of record {record} but not the record"));
-            }
+            found.checked();
+            let saw = format!("{after} the marker of {} but not the record", now.record_title(node, record));
+            self.report(Subject::of(node, record, now), Life(0), saw, now, found);
         }
-        let is_repaired = state.error_at.is_none_or(|error| state.epoch >= error + EPOCHS_TO_REPAIR);
+        let is_repaired = self.error_at.is_none_or(|error| self.epoch >= error + EPOCHS_TO_REPAIR);
         let may_be_retired = |record| now.lifespans.may_be_retired(node, now.numbers.of_name(node, record));
         for (record, marked) in now.view.visible_records(node) {
-            let durable_by = state.durable_by.get(&record);
-            found.checked_if(marked || is_repaired && !state.told.contains(&record));
+            let durable_by = self.durable_by.get(&record);
+            found.checked_if(marked || is_repaired);
             if !marked
                 && is_repaired
-                && durable_by.is_some_and(|durable_by| state.epoch >= durable_by + EPOCHS_TO_MARK)
+                && durable_by.is_some_and(|durable_by| self.epoch >= durable_by + EPOCHS_TO_MARK)
                 && is_whole(now, node, record)
                 && !may_be_retired(record)
-                && state.told.insert(record)
             {
-                let saw = "without its marker, though later batches were durable";
-                found.broken(node, format!("{after} record {record} {saw}"));
+                let title = now.record_title(node, record);
+                let saw = format!("{after} {title} without its marker, though later batches were durable");
+                self.report(Subject::of(node, record, now), Life(0), saw, now, found);
             }
         }
     }
@@ -97,7 +93,7 @@ fn is_whole(now: &Now<'_>, node: NodeId, record: RecordName) -> bool {
 }
 
 impl Monitor for Markers {
-    reads!(World { FaultBegan Booted Ready PowerLost DiskAnswered } Seen { Arrived Answered });
+    reads!(World { Booted Ready PowerLost DiskAnswered } Seen { Arrived Answered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
@@ -121,17 +117,11 @@ impl Monitor for Markers {
             Event::World(World::DiskAnswered { node, error: Some(_), .. }) => {
                 let state = self.at(*node);
                 state.error_at = Some(state.epoch);
+                state.has_boot_failed_operation = true;
             }
-            // What somebody did to a record or its marker is not the engine's to answer for.
-            Event::World(World::FaultBegan { fault }) => {
-                if let Some(touch) = now.acts.get(fault) {
-                    self.at(touch.node).told.extend(touch.records.iter().map(|(name, ..)| *name));
-                }
-            }
-            // From here to readiness errors are those of the open.
-            Event::World(World::Booted { node, .. }) => self.booted(*node, now),
-            Event::World(World::Ready { node, .. }) => self.opened(*node, now, found),
-            Event::World(World::PowerLost { node, .. }) => self.lost_power(*node, now, found),
+            Event::World(World::Booted { node, .. }) => self.at(*node).has_boot_failed_operation = false,
+            Event::World(World::Ready { node, .. }) => self.at(*node).opened(*node, now, found),
+            Event::World(World::PowerLost { node, .. }) => self.at(*node).lost_power(*node, now, found),
             _ => {}
         }
     }

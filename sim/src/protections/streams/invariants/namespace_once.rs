@@ -1,12 +1,28 @@
 //! `streams/namespace-once`: a namespace that delegates its replays acts on a payload at most once, over connections,
 //! generations, envelopes and restarts.
 
+use super::deviations::{DAMAGED_EPOCH, ROLLED_BACK, TWO_ALLOCATORS};
 use super::prelude::*;
+use crate::invariants::{EffectCause, EffectKind};
 
-/// See the module.
+/// The file that holds the namespace's boot counter.
+const EPOCH_FILE: &str = "epoch";
+
+/// Remembers the latest act on each payload.
 #[derive(Default)]
 pub struct NamespaceOnce {
-    acted: FxHashMap<(NodeId, [u8; 32]), SimTime>,
+    acted: FxHashMap<(NodeId, [u8; 32]), (SimTime, Life)>,
+}
+
+/// An epoch can repeat if a boot after the first act has read a wrong counter.
+fn repeated_epoch(node: NodeId, first_act: Life, now: &Now<'_>) -> Option<&'static str> {
+    let damage = now.view.damage_read(node, Life(first_act.0 + 1));
+    let mut of_counter = damage.iter().filter(|effect| effect.path.name() == EPOCH_FILE);
+    Some(match of_counter.rfind(|effect| effect.kind != EffectKind::Unreadable)?.cause {
+        EffectCause::LyingFlush => ROLLED_BACK,
+        EffectCause::Backup => TWO_ALLOCATORS,
+        _ => DAMAGED_EPOCH,
+    })
 }
 
 impl Monitor for NamespaceOnce {
@@ -18,11 +34,17 @@ impl Monitor for NamespaceOnce {
             found.checked();
         }
         if let LinkEvent::Acted { payload, refused: None, .. } = event
-            && let Some(before) = self.acted.insert((*node, *payload), now.at)
+            && let Some((before, life)) = self.acted.insert((*node, *payload), (now.at, now.life(*node)))
         {
-            let ([a, b, c, d, ..], at) = (payload, now.at);
-            let saw = format!("acted twice on payload {a:02x}{b:02x}{c:02x}{d:02x} (t={before}, t={at})");
-            found.broken(*node, format!("the namespace at {node} {saw}"));
+            let [a, b, c, d, ..] = payload;
+            let saw =
+                format!("acted twice on payload {a:02x}{b:02x}{c:02x}{d:02x} (t={before}, t={})", now.at);
+            found.broken_unless(
+                repeated_epoch(*node, life, now),
+                *node,
+                None,
+                format!("the namespace at {node} {saw}"),
+            );
         }
     }
 }

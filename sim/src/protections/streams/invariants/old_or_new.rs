@@ -6,14 +6,16 @@
 //! may hold nothing else. What was told is owed until it is spent: once an admission's clock was past all of it, the
 //! stream may be gone, or begun anew.
 
+use super::excuses;
 use super::prelude::*;
+use crate::protections::streams::model::stored_records::refuses;
 
 /// The tolerated deviation that is counted where the invariant would be broken otherwise.
 pub const FAILED_BATCH_LANDED: &str = "failed-batch-landed";
 
 enum Told {
-    /// The highest sequence exposed.
-    Sender(u64),
+    /// The highest sequence exposed, and the incarnation that reserved it.
+    Sender(u64, Life),
     /// What was dispatched or refused as a replay, and the last instant at which any of it could be delivered.
     Receiver { window: Box<ReferenceWindow>, spent: WallMs },
 }
@@ -25,7 +27,7 @@ impl Told {
             (None, Self::Receiver { spent, .. }) if gone && latest > *spent => return None,
             (None, _) if gone => "is missing",
             (None, _) => "is incomplete",
-            (Some(Stored::Sender { leased, .. }), Self::Sender(highest)) => {
+            (Some(Stored::Sender { leased, .. }), Self::Sender(highest, _)) => {
                 let saw =
                     || format!("reserves sequence numbers up to {leased}, but {highest} was already sent");
                 return (leased.0 < *highest).then(saw);
@@ -48,6 +50,23 @@ impl Told {
         };
         Some(wrong.to_owned())
     }
+
+    /// Whether a fault has destroyed a version of the record that held what `image` lacks.
+    fn excuse(&self, subject: Subject, image: &RecordImage, now: &Now<'_>) -> excuses::Excuse {
+        match self {
+            Self::Sender(highest, since) => {
+                let subject = Subject { since: subject.since.min(*since), ..subject };
+                excuses::lost_evidence(subject, now, |version| lease_in(version) >= Some(*highest))
+            }
+            Self::Receiver { window, .. } => {
+                let is_usable = is_in_place(subject.record, image);
+                let (sequence, word) = window
+                    .taken()
+                    .find(|(sequence, word)| !is_usable || !refuses(image, *sequence, *word))?;
+                excuses::lost_evidence(subject, now, |version| refuses(version, sequence, word))
+            }
+        }
+    }
 }
 
 /// See the module.
@@ -56,19 +75,10 @@ pub struct OldOrNew {
     told: PerNode<IndexMap<RecordNumber, (StreamNumber, Told), FxBuildHasher>>,
     /// What failed with its batch.
     failed: FxHashSet<u64>,
-    /// Senders' records that somebody laid hands on: what was signed before is sent again for long, and owed by nobody.
-    unowed: BTreeSet<RecordName>,
-    /// Nodes whose whole store was removed: the same for every sender's record of theirs.
-    unowed_of: BTreeSet<NodeId>,
-    /// Nodes whose store was removed from under them, until they boot: nothing that they tell is owed.
-    rootless: BTreeSet<NodeId>,
 }
 
 impl OldOrNew {
     fn received(&mut self, node: NodeId, transaction: &Transaction, now: &Now<'_>) {
-        if self.rootless.contains(&node) {
-            return;
-        }
         let nothing = || Told::Receiver { window: Box::default(), spent: WallMs::default() };
         let told = self.told.at(node).entry(now.record());
         let (_, told) = told.or_insert_with(|| (now.numbers.stream(), nothing()));
@@ -81,36 +91,12 @@ impl OldOrNew {
         }
     }
 
-    /// Somebody laid hands on records: what was told of them is owed by nobody any more.
-    fn touched(&mut self, fault: FaultId, now: &Now<'_>, found: &mut Found) {
-        let Some(touch) = now.acts.get(&fault).filter(|touch| touch.changes_records()) else { return };
-        let told = self.told.at(touch.node);
-        if touch.is_of_all() {
-            self.unowed_of.insert(touch.node);
-            told.drain(..).for_each(|_| found.skipped());
-            if touch.while_it_runs {
-                self.rootless.insert(touch.node);
-            }
-        }
-        for (name, _, table) in &touch.records {
-            if now.numbers.of_name(touch.node, *name).and_then(|record| told.swap_remove(&record)).is_some() {
-                found.skipped();
-            }
-            if *table == Table::Sender {
-                self.unowed.insert(*name);
-            }
-        }
-    }
-
     fn exposed(&mut self, node: NodeId, sequence: u64, now: &Now<'_>) {
-        let is_named = || self.unowed.contains(&now.numbers.name(now.record()));
-        if self.unowed_of.contains(&node) || !self.unowed.is_empty() && is_named() {
-            return;
-        }
-        let told = self.told.at(node).entry(now.record());
-        let (_, told) = told.or_insert_with(|| (now.numbers.stream(), Told::Sender(sequence)));
-        if let Told::Sender(highest) = told {
-            *highest = sequence.max(*highest);
+        let new = || Told::Sender(sequence, now.signers.reserved_in);
+        let (_, told) =
+            self.told.at(node).entry(now.record()).or_insert_with(|| (now.numbers.stream(), new()));
+        if matches!(told, Told::Sender(highest, _) if *highest < sequence) {
+            *told = new();
         }
     }
 
@@ -118,15 +104,17 @@ impl OldOrNew {
     fn look(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         let latest = now.lifespans.latest(node);
         self.told.at(node).retain(|record, (stream, told)| {
-            let image = now.view.visible_image(node, now.numbers.name(*record));
+            let name = now.numbers.name(*record);
+            let image = now.view.visible_image(node, name);
             let read = read_record(&image);
             found.checked();
             let wrong = told.wrong(image == RecordImage::Absent, read.as_ref(), latest, now);
             if let Some(wrong) = &wrong {
-                let role = if matches!(told, Told::Sender(_)) { "sender" } else { "receiver" };
+                let role = if matches!(told, Told::Sender(..)) { "sender" } else { "receiver" };
                 let stream = now.names.stream(now.numbers.key(*stream));
                 let saw = format!("after a crash of {node} its {role} record of {stream} {wrong}");
-                found.broken(node, saw);
+                let subject = Subject::of(node, name, now).since_previous_boot();
+                found.broken_unless(told.excuse(subject, &image, now), node, subject, saw);
             } else if let Some(Stored::Receiver { window, .. }) = read {
                 let window = ReferenceWindow::read(&window);
                 let landed = window.taken().filter(|(_, word)| self.failed.remove(word));
@@ -138,11 +126,10 @@ impl OldOrNew {
 }
 
 impl Monitor for OldOrNew {
-    reads!(World { FaultBegan Booted } Seen { Exposed Answered });
+    reads!(World { Booted } Seen { Exposed Answered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::World(World::FaultBegan { fault }) => self.touched(*fault, now, found),
             Event::Seen(Seen::Exposed { node, transaction, .. }) => {
                 self.exposed(*node, transaction.sequence.0, now);
             }
@@ -156,10 +143,7 @@ impl Monitor for OldOrNew {
                 Answer::FailedBatch => _ = self.failed.insert(DigestKey::word(&transaction.digest)),
                 _ => {}
             },
-            Event::World(World::Booted { node, life, .. }) if life.0 > 0 => {
-                self.rootless.remove(node);
-                self.look(*node, now, found);
-            }
+            Event::World(World::Booted { node, life, .. }) if life.0 > 0 => self.look(*node, now, found),
             _ => {}
         }
     }
@@ -168,11 +152,10 @@ impl Monitor for OldOrNew {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Death, Fault, When};
+    use crate::plan::Death;
     use crate::protections::streams::invariants::fake::{
         HONEST, Image, Ledger, brief, receiver_record, record_of, sender_record, transaction,
     };
-    use crate::protections::streams::{OwnFault, StoreAct};
 
     /// Node 3 dispatched sequences 1 and 2; then it lost power and held `image`.
     fn receiver(image: Image) -> (Vec<String>, u64) {
@@ -253,24 +236,6 @@ mod tests {
             ledger.died(1, Death::Process);
             ledger.died(1, Death::Process);
             assert_eq!(ledger.finish().len(), usize::from(breaks), "lease {lease}");
-        }
-    }
-
-    #[test]
-    fn a_sender_owes_nothing_of_what_it_signed_before_its_store_was_removed() {
-        for removed in [false, true] {
-            let mut plan = Ledger::plan();
-            let kind = OwnFault::Store { node: NodeId(1), act: StoreAct::RemoveStore, stopped_us: 1 }.into();
-            let at = When::Time { us: 0 };
-            plan.faults.push(Fault { id: FaultId(0), at, until_us: None, kind });
-            let mut ledger = Ledger::over(OldOrNew::ID, plan);
-            if removed {
-                ledger.event(&Event::World(World::FaultBegan { fault: FaultId(0) }));
-            }
-            ledger.restarted(1);
-            ledger.exposed(1, &transaction(1, 3, 4, 4));
-            ledger.restarted(1);
-            assert_eq!(ledger.finish().len(), usize::from(!removed));
         }
     }
 }

@@ -1,12 +1,21 @@
 //! `streams/one-digest`: over all lives, one sequence of one stream is exposed with one transaction digest.
 
+use super::excuses;
 use super::prelude::*;
 
-/// See the module.
+#[derive(Clone, Copy)]
+struct Exposure {
+    sequence: u64,
+    digest: DigestKey,
+    at: SimTime,
+    reserved_in: Life,
+}
+
+/// Remembers the latest transaction that was exposed with each sequence.
 #[derive(Default)]
 pub struct OneDigest {
     /// Sorted by sequence. Sequences nearly always rise, so this grows at its end.
-    exposed: Each<StreamNumber, Vec<(u64, DigestKey, SimTime)>>,
+    exposed: Each<StreamNumber, Vec<Exposure>>,
 }
 
 impl Monitor for OneDigest {
@@ -14,22 +23,27 @@ impl Monitor for OneDigest {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let Event::Seen(Seen::Exposed { node, transaction, .. }) = event else { return };
-        let (digest, at) = (DigestKey::of(&transaction.digest), now.at);
         let sequence = transaction.sequence.0;
+        let digest = DigestKey::of(&transaction.digest);
+        let new = Exposure { sequence, digest, at: now.at, reserved_in: now.signers.reserved_in };
         let exposed = self.exposed.at(now.numbers.stream());
         found.checked();
-        if exposed.last().is_none_or(|(highest, ..)| *highest < sequence) {
-            return exposed.push((sequence, digest, at));
+        if exposed.last().is_none_or(|highest| highest.sequence < sequence) {
+            return exposed.push(new);
         }
-        let (_, first, before) = match exposed.binary_search_by_key(&sequence, |(sequence, ..)| *sequence) {
-            Ok(index) => exposed[index],
-            Err(index) => return exposed.insert(index, (sequence, digest, at)),
+        let old = match exposed.binary_search_by_key(&sequence, |exposure| exposure.sequence) {
+            Ok(index) if exposed[index].digest == digest => return,
+            Ok(index) => std::mem::replace(&mut exposed[index], new),
+            Err(index) => return exposed.insert(index, new),
         };
-        if first != digest {
-            let name = now.names.transaction(transaction);
-            let saw = format!("{node} signed two different transactions as {name} (t={before}, t={at})");
-            found.broken(*node, saw);
-        }
+        let (subject, excuse) =
+            excuses::reused_sequence(transaction, old.reserved_in.min(new.reserved_in), now);
+        // One incarnation of one node keeps its counter in memory, whatever happens to its disk.
+        let is_one_counter = old.reserved_in == new.reserved_in && !now.signers.has_two(now.numbers.stream());
+        let excuse = if is_one_counter { None } else { excuse };
+        let name = now.names.transaction(transaction);
+        let saw = format!("{node} signed two different transactions as {name} (t={}, t={})", old.at, new.at);
+        found.broken_unless(excuse, *node, subject, saw);
     }
 }
 

@@ -2,18 +2,15 @@
 //! not used.
 //!
 //! Seen from outside, since an origin's first arrival in a life of the receiver: what is dispatched of a stream is at most a
-//! burst and what the rate has gained, by the fastest clock that the plan allows the node.
+//! burst and what the rate has gained, by the node's monotonic clock.
 
-use super::lifespan::drifts;
 use super::prelude::*;
 use crate::protections::streams::Quota;
 use groundhog_engine::identity::Did;
 
-const MILLION: u128 = 1_000_000;
-
 #[derive(Clone, Copy)]
 struct Stream {
-    first_arrival: SimTime,
+    first_arrival_ns: u64,
     /// Arrivals that may have been charged: all that were not answered by what charges nothing.
     arrivals: u64,
     dispatched: u64,
@@ -43,7 +40,7 @@ impl OriginRate {
         if seen.dispatched <= message_burst {
             return None;
         }
-        let elapsed_ns = u128::from(now.at.0 - seen.first_arrival.0) * fastest_ppm(&now.plan, node) / MILLION;
+        let elapsed_ns = u128::from(monotonic_ns(node, now) - seen.first_arrival_ns);
         let gained = u128::from(messages_per_s) * elapsed_ns / 1_000_000_000;
         (u128::from(seen.dispatched) > u128::from(message_burst) + gained).then(|| {
             let (stream, dispatched) = (now.names.stream(stream), seen.dispatched);
@@ -91,12 +88,8 @@ fn sees_every_origin(class: Class, plan: &Plan) -> bool {
         || plan.config.links.namespace.is_none_or(|namespace| !namespace.delegates_message_limit)
 }
 
-/// How fast the node's oscillator runs at most: all that the plan adds to it at once.
-fn fastest_ppm(plan: &Plan, node: NodeId) -> u128 {
-    let faster = |speed: u128, (_, ppm): (NodeId, i32)| {
-        speed * (MILLION + u128::from(ppm.unsigned_abs())) / MILLION + 1
-    };
-    drifts(plan).filter(|(of, ppm)| *of == node && *ppm > 0).fold(MILLION, faster)
+fn monotonic_ns(node: NodeId, now: &Now<'_>) -> u64 {
+    now.view.monotonic_clock(node, now.at).map_or(now.at.0, |clock| clock.0)
 }
 
 /// An upper bound on the bytes that one arrival is charged. `None` if the plan has traffic that is charged by other
@@ -129,7 +122,7 @@ impl Monitor for OriginRate {
                 let Node { streams, of_class } = self.at(*node);
                 let seen = streams.entry(payer(&transaction.stream)).or_insert_with(|| {
                     of_class[transaction.stream.class.index()] += 1;
-                    Stream { first_arrival: now.at, arrivals: 0, dispatched: 0 }
+                    Stream { first_arrival_ns: monotonic_ns(*node, now), arrivals: 0, dispatched: 0 }
                 });
                 seen.arrivals += 1;
             }
@@ -250,26 +243,5 @@ mod tests {
             ledger.answered(3, &transaction(1, 3, arrivals, 1), COPY, Answer::Refused("byte-rate-exhausted"));
             assert_eq!(ledger.finish().len(), violations, "{arrivals} arrivals");
         }
-    }
-
-    #[test]
-    fn the_fastest_clock_of_the_plan_counts() {
-        use crate::plan::{ClockFault, Fault, FaultKind, NodePlan, When};
-        use crate::units::FaultId;
-        let mut plan = Ledger::plan();
-        let clock = crate::plan::ClockPlan { drift_ppm: 500_000, ..Default::default() };
-        plan.nodes = (0..2).map(|id| NodePlan { id: NodeId(id), cores: 1, clock }).collect();
-        let drift = |id, ppm| Fault {
-            id: FaultId(id),
-            at: When::Time { us: 0 },
-            until_us: Some(1),
-            kind: FaultKind::Clock { node: NodeId(1), fault: ClockFault::Drift { ppm } },
-        };
-        plan.faults = vec![drift(0, 500_000), drift(1, -500_000)];
-        let plan =
-            crate::protections::streams::Plan::of(&std::sync::Arc::new(plan)).expect("a plan of streams");
-        assert_eq!(fastest_ppm(&plan, NodeId(0)), 1_500_001);
-        assert_eq!(fastest_ppm(&plan, NodeId(1)), 2_250_002);
-        assert_eq!(fastest_ppm(&plan, NodeId(2)), 1_000_000);
     }
 }

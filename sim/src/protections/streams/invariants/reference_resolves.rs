@@ -3,7 +3,6 @@
 //! Under way is from the hand-over to the channel until the receiver's transport has the frame; how long it then waits in its
 //! lane does not count. Two delivery bounds are the receiver's retention less the sender's lease, each by its own clock.
 
-use super::lifespan::drifts;
 use super::prelude::*;
 use crate::world::network::REPLAYED;
 
@@ -14,6 +13,7 @@ const LEASE_NS: u64 = 25_000_000_000;
 const RETENTION_NS: u64 = 3 * LEASE_NS;
 
 struct Frame {
+    from: NodeId,
     to: NodeId,
     sent: SimTime,
     delivered: Option<SimTime>,
@@ -25,12 +25,15 @@ pub struct ReferenceResolves {
     frames: FxHashMap<FrameNumber, Frame>,
 }
 
-/// The shortest time under way after which a reference may be unknown, however wrong the plan's oscillators run.
-fn least_miss_ns(plan: &Plan) -> u64 {
-    let worst_ppm = 2 * drifts(plan).map(|(_, ppm)| u128::from(ppm.unsigned_abs())).max().unwrap_or(0);
+/// The shortest time in flight after which a reference may be unknown, given how the clocks at both ends have run.
+fn least_miss_ns(frame: &Frame, now: &Now<'_>) -> u64 {
+    let since = SimTime(frame.sent.0.saturating_sub(RETENTION_NS));
+    let sender = now.view.clock_span(frame.from, since, now.at);
+    let receiver = now.view.clock_span(frame.to, since, now.at);
+    let worst_ppm = 2 * u128::from(sender.slow_ppm.max(receiver.fast_ppm));
     let shortest = |ns: u64| u128::from(ns) * 1_000_000 / (1_000_000 + worst_ppm);
     let longest = |ns: u64| u128::from(ns) * (1_000_000 + worst_ppm) / 1_000_000;
-    let least = shortest(RETENTION_NS).saturating_sub(longest(LEASE_NS));
+    let least = shortest(RETENTION_NS).saturating_sub(longest(LEASE_NS) + u128::from(sender.paused_ns));
     u64::try_from(least).unwrap_or(u64::MAX)
 }
 
@@ -44,8 +47,8 @@ impl Monitor for ReferenceResolves {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
             // An adversary's frame may refer to anything.
-            Event::World(World::FrameSent { frame, to, copy, .. }) if copy != REPLAYED => {
-                self.frames.insert(frame, Frame { to, sent: now.at, delivered: None });
+            Event::World(World::FrameSent { frame, from, to, copy, .. }) if copy != REPLAYED => {
+                self.frames.insert(frame, Frame { from, to, sent: now.at, delivered: None });
             }
             Event::World(World::FrameDelivered { frame, duplicate: false, .. }) => {
                 if let Some(frame) = self.frames.get_mut(&frame) {
@@ -55,9 +58,10 @@ impl Monitor for ReferenceResolves {
             }
             Event::World(World::FrameLost { frame: number, cause, .. }) => {
                 let missed = self.frames.remove(&number).filter(|_| cause == LossCause::REFERENCE_MISS);
-                let Some(Frame { to, sent, delivered }) = missed else { return };
-                let (transit_ns, least_ns) =
-                    (delivered.unwrap_or(now.at).0 - sent.0, least_miss_ns(&now.plan));
+                let Some(frame) = missed else { return };
+                let to = frame.to;
+                let transit_ns = frame.delivered.unwrap_or(now.at).0 - frame.sent.0;
+                let least_ns = least_miss_ns(&frame, now);
                 if transit_ns < least_ns {
                     let (transit_ms, least_ms) = (transit_ns / 1_000_000, least_ns / 1_000_000);
                     let saw = format!(

@@ -1,10 +1,9 @@
 //! `streams/refusal-ends`: a refusal for lack of room ends with the first admission at which the edge has less than its
 //! floor, or its share, of streams that are not spent.
 
-use super::bad_records::may_crowd_out_shares;
-use super::fair_claim::sum_of_shares;
 use super::prelude::*;
-use super::reference_slots::RefusedNew;
+use crate::protections::streams::model::fair_claim::sum_of_shares;
+use crate::protections::streams::model::reference_slots::RefusedNew;
 
 /// See the module.
 #[derive(Default)]
@@ -26,7 +25,7 @@ impl Monitor for RefusalEnds {
         };
         let shares_fit = u64::from(now.plan.config.stream_capacity) >= sum_of_shares(&now.limits);
         let is_below_share = most < u64::from(share);
-        let is_decidable = shares_fit && !(is_below_share && may_crowd_out_shares(*node, now));
+        let is_decidable = shares_fit && !(is_below_share && now.is_crowded(*node));
         if found.checked_if(is_decidable) && is_below_share {
             let saw = format!(
                 "{node} refused a new stream through {introducer}, which had at most {most} unexpired streams; its {what} is {share}"

@@ -2,6 +2,7 @@
 //!
 //! Until it is told, what it was computed from may have been retired: then a later admission's clock was past all of it.
 
+use super::excuses;
 use super::prelude::*;
 
 /// See the module.
@@ -34,10 +35,12 @@ impl Monitor for RefusalTrue {
         let at_arrival = now.lifespans.at_arrival(now.transaction());
         let accepted = at_arrival.max(replayed).or_else(|| now.lifespans.of(now.record()));
         if found.checked_if(!accepted.is_some_and(|spent| now.lifespans.is_past(*node, spent))) {
+            let subject = Subject::of(*node, *record, now);
+            let excuse = excuses::lost_evidence(subject, now, |image| refuses(image, transaction, *verdict));
             let (name, verdict) = (now.names.transaction(transaction), verdict.id());
             let saw =
                 "before the record that justifies the refusal was durable: a power failure now could undo it";
-            found.broken(*node, format!("{node} refused {name} as {verdict} {saw}"));
+            found.broken_unless(excuse, *node, subject, format!("{node} refused {name} as {verdict} {saw}"));
         }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! A state that a later batch removed, as the engine has reported, need not be there any more.
 
+use super::excuses;
 use super::prelude::*;
 
 /// See the module.
@@ -13,11 +14,16 @@ pub struct Release {
 }
 
 impl Release {
+    /// Whether a batch after `batch` removes the record.
+    fn is_removed(&mut self, node: NodeId, record: RecordName, batch: u64) -> bool {
+        self.retired.at(node).get(&record).is_some_and(|removed_by| removed_by.0 > batch)
+    }
+
     /// What a power failure could do to a state that a result was computed from.
     fn uncertain(&mut self, node: NodeId, record: RecordName, batch: u64, now: &Now<'_>) -> Option<String> {
         self.surviving.clear();
         now.view.surviving_generations(node, record, &mut self.surviving);
-        let removed = self.retired.at(node).get(&record).is_some_and(|removed_by| removed_by.0 > batch);
+        let removed = self.is_removed(node, record, batch);
         let lacks = |found: &&Option<u64>| found.map_or(!removed, |found| found < batch);
         match (self.surviving.iter().find(lacks), self.surviving.is_empty()) {
             (None, false) => None,
@@ -43,10 +49,24 @@ impl Monitor for Release {
                     found.checked();
                     let Some(could) = self.uncertain(node, *record, batch.0, now) else { continue };
                     let saw = format!(
-                        "transition {} before batch {} of record {record} was durable: a power failure now could {could}",
-                        transition.0, batch.0
+                        "transition {} before batch {} of {} was durable: a power failure now could {could}",
+                        transition.0,
+                        batch.0,
+                        now.record_title(node, *record)
                     );
-                    found.broken(node, format!("{node} returned the result of {saw}"));
+                    let subject = Subject::of(node, *record, now);
+                    let is_removed = self.is_removed(node, *record, batch.0);
+                    let excuse = excuses::lost_evidence(subject, now, |image| match image {
+                        RecordImage::Whole { generation, .. } => *generation >= batch.0,
+                        RecordImage::Absent => is_removed,
+                        RecordImage::Torn => false,
+                    });
+                    found.broken_unless(
+                        excuse,
+                        node,
+                        subject,
+                        format!("{node} returned the result of {saw}"),
+                    );
                 }
             }
             Report::Own(EngineEvent::Retired { record, staged, .. }) => {

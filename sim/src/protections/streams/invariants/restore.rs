@@ -1,7 +1,7 @@
 //! `streams/restore`: an open reports each bad record once, in order of name, with the true reason.
 
 use super::prelude::*;
-use super::record_format::{Defect, SNAPSHOT_KEY, parse};
+use crate::protections::streams::model::record_format::{Defect, SNAPSHOT_KEY, parse};
 use groundhog_engine::store::name::record_name;
 
 /// Reasons that concern the file, whatever its value is.
@@ -32,7 +32,7 @@ impl Monitor for Restore {
             found.broken(node, format!("{node} reported bad record {record} twice or out of order"));
         }
         if !FILE_REASONS.contains(&reason)
-            && let Some(defect) = value_defect(record, &now.view.visible_image(node, record))
+            && let Some(defect) = value_defect(record, &now.view.loaded_record(node, record).image)
             && defect != reason
         {
             found.broken(node, format!("{node} reported record {record} as {reason} instead of {defect}"));

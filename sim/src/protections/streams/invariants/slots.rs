@@ -6,10 +6,9 @@
 //! the table's hard limit cannot be met first.
 
 use super::available::CAPACITY;
-use super::bad_records::may_crowd_out_shares;
-use super::fair_claim::{floor_of, sum_of_shares};
 use super::prelude::*;
-use super::reference_slots::ReferenceSlots;
+use crate::protections::streams::model::fair_claim::{floor_of, sum_of_shares};
+use crate::protections::streams::model::reference_slots::ReferenceSlots;
 
 /// The tolerated deviation that stands for connections that were refused for what others had charged to their slots.
 pub const NEWCOMER: &str = "newcomer-in-a-charged-slot";
@@ -75,10 +74,10 @@ impl Monitor for Slots {
                         "refused a new stream through {introducer}, which had at most {most} streams; its floor guarantees {floor}"
                     ))
                 } else {
-                    let within = slots.refused_within_claim(&refused, now);
+                    let within = slots.refused_within_claim(&refused, limits, capacity);
                     within.map(|within| format!("refused a new stream through {within}"))
                 };
-                let is_crowded_out = wrong.is_some() && may_crowd_out_shares(*node, now);
+                let is_crowded_out = wrong.is_some() && now.is_crowded(*node);
                 // A smaller table may refuse first, and a stream that moved makes the charges uncertain.
                 found.checked_if(capacity >= sum_of_shares(limits) && refused.moved == 0 && !is_crowded_out);
                 if is_crowded_out { None } else { wrong }

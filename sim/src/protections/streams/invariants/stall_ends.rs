@@ -4,10 +4,9 @@
 //! Both sides are bounded from what was seen: a refusal needs 64 deliveries that may be in custody by the clock of that
 //! arrival, and a new one must not find 64 that are certain to be.
 
-use super::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
 use super::prelude::*;
-use super::reference_custody::CUSTODY_MAX;
-use super::reference_custody::Memory;
+use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
+use crate::protections::streams::model::reference_custody::CUSTODY_MAX;
 
 /// The refusal's name.
 pub const CUSTODY_FULL: &str = "relay-custody-full";
@@ -57,7 +56,7 @@ impl Monitor for StallEnds {
             found.broken(*node, wrong.map(saw));
         } else if answer.admits() {
             let Some(own) = now.custody.get(*node, now.transaction()) else { return };
-            found.checked_if(now.custody.of_node(*node).all(|delivery| delivery.memory != Memory::Unsure));
+            found.checked();
             let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(own.wall)).count();
             if !own.is_held(own.wall) && held >= now.plan.tuning.custody_entries.get() {
                 let saw = format!("from its relay inbox, but custody was full with {held} mails");

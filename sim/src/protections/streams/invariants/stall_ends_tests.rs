@@ -1,8 +1,9 @@
 use super::*;
+use crate::invariants::EffectCause;
+use crate::protections::streams::event::Seen;
 use crate::protections::streams::event::transaction::{MailStep, Passage, Transaction};
-use crate::protections::streams::event::{Seen, World};
-use crate::protections::streams::invariants::fake::{Ledger, transaction};
-use crate::protections::streams::invariants::lifespan::spent;
+use crate::protections::streams::invariants::fake::{Image, Ledger, receiver_record, transaction};
+use crate::protections::streams::model::lifespan::spent;
 use crate::units::NodeId;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::WallMs;
@@ -63,41 +64,28 @@ fn a_stall_ends_with_the_first_of_them_that_is_spent() {
 }
 
 #[test]
-fn a_store_that_is_removed_ends_a_stall_at_once() {
-    use crate::plan::{Fault, When};
-    use crate::protections::streams::{OwnFault, RecordOf, StoreAct};
-    use crate::units::FaultId;
-    use groundhog_engine::streams::key::{Class, Table};
-    let of = |origin| RecordOf {
-        origin: NodeId(origin),
-        destination: NodeId(3),
-        class: Class::Application,
-        table: Table::Receiver,
-    };
+fn a_lost_record_ends_a_stall_at_the_next_boot() {
     let (full, first) = (Answer::Refused(CUSTODY_FULL), Answer::Verdict(VerdictKind::First));
-    let cases = [
-        (StoreAct::RemoveStore, 1, (1, 0)),
-        (StoreAct::Clear { of: of(1) }, 1, (1, 0)),
-        (StoreAct::Clear { of: of(2) }, 1, (0, 1)),
-        // The custody entries of a missing record are not loaded, so new mail may be admitted.
-        (StoreAct::RemoveRecord { of: of(1) }, 1, (0, 0)),
-        // In memory it may be full still.
-        (StoreAct::RemoveStore, 0, (0, 0)),
-    ];
-    for (act, stopped_us, expected) in cases {
-        let broken = |answer| {
-            let mut plan = Ledger::plan();
-            let (kind, id) = (OwnFault::Store { node: NodeId(3), act, stopped_us }.into(), FaultId(7));
-            plan.faults.push(Fault { id, at: When::Time { us: 0 }, until_us: None, kind });
-            let mut ledger = Ledger::over(StallEnds::ID, plan);
+    for (origin, left, restarts, expected) in [
+        (1, Image::Absent, true, (1, 0)),
+        (1, Image::Torn, true, (1, 0)),
+        (2, Image::Absent, true, (0, 1)),
+        (1, Image::Absent, false, (0, 1)),
+    ] {
+        let violations = |answer| {
+            let mut ledger = Ledger::over(StallEnds::ID, Ledger::plan());
+            ledger.restarted(3);
             for sequence in 1..=64 {
                 let advance = Answer::Verdict(VerdictKind::Advance);
                 deliver(&mut ledger, 0, &mail(sequence, 2_000), advance);
             }
-            ledger.event(&Event::World(World::FaultBegan { fault: id }));
+            ledger.strike(3, receiver_record(origin, 3), EffectCause::Operator, left.clone());
+            if restarts {
+                ledger.restarted(3);
+            }
             deliver(&mut ledger, 0, &mail(200, 2_000), answer);
             ledger.finish().len()
         };
-        assert_eq!((broken(full), broken(first)), expected, "{act:?} {stopped_us}");
+        assert_eq!((violations(full), violations(first)), expected, "{origin} {left:?} {restarts}");
     }
 }

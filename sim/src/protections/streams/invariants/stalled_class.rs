@@ -1,13 +1,12 @@
 //! `streams/stalled-class`: a stalled handler or channel holds only the class that it is pinned to.
 //!
 //! Judged are messages sent straight to their destination while such a stall is on between the two, in a class of
-//! another channel, with no other fault on and none within the bound before. They are dispatched within the bound,
+//! another channel, unless another fault has held up either node or their link within the bound before, or since. They are dispatched within the bound,
 //! which follows from the plan: the way there, and every frame that can be in flight to one node worked off ahead of
 //! it, twice.
 
 use super::prelude::*;
-use crate::plan::{ClockFault, DiskFault, Fault, FaultKind, LinkFault};
-use crate::protections::streams::OwnFault;
+pub use crate::protections::streams::model::stalls::Stall;
 
 /// Frames in flight of one link: four lanes of eight.
 const IN_FLIGHT_OF_A_LINK: u64 = 32;
@@ -18,98 +17,32 @@ const VERIFICATIONS_OF_A_FRAME: u64 = 4;
 /// Bytes of a frame beside its data.
 const FRAME_OVERHEAD_BYTES: u64 = 1_024;
 
-/// What a fault holds while it lasts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stall {
-    /// The handler of a class at a node.
-    Handler(NodeId, Class),
-    /// A channel between two nodes, in one direction or both.
-    Channel {
-        /// One of them.
-        from: NodeId,
-        /// The other.
-        to: NodeId,
-        /// Whether only in this direction.
-        one_way: bool,
-        /// Which.
-        channel: u8,
-    },
-}
-
-impl Stall {
-    /// What this fault holds, if it is such a one.
-    pub fn of(plan: &Plan, fault: &Fault) -> Option<Self> {
-        match fault.kind {
-            FaultKind::Link {
-                from,
-                to,
-                one_way,
-                fault: LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel },
-                ..
-            } => Some(Self::Channel { from, to, one_way, channel }),
-            _ => match plan.own(fault)? {
-                OwnFault::StallHandler { node, class } => Some(Self::Handler(*node, *class)),
-                OwnFault::Store { .. } => None,
-            },
-        }
-    }
-
-    /// The channel that it holds from one node to another, where there are so many.
-    pub fn channel(self, sender: NodeId, receiver: NodeId, channels: usize) -> Option<usize> {
-        match self {
-            Self::Handler(node, class) => (node == receiver).then_some(class.index() % channels),
-            Self::Channel { from, to, one_way, channel } => {
-                let there = (from, to) == (sender, receiver) || !one_way && (to, from) == (sender, receiver);
-                there.then_some(channel.into())
-            }
-        }
-    }
-}
-
 /// See the module.
 #[derive(Default)]
 pub struct StalledClass {
     bound_ns: u64,
-    others: BTreeSet<FaultId>,
-    quiet_since: SimTime,
+    /// When each node last became ready.
+    ready_at: PerNode<SimTime>,
     /// When each message was sent, and between whom.
     sent: IndexMap<MessageId, (SimTime, Ends), FxBuildHasher>,
 }
 
 impl StalledClass {
-    fn disturbed(&mut self, at: SimTime, found: &mut Found) {
-        self.quiet_since = self.quiet_since.max(at);
-        self.sent.drain(..).for_each(|_| found.skipped());
+    /// Whether a fault other than the stall has held up work between the two nodes recently enough to delay the message.
+    fn was_disturbed(&self, sent: SimTime, (from, to, _): Ends, now: &Now<'_>) -> bool {
+        let since = SimTime(sent.0.saturating_sub(self.bound_ns));
+        let was_stopped = |node| {
+            self.ready_at.get(node).is_some_and(|ready_at| *ready_at > since)
+                || now.view.clock_span(node, since, now.at).paused_ns > 0
+        };
+        was_stopped(from) || was_stopped(to) || now.view.delayed_until(from, to) > Some(since)
     }
 
-    /// How long work that began under the active faults can outlast them: its duration is fixed when it begins.
-    fn aftermath_ns(&self, now: &Now<'_>) -> u64 {
-        let mut slowdown: u64 = 1;
-        let mut delay_ns: u64 = 0;
-        for fault in self.others.iter().filter_map(|id| now.fault(*id)) {
-            match fault.kind {
-                FaultKind::Disk { fault: DiskFault::Slow { factor }, .. }
-                | FaultKind::SlowProcessor { factor, .. } => {
-                    slowdown = slowdown.saturating_mul(factor.into());
-                }
-                FaultKind::Link { fault: LinkFault::Delay { us }, .. } => {
-                    delay_ns = delay_ns.saturating_add(us.saturating_mul(1_000));
-                }
-                FaultKind::Link { fault: LinkFault::Bandwidth { bytes_per_s }, .. } => {
-                    let queued_bytes = IN_FLIGHT_OF_A_LINK * largest_frame_bytes(&now.plan);
-                    delay_ns = delay_ns.saturating_add(queued_bytes * 1_000_000_000 / bytes_per_s.max(1));
-                }
-                _ => {}
-            }
+    fn late(&self, message: MessageId, (sent, ends): (SimTime, Ends), now: &Now<'_>, found: &mut Found) {
+        if !found.checked_if(!self.was_disturbed(sent, ends, now)) {
+            return;
         }
-        // The bound covers at least a link's worth of frames, so this much of it covers one operation.
-        let operation_ns = now.plan.record_ns().max(self.bound_ns / IN_FLIGHT_OF_A_LINK);
-        operation_ns.saturating_mul(slowdown - 1).saturating_add(delay_ns).min(u64::MAX / 4)
-    }
-
-    fn late(&self, at: SimTime, message: MessageId, (sent, ends): (SimTime, Ends), found: &mut Found) {
-        found.checked();
-        let waited_ns = at.0 - sent.0;
+        let waited_ns = now.at.0 - sent.0;
         if waited_ns > self.bound_ns {
             let (from, to, class) = ends;
             let (waited_ms, bound_ms) = (waited_ns / 1_000_000, self.bound_ns / 1_000_000);
@@ -118,26 +51,6 @@ impl StalledClass {
             );
             found.broken(to, saw);
         }
-    }
-
-    fn began(&mut self, id: FaultId, now: &Now<'_>, found: &mut Found) {
-        if now.stalls.iter().any(|(stall, _)| *stall == id) {
-            // One that holds a message under way is no stall beside it.
-            self.sent.retain(|_, (_, ends)| is_beside_a_stall(now, *ends));
-            return;
-        }
-        // These are over at once; what follows from them is another event.
-        let is_over = |fault: &Fault| match &fault.kind {
-            FaultKind::Crash { .. } => true,
-            FaultKind::Clock { fault, .. } => {
-                matches!(fault, ClockFault::Step { .. } | ClockFault::BehindAtBoot { .. })
-            }
-            _ => false,
-        };
-        if !now.fault(id).is_none_or(is_over) {
-            self.others.insert(id);
-        }
-        self.disturbed(now.at, found);
     }
 }
 
@@ -151,7 +64,7 @@ fn is_beside_a_stall(now: &Now<'_>, (from, to, class): Ends) -> bool {
 }
 
 impl Monitor for StalledClass {
-    reads!(World { FaultBegan FaultEnded Died Ready FrameSent FrameLost } Seen { Unverified Answered AdmissionAbandoned Dispatched });
+    reads!(World { FaultBegan FaultEnded Ready FrameSent FrameLost } Seen { Unverified Answered AdmissionAbandoned Dispatched });
 
     fn begin(&mut self, plan: &Plan) -> bool {
         self.bound_ns = bound_ns(plan);
@@ -160,27 +73,23 @@ impl Monitor for StalledClass {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::World(World::FaultBegan { fault }) => self.began(*fault, now, found),
+            // A new stall may hold up the class of a message in flight.
+            Event::World(World::FaultBegan { .. }) => {
+                self.sent.retain(|_, (_, ends)| is_beside_a_stall(now, *ends))
+            }
             Event::World(World::FaultEnded { fault }) => {
-                if self.others.contains(fault) {
-                    self.disturbed(now.at.plus_ns(self.aftermath_ns(now)), found);
-                    self.others.remove(fault);
-                }
                 if now.fault(*fault).is_some_and(|fault| Stall::of(&now.plan, fault).is_some()) {
                     self.end(now, found);
                 }
             }
-            Event::World(World::Died { .. }) | Event::World(World::Ready { .. }) => {
-                self.disturbed(now.at, found)
-            }
+            Event::World(World::Ready { node, .. }) => *self.ready_at.at(*node) = now.at,
             Event::World(World::FrameSent { message: Some(message), copy: 0, from, to, lane, .. })
                 if !now.stalls.is_empty() =>
             {
                 let ends = (*from, *to, (*lane).into());
-                let is_quiet = self.others.is_empty() && now.at >= self.quiet_since.plus_ns(self.bound_ns);
                 let is_relayed = now.burst(*message).is_some_and(|(_, burst)| burst.is_relayed());
                 if is_beside_a_stall(now, ends) {
-                    if !is_quiet || is_relayed {
+                    if is_relayed {
                         return found.skipped();
                     }
                     self.sent.insert(*message, (now.at, ends));
@@ -189,7 +98,7 @@ impl Monitor for StalledClass {
             _ if self.sent.is_empty() => {}
             Event::Seen(Seen::Dispatched { message: Some(message), .. }) => {
                 if let Some(sent) = self.sent.swap_remove(message) {
-                    self.late(now.at, *message, sent, found);
+                    self.late(*message, sent, now, found);
                 }
             }
             Event::Seen(Seen::Answered { answer, .. }) if answer.dispatches() => {}
@@ -205,7 +114,7 @@ impl Monitor for StalledClass {
 
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         for (message, sent) in std::mem::take(&mut self.sent) {
-            self.late(now.at, message, sent, found);
+            self.late(message, sent, now, found);
         }
     }
 }
@@ -242,7 +151,8 @@ fn bound_ns(plan: &Plan) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Fault, LinkPlan, When};
+    use crate::plan::{Fault, FaultKind, LinkPlan, When};
+    use crate::protections::streams::OwnFault;
     use crate::protections::streams::invariants::fake::{Ledger, message, plan_of_a_burst, transaction};
     use crate::units::{FrameNumber, Life};
     use groundhog_engine::streams::window::VerdictKind;
@@ -276,7 +186,8 @@ mod tests {
         plan
     }
 
-    fn took(class: Class, wait_us: u64, other_fault: Option<FaultId>, dispatched: bool) -> Vec<String> {
+    /// `other` is another fault that begins, and whether it holds up any work.
+    fn took(class: Class, wait_us: u64, other: Option<(FaultId, bool)>, dispatched: bool) -> Vec<String> {
         let mut ledger = Ledger::over(StalledClass::ID, plan());
         ledger.wait_us(1_000_000);
         ledger.event(&Event::World(World::FaultBegan { fault: FaultId(0) }));
@@ -292,8 +203,11 @@ mod tests {
             channel,
             bytes,
         }));
-        if let Some(fault) = other_fault {
+        if let Some((fault, _)) = other {
             ledger.event(&Event::World(World::FaultBegan { fault }));
+        }
+        if other.is_some_and(|(_, has_struck)| has_struck) {
+            ledger.view.delayed_until = Some(SimTime::from_us(1_000_000 + wait_us));
         }
         ledger.wait_us(wait_us);
         let sent = transaction(1, 3, 0, 1);
@@ -325,11 +239,13 @@ mod tests {
             Vec::<String>::new(),
             "the stalled class itself"
         );
-        for (other, why) in
-            [(1, "another fault is on"), (2, "its own class is stalled while it is under way")]
-        {
-            let saw = took(Class::E2e, 500_000, Some(FaultId(other)), true);
-            assert_eq!(saw, Vec::<String>::new(), "{why}");
+        for (other, has_struck, violations, why) in [
+            (1, true, 0, "a slow processor has held up the receiver"),
+            (1, false, 1, "a slow processor has had no effect"),
+            (2, false, 0, "its own class is stalled while it is in flight"),
+        ] {
+            let saw = took(Class::E2e, 500_000, Some((FaultId(other), has_struck)), true);
+            assert_eq!(saw.len(), violations, "{why}");
         }
     }
 }

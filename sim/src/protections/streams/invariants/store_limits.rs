@@ -1,7 +1,9 @@
 //! `streams/store-bounds`: a store stays within its records and its bytes, and while it lives its record files fall by
 //! retirement alone.
 
+use super::excuses;
 use super::prelude::*;
+use crate::invariants::{Effect, FileId, FileVersion};
 
 /// Records in a full store: both tables full.
 pub const MOST_RECORDS: u64 = 32_768;
@@ -23,60 +25,72 @@ fn leftovers(node: NodeId, now: &Now<'_>) -> u64 {
     now.numbers.receiver_records(node).map(|(record, _)| record).filter(is_left).count() as u64
 }
 
-impl StoreLimits {
-    fn look(&self, node: NodeId, now: &Now<'_>, found: &mut Found) {
-        found.checked();
-        let config = &now.plan.config;
-        let most_records = MOST_RECORDS.min(2 * u64::from(config.stream_capacity));
-        let (StoreUse { records, bytes }, budget) = (now.view.store_use(node), config.store_budget_bytes);
-        // An older build's snapshot may be placed in a store that is already full.
-        let is_snapshot =
-            |touch: &Touch| touch.node == node && touch.has_begun && touch.act == StoreAct::SharedSnapshot;
-        let records = records.saturating_sub(now.acts.values().any(is_snapshot).into());
-        let saw = if records > most_records && records > most_records + leftovers(node, now) {
-            format!("{node} has {records} records in its store; the limit is {most_records}")
-        } else if bytes > budget {
-            format!("{node} has {bytes} bytes of records in its store; its budget is {budget}")
-        } else if let Some(gone) = self.evicted(node, now) {
-            format!("{node} lost record {gone}, which was still needed")
-        } else {
-            return;
-        };
-        found.broken(node, saw);
+/// The record files that are there only because a fault has created them or brought them back.
+fn added_by_faults(node: NodeId, now: &Now<'_>) -> StoreUse {
+    let mut added = StoreUse::default();
+    for (record, _) in now.view.visible_records(node) {
+        let effects = now.view.effects_on(node, FileId::Record(record), now.life(node));
+        let is_addition =
+            |effect: &&Effect| effect.cause.is_unavoidable() && effect.lost == FileVersion::Absent;
+        if let Some(Effect { left: FileVersion::Content(content), .. }) = effects.iter().rfind(is_addition) {
+            added.records += 1;
+            added.bytes += content.len() as u64;
+        }
     }
+    added
+}
 
-    /// A record that was there when the node was ready, and is gone though no admission's clock was past what it accepted.
-    fn evicted(&self, node: NodeId, now: &Now<'_>) -> Option<RecordName> {
-        let before = self.at_ready.get(node)?.as_ref()?;
-        let visible = now.view.visible_records(node);
-        let is_visible = |name| visible.binary_search_by_key(&name, |(name, _)| *name).is_ok();
-        let may_be_retired = |name| now.lifespans.may_be_retired(node, now.numbers.of_name(node, name));
-        let gone = before.iter().find(|(name, ages)| !(is_visible(*name) || *ages && may_be_retired(*name)));
-        gone.map(|(name, _)| *name)
+fn check_size(node: NodeId, now: &Now<'_>, found: &mut Found) {
+    let config = &now.plan.config;
+    let most_records = MOST_RECORDS.min(2 * u64::from(config.stream_capacity));
+    let budget = config.store_budget_bytes;
+    let StoreUse { records, bytes } = now.view.store_use(node);
+    if records <= most_records && bytes <= budget {
+        return;
+    }
+    let added = added_by_faults(node, now);
+    if records > most_records + leftovers(node, now) + added.records {
+        found.broken(node, format!("{node} has {records} records in its store; the limit is {most_records}"));
+    } else if bytes > budget + added.bytes {
+        found.broken(
+            node,
+            format!("{node} has {bytes} bytes of records in its store; its budget is {budget}"),
+        );
+    }
+}
+
+/// Checks that each record from the open is still there, unless an admission's clock was past all that it had accepted.
+fn check_kept(node: NodeId, at_ready: &[(RecordName, bool)], now: &Now<'_>, found: &mut Found) {
+    let visible = now.view.visible_records(node);
+    for &(record, ages) in at_ready {
+        let is_visible = visible.binary_search_by_key(&record, |(name, _)| *name).is_ok();
+        if is_visible || ages && now.lifespans.may_be_retired(node, now.numbers.of_name(node, record)) {
+            continue;
+        }
+        let subject = Subject::of(node, record, now);
+        let excuse = excuses::lost_evidence(subject, now, |image| *image != RecordImage::Absent);
+        let saw = format!("{node} lost {}, which was still needed", now.record_title(node, record));
+        found.broken_unless(excuse, node, subject, saw);
+        if excuse.is_none() {
+            return;
+        }
     }
 }
 
 impl Monitor for StoreLimits {
-    reads!(World { FaultBegan Ready Died });
+    reads!(World { Ready Died });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
             Event::World(World::Ready { node, .. }) => {
-                *self.at_ready.at(*node) = None;
-                self.look(*node, now, found);
-                // A receiver's record may have been damaged after the open read it.
-                let admitted = now.numbers.receiver_records(*node);
-                let admitted: FxHashSet<_> = admitted.map(|(record, _)| now.numbers.name(record)).collect();
+                found.checked();
+                check_size(*node, now, found);
                 let ages = |name| {
-                    admitted.contains(&name) || window_in(&now.view.visible_image(*node, name)).is_some()
+                    let restored = now.store(*node).and_then(|store| store.open.restored.get(&name));
+                    restored.is_some_and(|restored| restored.stored.table() == Table::Receiver)
                 };
                 let names = now.view.visible_records(*node).into_iter();
                 *self.at_ready.at(*node) = Some(names.map(|(name, _)| (name, ages(name))).collect());
-            }
-            Event::World(World::FaultBegan { fault }) => {
-                if let Some(touch) = now.acts.get(fault) {
-                    *self.at_ready.at(touch.node) = None;
-                }
             }
             // A death may take what was not durable; what it leaves behind is the matter of the other invariants.
             Event::World(World::Died { node, .. }) => *self.at_ready.at(*node) = None,
@@ -86,8 +100,10 @@ impl Monitor for StoreLimits {
 
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         for node in self.at_ready.numbers() {
-            if self.at_ready.at(node).is_some() {
-                self.look(node, now, found);
+            if let Some(at_ready) = self.at_ready.at(node) {
+                found.checked();
+                check_size(node, now, found);
+                check_kept(node, at_ready, now, found);
             }
         }
     }

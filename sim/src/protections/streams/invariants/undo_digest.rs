@@ -6,7 +6,7 @@
 //! nor is one of a life in which custody has expired in memory alone.
 
 use super::prelude::*;
-use super::reference_quota::ReferenceQuota;
+use crate::protections::streams::model::reference_quota::ReferenceQuota;
 use groundhog_engine::streams::events::CustodyChange;
 use sha2::{Digest as _, Sha256};
 
@@ -17,8 +17,6 @@ pub struct Node {
     durable: IndexMap<RecordName, u64, FxBuildHasher>,
     /// Custody expired in memory, and stands in records until they are written again.
     custody_expired: bool,
-    /// Records that this life could not restore, whole as they may be: a disk may refuse to read them.
-    unrestorable: Vec<RecordName>,
 }
 
 /// See the module.
@@ -42,6 +40,7 @@ fn digest(
     }
     for (record, batch) in records {
         let value_of = |image: RecordImage| match image {
+            _ if !is_in_place(*record, &image) => None,
             RecordImage::Whole { generation, value } if generation == *batch => Some(value),
             _ => None,
         };
@@ -52,24 +51,15 @@ fn digest(
 }
 
 impl Monitor for UndoDigest {
-    reads!(Commit { Opened BatchDurable BatchFailed } Engine { Custody Unrestorable });
+    reads!(Commit { Opened BatchDurable BatchFailed } Engine { Custody });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let Event::Engine { node, event, .. } = event else { return };
         let state = self.at(*node);
         match event {
             Report::Commit(CommitEvent::Opened { .. }) => {
-                let unrestorable = std::mem::take(&mut state.unrestorable);
-                let restored = |(record, _)| {
-                    let image = now.view.visible_image(*node, record);
-                    // What is filed under a name that is not its own is in no table.
-                    let restores = is_in_place(record, &image) && !unrestorable.contains(&record);
-                    match image {
-                        RecordImage::Whole { generation, .. } if restores => Some((record, generation)),
-                        _ => None,
-                    }
-                };
-                let durable = now.view.visible_records(*node).into_iter().filter_map(restored).collect();
+                let restored = now.store(*node).into_iter().flat_map(|store| &store.open.restored);
+                let durable = restored.map(|(name, record)| (*name, record.generation)).collect();
                 *state = Node { durable, ..Node::default() };
             }
             Report::Commit(CommitEvent::BatchDurable { batch }) => {
@@ -81,7 +71,6 @@ impl Monitor for UndoDigest {
                     }
                 }
             }
-            Report::Own(EngineEvent::Unrestorable { record, .. }) => state.unrestorable.push(*record),
             Report::Own(EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. }) => {
                 state.custody_expired = true;
             }

@@ -2,7 +2,7 @@
 //!
 //! A reference window of each stream reads arrivals (sequence and digest: no timestamp, no relay, no other stream) in
 //! the order of admission, with the outcome that each was answered with. A failed or refused admission never was. After
-//! a restart the reference begins from what the disk showed, before anybody laid hands on it under the running node. An
+//! a restart the reference begins from what the open has read. An
 //! abandoned admission is in the window, unless a disk error may have failed its batch: then both may be true, until a
 //! verdict tells.
 //!
@@ -10,7 +10,7 @@
 //! Where only the clock of another admission was past that, both may be true.
 
 use super::prelude::*;
-use crate::plan::{DiskFault, DiskOperation, Fault, FaultKind};
+use crate::plan::DiskOperation;
 use smallvec::{SmallVec, smallvec};
 use std::collections::VecDeque;
 
@@ -235,50 +235,10 @@ pub struct Verdict {
     errors: PerNode<u32>,
     /// Whether a disk error has occurred since the last directory flush.
     is_failing: PerNode<bool>,
-
-    /// What the records of a node's life were before somebody laid hands on them: what its open read.
-    read: PerNode<FxHashMap<RecordName, RecordImage>>,
-}
-
-impl Verdict {
-    fn touched(&mut self, fault: FaultId, now: &Now<'_>) {
-        let touched = now.acts.get(&fault).filter(|touch| touch.changes_records()).map(|touch| touch.node);
-        if let Some(node) = touched.or_else(|| now.fault(fault).and_then(overwrites)) {
-            self.keep_read(node, now);
-        }
-    }
-
-    fn keep_read(&mut self, node: NodeId, now: &Now<'_>) {
-        let read = self.read.at(node);
-        for (name, _) in now.view.visible_records(node) {
-            read.entry(name).or_insert_with(|| now.view.visible_image(node, name));
-        }
-    }
-}
-
-/// Whether a batch of the node may fail for lack of budget, which no disk error shows.
-fn may_exhaust_budget(node: NodeId, now: &Now<'_>) -> bool {
-    let lowered = now.acts.values().filter_map(|touch| match touch.act {
-        StoreAct::LowerBudget { to_bytes } if touch.node == node && touch.has_begun => Some(to_bytes),
-        _ => None,
-    });
-    now.budget.may_exceed(node, lowered.fold(now.plan.config.store_budget_bytes, u64::min), now.view)
-}
-
-/// The node whose records this fault may damage after they have been read.
-fn overwrites(fault: &Fault) -> Option<NodeId> {
-    match fault.kind {
-        FaultKind::Disk {
-            node,
-            fault: DiskFault::MisdirectedWrite | DiskFault::FlippedBit | DiskFault::BadSector,
-            ..
-        } => Some(node),
-        _ => None,
-    }
 }
 
 impl Monitor for Verdict {
-    reads!(World { Booted FaultBegan DiskAnswered } Seen { Arrived Answered AdmissionAbandoned });
+    reads!(World { DiskAnswered } Seen { Arrived Answered AdmissionAbandoned });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let (node, life, transaction, passage, answer) = match event {
@@ -290,9 +250,7 @@ impl Monitor for Verdict {
                         if let Some(earlier) = state {
                             earlier.skip_waiting(found);
                         }
-                        let name = now.numbers.name(now.record());
-                        let read = self.read.at(*node).get(&name).cloned();
-                        let image = read.unwrap_or_else(|| now.view.visible_image(*node, name));
+                        let image = now.view.loaded_record(*node, now.numbers.name(now.record())).image;
                         state.insert(Stream::begin(*life, &image, &transaction.stream))
                     }
                 };
@@ -316,7 +274,8 @@ impl Monitor for Verdict {
                 (*node, *life, transaction, Some(*passage), answer)
             }
             Event::Seen(Seen::AdmissionAbandoned { node, life, transaction, .. }) => {
-                *self.errors.at(*node) += u32::from(may_exhaust_budget(*node, now));
+                // A batch can also fail for lack of budget, which no disk error shows.
+                *self.errors.at(*node) += u32::from(now.budget.may_exceed(*node, now.view));
                 (*node, *life, transaction, None, Answer::Unscheduled)
             }
             Event::World(World::DiskAnswered { node, error: Some(_), .. }) => {
@@ -329,15 +288,6 @@ impl Monitor for Verdict {
             }
             Event::World(World::DiskAnswered { node, operation: DiskOperation::FlushDirectory, .. }) => {
                 return *self.is_failing.at(*node) = false;
-            }
-            Event::World(World::FaultBegan { fault }) => return self.touched(*fault, now),
-            Event::World(World::Booted { node, .. }) => {
-                self.read.at(*node).clear();
-                // An open writes too, and may damage what it has read.
-                if now.plan.faults.iter().filter_map(overwrites).any(|of| of == *node) {
-                    self.keep_read(*node, now);
-                }
-                return;
             }
             _ => return,
         };

@@ -1,12 +1,12 @@
 //! Ledgers by hand for `streams/verdict`.
 
 use super::*;
-use crate::plan::{DiskOperation, Fault, When};
+use crate::invariants::EffectCause;
+use crate::plan::DiskOperation;
 use crate::protections::streams::event::{Seen, World};
 use crate::protections::streams::invariants::fake::{
     COPY, HONEST, Image, Ledger, brief, receiver_record, record_of, transaction,
 };
-use crate::protections::streams::{OwnFault, StoreAct};
 use groundhog_engine::host::disk::DiskErrorKind;
 
 fn ledger() -> Ledger {
@@ -197,39 +197,23 @@ fn a_failed_retirement_never_was() {
 }
 
 #[test]
-fn a_life_goes_on_from_what_its_open_read_whatever_is_done_to_its_store_since() {
-    for (touched, told, breaks) in
-        [(true, VerdictKind::Replay, 0), (true, VerdictKind::First, 1), (false, VerdictKind::First, 0)]
-    {
-        let mut plan = Ledger::plan();
-        let kind = OwnFault::Store { node: NodeId(3), act: StoreAct::RemoveStore, stopped_us: 0 }.into();
-        plan.faults.push(Fault { id: FaultId(0), at: When::Time { us: 0 }, until_us: None, kind });
-        let mut ledger = Ledger::over(Verdict::ID, plan);
-        ledger.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(5, 6)]), true);
+fn a_boot_is_judged_by_what_it_read_whatever_happens_to_the_record_later() {
+    for (left, restarts, verdict, violations) in [
+        (Image::Absent, false, VerdictKind::Replay, 0),
+        (Image::Absent, false, VerdictKind::First, 1),
+        (Image::Absent, true, VerdictKind::First, 0),
+        (Image::Torn, false, VerdictKind::Replay, 0),
+        (Image::Torn, false, VerdictKind::First, 1),
+        (Image::Torn, true, VerdictKind::Replay, 1),
+    ] {
+        let mut ledger = ledger();
+        ledger.view.certain(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(5, 6)]));
         ledger.restarted(3);
-        ledger.event(&Event::World(World::FaultBegan { fault: FaultId(0) }));
-        ledger.view = Default::default();
-        if !touched {
+        ledger.strike(3, receiver_record(1, 3), EffectCause::Operator, left.clone());
+        if restarts {
             ledger.restarted(3);
         }
-        judged(&mut ledger, 5, told);
-        assert_eq!(ledger.finish().len(), breaks, "{told:?}");
-    }
-}
-
-#[test]
-fn a_record_that_is_damaged_after_the_open_is_judged_as_it_was_read() {
-    for fault in [DiskFault::FlippedBit, DiskFault::BadSector] {
-        for (verdict, violations) in [(VerdictKind::Replay, 0), (VerdictKind::First, 1)] {
-            let mut plan = Ledger::plan();
-            let kind = FaultKind::Disk { node: NodeId(3), fault, operations: Vec::new(), skip: 0, count: 1 };
-            plan.faults.push(Fault { id: FaultId(0), at: When::Time { us: 0 }, until_us: None, kind });
-            let mut ledger = Ledger::over(Verdict::ID, plan);
-            ledger.view.certain(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(5, 5)]));
-            ledger.restarted(3);
-            ledger.view.certain(3, receiver_record(1, 3), Image::Torn);
-            ledger.admitted(3, &transaction(1, 3, 5, 5), COPY, verdict);
-            assert_eq!(ledger.finish().len(), violations, "{fault:?} {verdict:?}");
-        }
+        judged(&mut ledger, 5, verdict);
+        assert_eq!(ledger.finish().len(), violations, "{left:?} {restarts} {verdict:?}");
     }
 }

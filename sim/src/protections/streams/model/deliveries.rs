@@ -5,9 +5,9 @@
 
 pub use crate::ledger::deliveries::{Ending, STILL_HELD};
 
+use super::prelude::*;
 use crate::ledger::deliveries::{PerMessage, tally};
 use crate::protections::streams::event::transaction::MailGone;
-use crate::protections::streams::invariants::prelude::*;
 use groundhog_engine::streams::window::Digest;
 
 /// Where the copy that came furthest is.

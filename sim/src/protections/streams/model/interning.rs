@@ -3,7 +3,7 @@
 //!
 //! An index is stable for the run. Two nodes that share an account have separate records and transactions.
 
-use crate::protections::streams::invariants::prelude::*;
+use super::prelude::*;
 use groundhog_engine::streams::events::Decision;
 use indexmap::IndexSet;
 use std::marker::PhantomData;
@@ -96,6 +96,7 @@ pub struct Numbers {
     streams: IndexSet<StreamKey, FxBuildHasher>,
     records: FxHashMap<(NodeId, Table, StreamKey), (StreamNumber, RecordNumber)>,
     names: Vec<RecordName>,
+    identities: Vec<(Table, StreamNumber)>,
     receiver_records: PerNode<Vec<(RecordNumber, StreamNumber)>>,
     by_name: FxHashMap<(NodeId, RecordName), RecordNumber>,
     transactions: FxHashMap<(NodeId, DigestKey), (StreamNumber, RecordNumber, TransactionNumber)>,
@@ -132,6 +133,11 @@ impl Numbers {
         };
     }
 
+    /// The run has ended, so there is no current event.
+    pub(crate) fn forget_event(&mut self) {
+        self.named = Named::default();
+    }
+
     fn received(&mut self, node: NodeId, transaction: &Transaction) -> Named {
         let key = (node, DigestKey::of(&transaction.digest));
         let (stream, record, transaction) = self.transactions.get(&key).copied().unwrap_or_else(|| {
@@ -148,12 +154,18 @@ impl Numbers {
         Named { stream: Some(stream), record: Some(record), transaction: None }
     }
 
-    fn intern_record(&mut self, node: NodeId, table: Table, key: &StreamKey) -> (StreamNumber, RecordNumber) {
+    pub(super) fn intern_record(
+        &mut self,
+        node: NodeId,
+        table: Table,
+        key: &StreamKey,
+    ) -> (StreamNumber, RecordNumber) {
         *self.records.entry((node, table, *key)).or_insert_with(|| {
             let stream = StreamNumber::nth(self.streams.insert_full(*key).0);
             let record = RecordNumber::nth(self.names.len());
             let name = record_name_of(table, key);
             self.names.push(name);
+            self.identities.push((table, stream));
             self.by_name.insert((node, name), record);
             if table == Table::Receiver {
                 self.receiver_records.at(node).push((record, stream));
@@ -188,6 +200,20 @@ impl Numbers {
     /// The record of this name, if an event has named its stream.
     pub fn of_name(&self, node: NodeId, name: RecordName) -> Option<RecordNumber> {
         self.by_name.get(&(node, name)).copied()
+    }
+
+    pub(crate) fn identity(&self, record: RecordNumber) -> (Table, StreamNumber) {
+        self.identities[record.index()]
+    }
+
+    /// The record that the event names, if any.
+    pub(crate) fn named_record(&self) -> Option<RecordName> {
+        self.named.record.map(|record| self.name(record))
+    }
+
+    /// The transaction with this digest, if it has arrived at the node.
+    pub(super) fn of_digest(&self, node: NodeId, digest: &[u8; 32]) -> Option<TransactionNumber> {
+        self.transactions.get(&(node, DigestKey::of(digest))).map(|(.., transaction)| *transaction)
     }
 
     /// The key of a stream.

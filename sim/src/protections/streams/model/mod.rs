@@ -1,36 +1,52 @@
 //! State that is derived from events once and shared by all monitors.
 //!
 //! Batches and quotas come from the engine's reports, so outcome invariants must not use them. Everything
-//! else comes from observed events and the plan. Charges and arrivals exclude link-local windows, which are
+//! else comes from observed events and from what each open has read. Charges and arrivals exclude link-local windows, which are
 //! never stored.
 
 pub mod batches;
 pub mod deliveries;
+pub mod fair_claim;
 pub mod interning;
+pub mod lifespan;
+pub mod names;
+pub(super) mod prelude;
+pub(super) mod record_format;
+pub mod reference_custody;
+pub mod reference_quota;
+pub mod reference_slots;
+pub(super) mod refusals;
+mod signers;
+pub(super) mod stalls;
+pub mod store_acts;
+pub(super) mod store_budget;
+pub mod stored_records;
+pub(super) mod stores;
 
-use super::Burst;
-use super::invariants::lifespan::Lifespans;
-use super::invariants::prelude::*;
-use super::invariants::reference_custody::CustodyBook;
-use super::invariants::reference_quota::ReferenceQuota;
-use super::invariants::reference_slots::ReferenceSlots;
-use super::invariants::stalled_class::Stall;
-use super::invariants::store_acts::{self, StoreActs};
-use super::invariants::store_budget::StoreBudget;
-use crate::invariants::View;
+use super::{Burst, Route};
 use crate::plan::Fault;
 use batches::{Batches, NodeBatches};
 use deliveries::Fates;
 use interning::Numbers;
+use lifespan::Lifespans;
+use prelude::*;
+use reference_custody::CustodyBook;
+use reference_quota::ReferenceQuota;
+use reference_slots::ReferenceSlots;
+use signers::Signers;
+use stalls::Stall;
 use std::sync::Arc;
+use store_acts::StoreActs;
+use store_budget::StoreBudget;
+use stores::{BadRecord, Store};
 
-/// See the module.
+/// The state that monitors share.
 pub struct Known {
     /// The plan: limits, links, faults.
     pub plan: Arc<Plan>,
     /// Which account is which node's.
     pub names: Names,
-    /// What the plan does to stores.
+    /// What the plan does to stores. Only coverage points read this: an act may have no effect.
     pub acts: StoreActs,
     /// What the event names, by number.
     pub numbers: Numbers,
@@ -63,10 +79,8 @@ pub struct Known {
     /// Who is charged with what at each node, the event included.
     pub slots: PerNode<ReferenceSlots>,
     pub(super) budget: StoreBudget,
-    /// Whether the event is a node's first boot after its disk was replaced with a backup.
-    pub(super) boots_from_backup: bool,
-    /// Acts on the stores of running nodes. They take full effect at the next boot.
-    unnoticed: Vec<Touch>,
+    pub(super) signers: Signers,
+    stores: PerNode<Store>,
     arrivals: FxHashMap<u64, u32>,
 }
 
@@ -91,8 +105,8 @@ impl Known {
             limits: plan.config.slot_limits(),
             slots: PerNode::default(),
             budget: StoreBudget::default(),
-            boots_from_backup: false,
-            unnoticed: Vec::new(),
+            signers: Signers::default(),
+            stores: PerNode::default(),
             arrivals: FxHashMap::default(),
             plan,
             names,
@@ -104,37 +118,29 @@ impl Known {
     pub(super) fn before(&mut self, event: &Event<'_>, view: &dyn View) {
         self.numbers.event(event);
         self.budget.event(event);
-        self.boots_from_backup = false;
+        self.signers.event(event, &self.numbers);
         self.is_first_dispatch = self.fates.event(event);
         (self.told, self.link) = (None, None);
         match event {
             Event::Engine { node, event, .. } => {
+                if let Report::Commit(CommitEvent::Opened { .. }) = event {
+                    self.load_store(*node, view);
+                }
                 self.batches.event(*node, event);
                 if let Some(limits) = &self.plan.config.quota {
                     self.quota_answer = self.quotas.at(*node).event(event, limits);
                 }
             }
-            Event::World(World::Booted { node, .. }) => {
-                // What the engine of the life before held in memory is gone.
+            Event::World(World::Booted { node, life, .. }) => {
+                // The previous incarnation's memory is gone.
                 *self.batches.at(*node) = NodeBatches::default();
-                self.apply_restore(*node, view);
-                for touch in self.unnoticed.extract_if(.., |touch| touch.node == *node) {
-                    self.slots.at(*node).touched(&touch, &self.numbers);
-                }
+                self.stores.at(*node).booted(*life);
                 self.charge(*node, event);
             }
+            Event::World(World::Ready { node, .. }) => self.load_store(*node, view),
             Event::World(World::FaultBegan { fault }) => {
                 if let Some(touch) = self.acts.get_mut(fault) {
                     touch.has_begun = true;
-                    if touch.while_it_runs {
-                        self.unnoticed.push(touch.clone());
-                    }
-                    for (record, stream) in self.numbers.receiver_records(touch.node) {
-                        if touch.forgets(touch.node, stream, Table::Receiver) {
-                            self.lifespans.forget(record);
-                        }
-                    }
-                    self.slots.at(touch.node).touched(touch, &self.numbers);
                 }
                 let stall = self.fault(*fault).and_then(|fault| Stall::of(&self.plan, fault));
                 self.stalls.extend(stall.map(|stall| (*fault, stall)));
@@ -156,12 +162,36 @@ impl Known {
         }
     }
 
-    /// After a restore, the node's records may be older than what it has answered.
-    fn apply_restore(&mut self, node: NodeId, view: &dyn View) {
-        self.boots_from_backup = view.has_restored_disk(node);
-        if self.boots_from_backup {
-            self.numbers.receiver_records(node).for_each(|(record, _)| self.lifespans.forget(record));
-            self.custody.restored(node);
+    /// Restarts the models from each receiver record that a fault has touched. The others must be as the node left them.
+    fn load_store(&mut self, node: NodeId, view: &dyn View) {
+        let store = self.stores.at(node);
+        let disturbed = store.load(node, view);
+        if disturbed.is_empty() {
+            return;
+        }
+        for restored in disturbed.iter().filter_map(|name| store.open.restored.get(name)) {
+            self.numbers.intern_record(node, restored.stored.table(), restored.stored.key());
+        }
+        let mut streams = BTreeSet::new();
+        let mut held = BTreeSet::new();
+        for name in disturbed {
+            let Some(record) = self.numbers.of_name(node, name) else { continue };
+            let (Table::Receiver, stream) = self.numbers.identity(record) else { continue };
+            let mut charge = None;
+            if let Some(Stored::Receiver { introducer, spent, custody, .. }) =
+                store.open.restored.get(&name).map(|restored| &restored.stored)
+            {
+                charge = Some((*introducer, *spent));
+                held.extend(custody.iter().filter_map(|mail| self.numbers.of_digest(node, &mail.digest)));
+            }
+            streams.insert(stream);
+            self.lifespans.restore(record, charge.map(|(_, spent)| spent));
+            self.slots.at(node).restore(record, charge);
+        }
+        for (transaction, delivery) in self.custody.deliveries_mut(node) {
+            if streams.contains(&delivery.stream) {
+                delivery.restore(held.contains(transaction));
+            }
         }
     }
 
@@ -173,10 +203,13 @@ impl Known {
 
     /// What is known once monitors have read it.
     #[inline]
-    pub(super) fn after(&mut self, event: &Event<'_>) {
-        self.custody.event(event, &self.numbers, &self.acts);
+    pub(super) fn after(&mut self, at: SimTime, event: &Event<'_>) {
+        self.custody.observe(event, &self.numbers);
         match event {
-            Event::World(World::Ready { node, .. }) => _ = self.ready.insert(*node),
+            Event::World(World::Ready { node, .. }) => {
+                self.ready.insert(*node);
+                self.stores.at(*node).became_ready(at);
+            }
             Event::World(World::Died { node, .. }) => _ = self.ready.remove(node),
             Event::Seen(Seen::Arrived { node, wall, transaction, .. }) => {
                 // Every admission retires spent streams, even one that a link-local window judges.
@@ -197,7 +230,46 @@ impl Known {
         }
     }
 
-    /// How many acts on stores so far let this stream begin again in a table of the node.
+    /// The node's latest incarnation that has booted.
+    pub(crate) fn life(&self, node: NodeId) -> Life {
+        self.stores.get(node).map_or(Life(0), |store| store.life)
+    }
+
+    /// What the node found when it last opened its store.
+    pub(crate) fn store(&self, node: NodeId) -> Option<&Store> {
+        self.stores.get(node)
+    }
+
+    pub(crate) fn bad_record(&self, node: NodeId, record: RecordName) -> Option<&BadRecord> {
+        self.stores.get(node)?.bad.get(&record)
+    }
+
+    /// Whether the node's bad records, which are charged to no slot, leave its table too small for all shares.
+    pub(crate) fn is_crowded(&self, node: NodeId) -> bool {
+        let bad = self.stores.get(node).map_or(0, |store| store.bad.len() as u64);
+        u64::from(self.plan.config.stream_capacity) < fair_claim::sum_of_shares(&self.limits) + bad
+    }
+
+    /// Whether the node's store was removed while its current incarnation was running.
+    pub(crate) fn is_store_removed(&self, node: NodeId, view: &dyn View) -> bool {
+        self.stores.get(node).is_some_and(|store| store.is_removed(node, view))
+    }
+
+    /// A record in words, by its stream if an event has named that.
+    pub(crate) fn record_title(&self, node: NodeId, name: RecordName) -> String {
+        let Some(record) = self.numbers.of_name(node, name) else { return format!("record {name}") };
+        let (table, stream) = self.numbers.identity(record);
+        format!("{} record {}", crate::words::kebab(table), self.names.stream(self.numbers.key(stream)))
+    }
+
+    /// The sender's stream of a message, unless its first hop depends on the ring.
+    pub(crate) fn stream_of(&self, message: MessageId) -> Option<StreamKey> {
+        let (origin, burst) = self.burst(message).filter(|(_, burst)| burst.route != Route::Search)?;
+        let accounts = self.plan.accounts();
+        self.names.key(&self.plan, (accounts.of(origin), accounts.of(burst.to), burst.class))
+    }
+
+    /// How many of the acts that have begun were meant to reset this stream in a table of the node.
     pub fn begun_again(&self, node: NodeId, stream: &StreamKey, table: Table) -> usize {
         self.acts.values().filter(|touch| touch.has_begun && touch.forgets(node, stream, table)).count()
     }

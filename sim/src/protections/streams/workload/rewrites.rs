@@ -1,10 +1,10 @@
 //! Replacement values for stored records. The file keeps a valid checksum, so only the record's decoder can notice.
 
 use crate::plan::{Entry, FaultKind, Told};
-use crate::protections::streams::invariants::record_format::{
+use crate::protections::streams::model::record_format::{
     MAX_CUSTODY_ENTRIES, RECEIVER_TAG, SENDER_TAG, encode_key, parse,
 };
-use crate::protections::streams::invariants::stored_records::WINDOW_SLOTS;
+use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 use crate::protections::streams::{OwnFault, RecordOf, StoreAct};
 use groundhog_engine::host::observe::number;
 use groundhog_engine::streams::key::{StreamKey, Table};

@@ -2,6 +2,7 @@
 
 mod brute_force;
 mod deaths;
+mod effects;
 mod faults;
 mod flushes;
 mod images;

@@ -1,8 +1,8 @@
 //! `streams/tables`: every decision matches an exact model of the sender table, the receiver table and custody.
 //!
 //! The outcome invariants see only calls and results, so they can only bound the contents of a table. This model also
-//! reads the order of transitions and the fate of batches. It starts from the disk at every open, and therefore holds
-//! under any fault of disks or clocks.
+//! reads the order of transitions and the fate of batches. It starts from what each open has read, and therefore
+//! holds under any fault of disks or clocks.
 
 mod contents;
 mod dependencies;
@@ -12,14 +12,15 @@ mod shares;
 mod tests;
 
 use super::prelude::*;
+use crate::words::counted;
 use contents::Contents;
 use model::{Call, Model};
 
 #[derive(Default)]
 struct NodeState {
-    /// The records that the current open has reported as bad. `streams/bad-records` checks that they are.
+    /// The records that the current open has reported as bad.
     bad_records: BTreeSet<RecordName>,
-    /// `None` after a violation, so that one mistake is reported once, and if the restored state is unknown.
+    /// `None` after a violation, so that one mistake is reported once.
     model: Option<Box<Model>>,
 }
 
@@ -28,21 +29,36 @@ pub struct Tables {
     nodes: PerNode<NodeState>,
 }
 
-/// Returns `None` if the disk no longer shows what the node has read, because a fault struck during the open.
-fn open(node: NodeId, restored: u32, bad_records: BTreeSet<RecordName>, now: &Now<'_>) -> Option<Model> {
-    let mut contents = Contents::default();
-    for (record, _) in now.view.visible_records(node) {
-        if bad_records.contains(&record) {
-            continue;
-        }
-        let stored = read_record(&now.view.visible_image(node, record))?;
-        if record_name_of(stored.table(), stored.key()) != record {
-            return None;
-        }
-        contents.restore(record, stored);
+/// Builds the model from what the open has read. An error describes how the engine's report differs from that.
+fn open(
+    node: NodeId,
+    restored: u32,
+    reported_bad: &BTreeSet<RecordName>,
+    now: &Now<'_>,
+) -> Result<Model, String> {
+    let store = now.store(node).expect("the model loads the store before the monitors read the event");
+    if let Some((record, bad)) = store.bad.iter().find(|(record, _)| !reported_bad.contains(record)) {
+        return Err(format!(
+            "did not report {} as bad, but it is {}",
+            now.record_title(node, *record),
+            bad.why
+        ));
     }
-    let streams = contents.senders.len() + contents.receivers.len();
-    (streams == restored as usize).then(|| Model::new(contents, bad_records, &now.limits))
+    if let Some(record) = reported_bad.iter().find(|record| !store.bad.contains_key(record)) {
+        return Err(format!("reported {} as bad, but it was read intact", now.record_title(node, *record)));
+    }
+    let intact = store.open.restored.len();
+    if restored as usize != intact {
+        return Err(format!(
+            "restored {}, but its open read {intact} intact",
+            counted(restored.into(), "record")
+        ));
+    }
+    let mut contents = Contents::default();
+    for (name, record) in &store.open.restored {
+        contents.restore(*name, record.stored.clone());
+    }
+    Ok(Model::new(contents, reported_bad.clone(), &now.limits))
 }
 
 impl Tables {
@@ -59,8 +75,11 @@ impl Tables {
                 state.bad_records.insert(*record);
             }
             Report::Commit(CommitEvent::Opened { restored, .. }) => {
-                state.model =
-                    open(node, *restored, std::mem::take(&mut state.bad_records), now).map(Box::new);
+                found.checked();
+                match open(node, *restored, &state.bad_records, now) {
+                    Ok(model) => state.model = Some(Box::new(model)),
+                    Err(mistake) => found.broken(node, format!("{node} {mistake}")),
+                }
             }
             Report::Own(EngineEvent::Transition { .. } | EngineEvent::LinkLocal { .. }) => {
                 found.checked_if(state.model.is_some());

@@ -1,8 +1,8 @@
 //! The specified shares of the receiver table, recomputed from the number of streams per introducer.
 
 use super::contents::Contents;
-use crate::protections::streams::invariants::fair_claim::{fair_share, floor_of};
 use crate::protections::streams::invariants::prelude::*;
+use crate::protections::streams::model::fair_claim::{fair_share, floor_of};
 use groundhog_engine::streams::TableUse;
 use groundhog_engine::streams::slots::CapacityLimit;
 use std::borrow::Cow;

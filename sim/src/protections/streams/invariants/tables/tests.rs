@@ -2,7 +2,7 @@ use super::*;
 use crate::protections::streams::Config;
 use crate::protections::streams::invariants::available::CAPACITY;
 use crate::protections::streams::invariants::fake::{
-    BRIEF_SPENT_MS, HONEST, Ledger, brief, record_of, reservation, sender_record, transaction,
+    BRIEF_SPENT_MS, HONEST, Image, Ledger, brief, record_of, reservation, sender_record, transaction,
 };
 use groundhog_engine::host::observe::TransitionNumber;
 use groundhog_engine::streams::TableUse;
@@ -123,5 +123,35 @@ fn a_result_names_the_record_that_it_was_computed_from() {
         ledger.engine(3, reservation(0, 0, 63, Some(1)));
         ledger.released(3, 0, &[(named, 1)]);
         assert_eq!(ledger.finish().len(), violations);
+    }
+}
+
+#[test]
+fn an_open_must_restore_exactly_what_it_has_read() {
+    let record = sender_record(3, 1);
+    let intact = || Image::Lease(1, (3, 1), 63);
+    for (image, restored, is_reported_bad, mistake) in [
+        (intact(), 1, false, None),
+        (Image::Torn, 0, true, None),
+        (intact(), 0, false, Some("restored 0 records, but its open read 1 intact")),
+        (intact(), 0, true, Some("as bad, but it was read intact")),
+        (Image::Torn, 0, false, Some("as bad, but it is incomplete")),
+    ] {
+        let mut ledger = Ledger::over(Tables::ID, Ledger::plan());
+        ledger.view.certain(3, record, image);
+        if is_reported_bad {
+            ledger.engine(
+                3,
+                Report::Own(EngineEvent::Unrestorable { record, reason: "unreadable", spells: None }),
+            );
+        }
+        let unrestorable = u32::from(is_reported_bad);
+        ledger.engine(
+            3,
+            Report::Commit(CommitEvent::Opened { restored, unrestorable, next_batch: BatchNumber(2) }),
+        );
+        let saw = ledger.finish();
+        assert_eq!(saw.len(), usize::from(mistake.is_some()), "{saw:?}");
+        assert!(mistake.is_none_or(|mistake| saw[0].contains(mistake)), "{saw:?}");
     }
 }

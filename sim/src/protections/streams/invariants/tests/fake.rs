@@ -3,16 +3,16 @@
 pub use super::fake_view::{BRIEF_SPENT_MS, FakeView, Image};
 
 use super::catalogue;
-use super::lifespan::CLOCK_TOLERANCE_MS;
-use super::names::Names;
-use super::stored_records::record_name_of;
-use crate::invariants::InvariantSelection;
+use crate::invariants::{EffectCause, FileId, InvariantSelection};
 use crate::ledger::Monitor;
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{Action, ClockPlan, Costs, Death, DiskLatency, Entry, NodePlan, Plan, Profile};
 use crate::protections::streams::checkers::Book;
 use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
 use crate::protections::streams::event::{Event, Report, Seen, World};
+use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
+use crate::protections::streams::model::names::Names;
+use crate::protections::streams::model::stored_records::record_name_of;
 use crate::protections::streams::samples::recorded;
 use crate::protections::streams::{self, Act, Burst, Config};
 use crate::units::{ActionId, Life, MessageId, NodeId, SimTime};
@@ -249,7 +249,24 @@ impl Ledger {
         let life = Life(life.0 + 1);
         self.lives.insert(node, life.0);
         self.event(&Event::World(World::Booted { node: at, life, wall: WallMs(0) }));
+        self.view.open(at);
         self.event(&Event::World(World::Ready { node: at, life }));
+    }
+
+    /// A fault replaces a record with `left`.
+    pub fn strike(&mut self, node: u16, record: RecordName, cause: EffectCause, left: Image) {
+        self.view.strike(node, (self.at, self.life(node)), FileId::Record(record), cause, left);
+    }
+
+    /// An operator removes the directory of the node's store.
+    pub fn remove_store(&mut self, node: u16) {
+        self.view.strike(
+            node,
+            (self.at, self.life(node)),
+            FileId::Store,
+            EffectCause::Operator,
+            Image::Absent,
+        );
     }
 
     /// As [`Ledger::died`], of the process.

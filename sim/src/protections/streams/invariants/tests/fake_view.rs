@@ -1,10 +1,16 @@
 //! Hand-made disks, for the tests of the invariants.
 
 use super::fake::stream;
-use super::{RecordImage, StoreUse, View};
-use crate::units::NodeId;
+use crate::invariants::{
+    Effect, EffectCause, EffectKind, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
+};
+use crate::ledger::view::{load_visible_record, load_visible_records};
+use crate::units::{Life, NodeId, SimTime};
 use bytes::Bytes;
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::observe::{BatchNumber, RecordName};
+use groundhog_engine::store::name::record_path;
+use groundhog_engine::store::{Record, frame};
 use groundhog_engine::streams::Counters;
 use groundhog_engine::streams::key::{Class, StreamKey};
 use groundhog_engine::streams::record::{Introducer, encode_receiver, encode_sender};
@@ -53,6 +59,25 @@ impl Image {
     }
 }
 
+fn version(image: RecordImage) -> FileVersion {
+    match image {
+        RecordImage::Absent => FileVersion::Absent,
+        RecordImage::Torn => FileVersion::Content(Bytes::new()),
+        RecordImage::Whole { generation, value } => {
+            let record = Record { storage_key: "key".into(), value };
+            FileVersion::Content(frame::encode(BatchNumber(generation), BatchNumber(0), &record))
+        }
+    }
+}
+
+fn path_of(file: FileId<'_>) -> Option<DiskPath> {
+    match file {
+        FileId::Record(record) => Some(record_path(&DiskPath::root(), record)),
+        FileId::Store => Some(DiskPath::root()),
+        _ => None,
+    }
+}
+
 fn window((origin, destination): (u16, u16), class: Class, spent: u64, slots: &[(u64, u8)]) -> Bytes {
     let (stream, mut window) = (StreamKey { class, ..stream(origin, destination) }, None);
     for (sequence, tag) in slots {
@@ -72,6 +97,10 @@ pub struct FakeView {
     pub store_use: StoreUse,
     /// What nodes count.
     pub counters: BTreeMap<NodeId, Counters>,
+    /// The result of `delayed_until` for all nodes.
+    pub delayed_until: Option<SimTime>,
+    effects: Vec<(NodeId, Effect)>,
+    loaded: BTreeMap<NodeId, Vec<LoadedRecord>>,
 }
 
 impl FakeView {
@@ -89,6 +118,38 @@ impl FakeView {
     pub fn certain(&mut self, node: u16, record: RecordName, image: Image) {
         self.surviving(node, record, std::slice::from_ref(&image));
         self.visible(node, record, image, true);
+    }
+
+    /// A fault leaves `left` in a file, or removes the store's directory.
+    pub(super) fn strike(
+        &mut self,
+        node: u16,
+        (at, life): (SimTime, Life),
+        file: FileId<'_>,
+        cause: EffectCause,
+        left: Image,
+    ) {
+        let mut lost = FileVersion::Directory;
+        if let FileId::Record(record) = file {
+            lost = version(self.visible_image(NodeId(node), record));
+            self.certain(node, record, left.clone());
+        }
+        let left = version(left.image());
+        let kind = if left == FileVersion::Absent { EffectKind::Removed } else { EffectKind::Replaced };
+        let number = self.effects.len() as u64 + 1;
+        let path = path_of(file).expect("a record or the store");
+        self.effects
+            .push((NodeId(node), Effect { number, at, life, fault: None, cause, kind, path, lost, left }));
+    }
+
+    /// A boot reads the node's store.
+    pub(super) fn open(&mut self, node: NodeId) {
+        let mut loaded = load_visible_records(self, node);
+        for record in &mut loaded {
+            record.damage = self.effects_on(node, FileId::Record(record.name), Life(0));
+            record.damage.retain(|effect| effect.cause.is_unavoidable());
+        }
+        self.loaded.insert(node, loaded);
     }
 }
 
@@ -126,6 +187,31 @@ impl View for FakeView {
 
     fn store_use(&self, _node: NodeId) -> StoreUse {
         self.store_use
+    }
+
+    fn effects(&self, node: NodeId, since: Life) -> Vec<Effect> {
+        let recent = self.effects.iter().filter(|(of, effect)| *of == node && effect.life >= since);
+        recent.map(|(_, effect)| effect.clone()).collect()
+    }
+
+    fn effects_on(&self, node: NodeId, file: FileId<'_>, since: Life) -> Vec<Effect> {
+        let mut effects = self.effects(node, since);
+        effects.retain(|effect| Some(&effect.path) == path_of(file).as_ref());
+        effects
+    }
+
+    fn loaded_record(&self, node: NodeId, name: RecordName) -> LoadedRecord {
+        let Some(loaded) = self.loaded.get(&node) else { return load_visible_record(self, node, name) };
+        let found = loaded.iter().find(|record| record.name == name).cloned();
+        found.unwrap_or_else(|| LoadedRecord::new(name, RecordImage::Absent, false))
+    }
+
+    fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {
+        self.loaded.get(&node).cloned().unwrap_or_else(|| load_visible_records(self, node))
+    }
+
+    fn delayed_until(&self, _: NodeId, _: NodeId) -> Option<SimTime> {
+        self.delayed_until
     }
 
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {

@@ -17,6 +17,7 @@ use self::connections::Connections;
 use self::namespace::NamespaceApplication;
 use crate::ledger::actor::Task;
 use crate::protections::streams::conformance::reassembly::ReassemblyModel;
+use crate::protections::streams::model::store_budget::OpenedWithBudget;
 use crate::protections::streams::workload::hostile::Hostility;
 use crate::protections::streams::world::prelude::*;
 use crate::world::plants::Planted;
@@ -129,7 +130,7 @@ impl StreamsWorld<'_> {
         let state = &mut nodes[node.index()];
         state.has_low_budget = state.budget_bytes.is_some();
         let capacity_bytes = state.budget_bytes.unwrap_or(config.store_budget_bytes);
-        StreamsConfig {
+        let streams_config = StreamsConfig {
             network_id: NetworkId(config.network_id),
             account: state.identity.did,
             crypto: plan.crypto,
@@ -138,7 +139,9 @@ impl StreamsWorld<'_> {
             quota: config.quota.map(|quota| quota.config().expect("a checked plan has no limit of zero")),
             slots: config.slot_limits(),
             bugs: *bugs,
-        }
+        };
+        self.observe(node, &OpenedWithBudget(capacity_bytes));
+        streams_config
     }
 }
 

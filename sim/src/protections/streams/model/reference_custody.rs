@@ -1,9 +1,8 @@
 //! A reference model of relay custody, built from observed events and sharing no code with the engine.
 //! Custody is unknown for mail whose result was never returned.
 
+use super::interning::Numbers;
 use super::prelude::*;
-use super::store_acts::StoreActs;
-use crate::protections::streams::model::interning::Numbers;
 
 /// The limit of custody.
 pub const CUSTODY_MAX: usize = 64;
@@ -14,9 +13,9 @@ pub enum Memory {
     /// Nobody has touched it.
     #[default]
     Kept,
-    /// It was damaged, or removed under a running node that has it in memory until it dies.
+    /// It may or may not hold the delivery. Only [`CustodyBook::event`] sets this.
     Unsure,
-    /// It was removed while the node was stopped.
+    /// A fault has changed it, and the version that the node restored does not hold the delivery.
     Gone,
 }
 
@@ -70,6 +69,19 @@ impl Delivery {
         may && now <= self.spent
     }
 
+    /// The node has restored a record that a fault had changed. What was answered before no longer counts.
+    pub(crate) const fn restore(&mut self, is_in_custody: bool) {
+        self.pending = false;
+        self.unanswered = false;
+        self.failed_in = None;
+        self.memory = if is_in_custody { Memory::Kept } else { Memory::Gone };
+        if is_in_custody {
+            self.dispatched = true;
+            self.taking = false;
+            self.taken = false;
+        }
+    }
+
     fn answered(&mut self, life: Life, answer: Answer) {
         self.pending = matches!(answer, Answer::Unscheduled);
         match answer {
@@ -83,7 +95,7 @@ impl Delivery {
             Answer::FailedBatch if !self.dispatched || self.memory != Memory::Kept => {
                 self.failed_in = self.failed_in.or(Some(life))
             }
-            Answer::Refused(super::available::UNAVAILABLE) => {}
+            Answer::Refused(super::refusals::UNAVAILABLE) => {}
             Answer::Verdict(_) | Answer::Refused(_) | Answer::FailedBatch => self.unanswered = false,
             Answer::Unscheduled => {}
         }
@@ -99,9 +111,8 @@ pub struct CustodyBook {
 }
 
 impl CustodyBook {
-    /// Reads one event: arrivals, answers, mail, and what an act removes from a store.
     #[inline]
-    pub fn event(&mut self, event: &Event<'_>, numbers: &Numbers, acts: &StoreActs) {
+    pub(crate) fn observe(&mut self, event: &Event<'_>, numbers: &Numbers) {
         match event {
             Event::Seen(Seen::Arrived { node, wall, transaction, passage, .. }) => {
                 if !passage.is_from_inbox() {
@@ -125,36 +136,16 @@ impl CustodyBook {
                     delivery.taken |= *step == MailStep::Taken;
                 }
             }
-            Event::World(World::FaultBegan { fault }) => {
-                let Some(touch @ Touch { node, while_it_runs, .. }) = acts.get(fault) else { return };
-                for delivery in self.nodes.at(*node).values_mut() {
-                    let stream = numbers.key(delivery.stream);
-                    if !touch.forgets(*node, stream, Table::Receiver) {
-                        // The custody entries of a record that does not restore are not loaded.
-                        if touch.changes_records()
-                            && touch.names(stream, Table::Receiver)
-                            && delivery.memory == Memory::Kept
-                        {
-                            delivery.memory = Memory::Unsure;
-                        }
-                        continue;
-                    }
-                    delivery.memory = if *while_it_runs { Memory::Unsure } else { Memory::Gone };
-                    if !while_it_runs {
-                        (delivery.pending, delivery.unanswered, delivery.failed_in) = (false, false, None);
-                    }
-                }
-            }
             _ => {}
         }
     }
 
-    /// The node boots from a backup, which may or may not have any earlier delivery in custody.
-    pub(crate) fn restored(&mut self, node: NodeId) {
-        for delivery in self.nodes.at(node).values_mut() {
-            delivery.memory = Memory::Unsure;
-            delivery.unanswered = true;
-        }
+    /// In no particular order.
+    pub(crate) fn deliveries_mut(
+        &mut self,
+        node: NodeId,
+    ) -> impl Iterator<Item = (&TransactionNumber, &mut Delivery)> {
+        self.nodes.at(node).iter_mut()
     }
 
     /// What is known of a delivery to a node.

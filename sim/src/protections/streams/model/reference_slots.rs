@@ -5,8 +5,8 @@
 //! after that: nobody sees when an engine lets go of what is spent.
 
 use super::fair_claim::OverClaim;
+use super::interning::Numbers;
 use super::prelude::*;
-use crate::protections::streams::model::interning::Numbers;
 use groundhog_engine::streams::slots::SlotIndex;
 use smallvec::SmallVec;
 
@@ -97,7 +97,7 @@ pub struct ReferenceSlots {
     sure: SpentSet,
     sure_of: BTreeMap<Introducer, u64>,
     /// The clock of the latest admission.
-    pub(super) latest: WallMs,
+    pub(crate) latest: WallMs,
     /// Streams that began anew through somebody else than before.
     moved: u64,
     taken: BTreeSet<SlotIndex>,
@@ -173,16 +173,27 @@ impl ReferenceSlots {
         told
     }
 
-    /// Somebody touches records of the node: nobody sees whether the next open charges their streams to anybody.
-    pub fn touched(&mut self, touch: &Touch, numbers: &Numbers) {
-        if touch.is_of_all() {
-            (0..self.streams.len()).for_each(|stream| self.is_not_sure(stream));
-        } else if touch.changes_records() {
-            for (name, ..) in &touch.records {
-                let record = numbers.of_name(touch.node, *name);
-                let stream = record.and_then(|record| self.streams.get_index_of(&record));
-                stream.into_iter().for_each(|stream| self.is_not_sure(stream));
-            }
+    /// The node has restored a record that a fault had changed. `charge` is its introducer and when it is spent.
+    ///
+    /// The stream only raises the upper bounds: an open restores a record even if its introducer has filled its share since.
+    pub(super) fn restore(&mut self, record: RecordNumber, charge: Option<(Introducer, WallMs)>) {
+        let entry = self.streams.entry(record);
+        let stream = entry.index();
+        entry.or_default();
+        self.is_not_sure(stream);
+        let known = std::mem::take(&mut self.streams[stream]);
+        if let (Some(at), Some((introducer, _))) = (known.may_at, known.charged) {
+            self.may.entry(introducer).or_default().remove(&(at, stream));
+        }
+        self.streams[stream].charged = charge;
+        self.streams[stream].unsure.extend(charge.map(|(introducer, _)| introducer));
+        self.stands(stream);
+    }
+
+    /// The record's stream is no longer certain to be charged.
+    pub(crate) fn doubt(&mut self, record: RecordNumber) {
+        if let Some(stream) = self.streams.get_index_of(&record) {
+            self.is_not_sure(stream);
         }
     }
 
@@ -275,7 +286,7 @@ impl ReferenceSlots {
                 return open.over.filter(|_| others.is_empty()).map(Told::BegunBeyond);
             }
             Answer::Verdict(verdict) if verdict.dispatches() => self.went_on(stream, &open),
-            Answer::Refused(super::available::CAPACITY) if others.is_empty() => {
+            Answer::Refused(super::refusals::CAPACITY) if others.is_empty() => {
                 return Some(Told::Refused(self.refused(&open)));
             }
             Answer::FailedBatch | Answer::Unscheduled => self.may_have_landed(stream, &open),
@@ -398,7 +409,7 @@ impl ReferenceSlots {
     }
 
     /// What is spent by now is surely charged no more.
-    pub(super) fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         while let Some((at, stream)) = self.sure.first().copied()
             && at < self.latest
         {
@@ -437,7 +448,7 @@ impl ReferenceSlots {
     }
 
     /// The most streams that may be charged to each introducer that any ever came through, in no order.
-    pub(super) fn at_most(&self) -> impl Iterator<Item = (Introducer, u64)> {
+    pub(crate) fn at_most(&self) -> impl Iterator<Item = (Introducer, u64)> {
         let of = |introducer| self.open_of.get(introducer).copied().unwrap_or(0);
         let known =
             self.may.iter().map(move |(introducer, may)| (*introducer, may.len() as u64 + of(introducer)));

@@ -5,7 +5,6 @@
 //! anything that the stream admitted could be delivered.
 
 use super::prelude::*;
-use crate::plan::{ClockFault, FaultKind};
 
 /// How far a clock may be behind another, in milliseconds.
 pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
@@ -20,15 +19,6 @@ pub const fn spent(transaction: &Transaction) -> WallMs {
         Class::Application => spent.plus_ms(RELAY_INBOX_MAX_MS + CLOCK_TOLERANCE_MS),
         Class::Control | Class::Storage | Class::E2e => spent,
     }
-}
-
-/// How far each oscillator of a plan is off, in parts per million: by itself, and by each fault.
-pub(super) fn drifts(plan: &Plan) -> impl Iterator<Item = (NodeId, i32)> {
-    let own = plan.nodes.iter().map(|node| (node.id, node.clock.drift_ppm));
-    own.chain(plan.faults.iter().filter_map(|fault| match fault.kind {
-        FaultKind::Clock { node, fault: ClockFault::Drift { ppm } } => Some((node, ppm)),
-        _ => None,
-    }))
 }
 
 /// What clocks showed at admissions, and when what was accepted is spent.
@@ -56,7 +46,7 @@ impl Lifespans {
     }
 
     /// The latest reading at an admission of the node's current incarnation.
-    pub(super) fn latest_since_boot(&self, node: NodeId) -> WallMs {
+    pub(crate) fn latest_since_boot(&self, node: NodeId) -> WallMs {
         self.latest_since_boot.get(node).copied().unwrap_or_default()
     }
 
@@ -67,9 +57,9 @@ impl Lifespans {
         *told = (*told).max(Some(spent(transaction)));
     }
 
-    /// An operator removed or replaced the record, so its age is no longer known.
-    pub(crate) fn forget(&mut self, record: RecordNumber) {
-        *self.told.at(record) = None;
+    /// A fault has changed the record. `spent` is from the version that was restored, if any.
+    pub(super) fn restore(&mut self, record: RecordNumber, spent: Option<WallMs>) {
+        *self.told.at(record) = spent;
     }
 
     pub(crate) fn note_arrival(&mut self, transaction: TransactionNumber, record: RecordNumber) {
@@ -79,7 +69,7 @@ impl Lifespans {
     }
 
     /// When the transaction's record was due to be spent at the transaction's arrival.
-    pub(super) fn at_arrival(&self, transaction: TransactionNumber) -> Option<WallMs> {
+    pub(crate) fn at_arrival(&self, transaction: TransactionNumber) -> Option<WallMs> {
         self.at_arrival.get(transaction).copied().flatten()
     }
 

@@ -7,11 +7,15 @@ use super::prelude::*;
 /// The most that one transition adds to a store: a new record with one digest and one custody entry, and its file frame.
 const MAX_GROWTH_BYTES: u64 = 256 + 404;
 
+/// The budget with which a node opens its store. Each boot shows this to the checkers.
+pub(crate) struct OpenedWithBudget(pub u64);
+
 /// The requests that a node has not answered. A cancelled request stays pending, since it still takes effect.
 #[derive(Default)]
 struct Requests {
     pending: u64,
     peak: u64,
+    budget_bytes: Option<u64>,
 }
 
 /// Bounds the size of each node's batches by its concurrent requests.
@@ -36,9 +40,15 @@ impl StoreBudget {
         }
     }
 
-    /// Whether the largest possible batch would take the node's store past `budget_bytes`.
-    pub fn may_exceed(&self, node: NodeId, budget_bytes: u64, view: &dyn View) -> bool {
-        let requests = self.0.get(node).map_or(0, |requests| requests.peak);
-        view.store_use(node).bytes + requests * MAX_GROWTH_BYTES > budget_bytes
+    pub fn opened(&mut self, node: NodeId, budget: &OpenedWithBudget) {
+        self.0.at(node).budget_bytes = Some(budget.0);
+    }
+
+    /// Whether the largest possible batch would take the node's store past its budget.
+    pub fn may_exceed(&self, node: NodeId, view: &dyn View) -> bool {
+        let Some(Requests { peak, budget_bytes: Some(budget_bytes), .. }) = self.0.get(node) else {
+            return false;
+        };
+        view.store_use(node).bytes + peak * MAX_GROWTH_BYTES > *budget_bytes
     }
 }

@@ -31,18 +31,18 @@ impl fmt::Display for OverClaim {
 
 /// The specified claim of each of `claimants` slots: an even share of the pool, rounded up. The engine's own arithmetic is what
 /// is being checked, so it is not called here.
-pub(super) fn fair_share(limits: &SlotLimits, claimants: u32) -> u32 {
+pub(crate) fn fair_share(limits: &SlotLimits, claimants: u32) -> u32 {
     limits.pool.div_ceil(claimants)
 }
 
 /// The streams that all floors, the pool and both shares allow together.
-pub(super) fn sum_of_shares(limits: &SlotLimits) -> u64 {
+pub(crate) fn sum_of_shares(limits: &SlotLimits) -> u64 {
     let shared: u64 = [limits.pool, limits.inbox, limits.self_share].into_iter().map(u64::from).sum();
     u64::from(limits.slots) * u64::from(limits.floor) + shared
 }
 
 /// How many streams an introducer has before it draws on the pool; `None` for who never does.
-pub(super) fn floor_of(introducer: Introducer, limits: &SlotLimits) -> Option<u64> {
+pub(crate) fn floor_of(introducer: Introducer, limits: &SlotLimits) -> Option<u64> {
     match introducer {
         Introducer::Slot(slot) => (slot.get() < limits.slots).then_some(limits.floor.into()),
         Introducer::Slotless => Some(0),
@@ -52,7 +52,7 @@ pub(super) fn floor_of(introducer: Introducer, limits: &SlotLimits) -> Option<u6
 
 impl ReferenceSlots {
     /// Whether the introducer of an arriving stream that is new, or spent, has its claim already: then it may not begin.
-    pub(super) fn over_claim(&mut self, introducer: Introducer, limits: &SlotLimits) -> Option<OverClaim> {
+    pub(crate) fn over_claim(&mut self, introducer: Introducer, limits: &SlotLimits) -> Option<OverClaim> {
         let floor = floor_of(introducer, limits)?;
         self.settle();
         let surely = self.surely();
@@ -71,8 +71,12 @@ impl ReferenceSlots {
 
     /// Whether a refusal was wrong although the introducer may have been above its floor: it was within its claim for sure,
     /// and neither the pool nor the table can have been full. Says what it had.
-    pub(super) fn refused_within_claim(&self, refused: &RefusedNew, now: &Now<'_>) -> Option<String> {
-        let (limits, capacity) = (&now.limits, u64::from(now.plan.config.stream_capacity));
+    pub(crate) fn refused_within_claim(
+        &self,
+        refused: &RefusedNew,
+        limits: &SlotLimits,
+        capacity: u64,
+    ) -> Option<String> {
         let RefusedNew { introducer, most, .. } = *refused;
         let floor = floor_of(introducer, limits)?;
         let above = most.saturating_sub(floor);

@@ -117,6 +117,19 @@ pub fn is_in_place(name: RecordName, image: &RecordImage) -> bool {
     read_record(image).is_some_and(|read| record_name_of(read.table(), read.key()) == name)
 }
 
+/// The last sequence that the image of a sender's record covers.
+pub(crate) fn lease_in(image: &RecordImage) -> Option<u64> {
+    match read_record(image)? {
+        Stored::Sender { leased, .. } => Some(leased.0),
+        Stored::Receiver { .. } => None,
+    }
+}
+
+/// Whether the image of a receiver's record prevents a dispatch of the transaction with this sequence and digest word.
+pub(crate) fn refuses(image: &RecordImage, sequence: u64, word: u64) -> bool {
+    window_in(image).is_some_and(|window| !window.classify(sequence, word).dispatches())
+}
+
 /// The window that the image of a receiver's record holds.
 pub fn window_in(image: &RecordImage) -> Option<ReferenceWindow> {
     match read_record(image)? {

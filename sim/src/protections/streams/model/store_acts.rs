@@ -1,6 +1,6 @@
-//! The acts of a plan on its nodes' stores, as invariants need them: which records each touches.
+//! The acts of a plan on its nodes' stores, with the records that each one names.
 //!
-//! Promise: what an act touches stands in the plan, and nothing that an engine says adds to it.
+//! Coverage points count these. Invariants must not read them, because an act may have no effect.
 
 use super::prelude::*;
 use crate::protections::streams::RecordOf;
@@ -40,7 +40,7 @@ impl Touch {
     }
 
     /// Whether the act names this stream's record in a table.
-    pub(super) fn names(&self, stream: &StreamKey, table: Table) -> bool {
+    pub(crate) fn names(&self, stream: &StreamKey, table: Table) -> bool {
         self.records.iter().any(|(_, of, in_table)| (of, *in_table) == (stream, table))
     }
 }

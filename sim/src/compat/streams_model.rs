@@ -1,0 +1,39 @@
+//! Methods through which released code told the models of streams about an operator's acts. The simulator's own models now
+//! restart from what each open has read.
+
+use crate::protections::streams::event::{Event, World};
+use crate::protections::streams::model::interning::Numbers;
+use crate::protections::streams::model::reference_custody::{CustodyBook, Memory};
+use crate::protections::streams::model::reference_slots::ReferenceSlots;
+use crate::protections::streams::model::store_acts::{StoreActs, Touch};
+use groundhog_engine::streams::key::Table;
+
+impl CustodyBook {
+    /// Reads one event: arrivals, answers, mail, and what an act removes from a store.
+    pub fn event(&mut self, event: &Event<'_>, numbers: &Numbers, acts: &StoreActs) {
+        self.observe(event, numbers);
+        let Event::World(World::FaultBegan { fault }) = event else { return };
+        let Some(touch) = acts.get(fault) else { return };
+        for (_, delivery) in self.deliveries_mut(touch.node) {
+            let stream = numbers.key(delivery.stream);
+            let is_forgotten = touch.forgets(touch.node, stream, Table::Receiver);
+            let is_damaged = touch.changes_records() && touch.names(stream, Table::Receiver);
+            if is_forgotten && !touch.while_it_runs {
+                delivery.restore(false);
+            } else if is_forgotten || is_damaged && delivery.memory == Memory::Kept {
+                delivery.memory = Memory::Unsure;
+            }
+        }
+    }
+}
+
+impl ReferenceSlots {
+    /// Makes the charges of the records that an act changes uncertain.
+    pub fn touched(&mut self, touch: &Touch, numbers: &Numbers) {
+        for (record, stream) in numbers.receiver_records(touch.node) {
+            if touch.is_of_all() || touch.changes_records() && touch.names(stream, Table::Receiver) {
+                self.doubt(record);
+            }
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! What most models and monitors need.
+
+pub(crate) use super::lifespan::spent;
+pub(crate) use super::names::{DigestKey, Ends, Names};
+pub(crate) use super::reference_slots::Told;
+pub(crate) use super::stored_records::{
+    ReferenceWindow, is_in_place, lease_in, read_record, record_name_of, window_in,
+};
+pub(crate) use crate::invariants::{RecordImage, StoreUse, View};
+pub(crate) use crate::ledger::loss::LossCause;
+pub(crate) use crate::protections::streams::event::link::LinkEvent;
+pub(crate) use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
+pub(crate) use crate::protections::streams::event::{Event, Report, Seen, World};
+pub(crate) use crate::protections::streams::model::interning::{
+    Each, PerNode, RecordNumber, StreamNumber, TransactionNumber,
+};
+pub(crate) use crate::protections::streams::{Act, Plan, StoreAct};
+pub(crate) use crate::units::{FaultId, FrameNumber, Life, MessageId, NodeId, SimTime};
+pub(crate) use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName};
+pub(crate) use groundhog_engine::streams::events::EngineEvent;
+pub(crate) use groundhog_engine::streams::key::{Class, StreamKey, Table};
+pub(crate) use groundhog_engine::streams::record::{Introducer, Stored};
+pub(crate) use groundhog_engine::streams::slots::SlotLimits;
+pub(crate) use groundhog_engine::streams::window::VerdictKind;
+pub(crate) use groundhog_engine::units::WallMs;
+pub(crate) use indexmap::IndexMap;
+pub(crate) use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
+pub(crate) use std::collections::{BTreeMap, BTreeSet};

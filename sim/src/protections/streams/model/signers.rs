@@ -1,0 +1,47 @@
+//! Which nodes sign in each stream, and in which incarnation they reserved a sequence.
+
+use super::interning::Numbers;
+use super::prelude::*;
+
+#[derive(Clone, Copy)]
+struct StreamSigners {
+    first: NodeId,
+    has_second: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Signers {
+    streams: Each<StreamNumber, Option<StreamSigners>>,
+    /// Messages that have a sequence but have not left their node. They can do so after a restart.
+    unsent: FxHashMap<MessageId, Life>,
+    /// The incarnation that reserved the sequence of the latest exposed transaction.
+    pub reserved_in: Life,
+}
+
+impl Signers {
+    #[inline]
+    pub(super) fn event(&mut self, event: &Event<'_>, numbers: &Numbers) {
+        match *event {
+            Event::Seen(Seen::ReserveAnswered { message, life, refusal: None, .. }) => {
+                self.unsent.insert(message, life);
+            }
+            Event::Seen(Seen::Exposed { message, node, life, .. }) => {
+                self.reserved_in = self.unsent.remove(&message).unwrap_or(life);
+                let signers = self.streams.at(numbers.stream());
+                let signers = signers.get_or_insert(StreamSigners { first: node, has_second: false });
+                signers.has_second |= signers.first != node;
+            }
+            _ => {}
+        }
+    }
+
+    /// The node that signed first in the stream.
+    pub fn first(&self, stream: StreamNumber) -> Option<NodeId> {
+        Some((*self.streams.get(stream)?)?.first)
+    }
+
+    /// Whether two runtimes of the origin's account have both signed in the stream.
+    pub fn has_two(&self, stream: StreamNumber) -> bool {
+        self.streams.get(stream).copied().flatten().is_some_and(|signers| signers.has_second)
+    }
+}
