@@ -19,7 +19,7 @@ fn booted(plan: ClockPlan) -> Clock {
 
 impl Clock {
     /// How wrong the wall clock is now, in nanoseconds rounded down; negative when it is behind.
-    fn error_ns(&self, now: SimTime) -> i128 {
+    fn floored_error_ns(&self, now: SimTime) -> i128 {
         self.error_units(now).div_euclid(UNITS_PER_NS)
     }
 
@@ -30,7 +30,7 @@ impl Clock {
 }
 
 fn error_ms(clock: &Clock, now: SimTime) -> i128 {
-    clock.error_ns(now).div_euclid(1_000_000)
+    clock.floored_error_ns(now).div_euclid(1_000_000)
 }
 
 #[test]
@@ -365,7 +365,7 @@ proptest! {
         let now = play(&mut clock, &script, |_, _| {});
         let before = clock.wall_now(now);
         let _ = clock.quiesce(now);
-        let ahead_ns = clock.error_ns(now);
+        let ahead_ns = clock.floored_error_ns(now);
         let mut last = before;
         for tenth in 0..=10 {
             let at = now.plus_ns(u64::try_from(ahead_ns * 2 / 10 * tenth).unwrap());
@@ -421,5 +421,5 @@ fn error_at(of: &NodePlan, faults: &[Fault], moment: SimTime) -> i128 {
         };
     }
     let _ = clock.correct(moment);
-    clock.error_ns(moment)
+    clock.floored_error_ns(moment)
 }
