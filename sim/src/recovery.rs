@@ -1,17 +1,18 @@
 //! How each node recovers once all faults have ended. Both liveness invariants read this.
 
-use crate::invariants::{About, InvariantKind};
+use crate::invariants::{About, EffectCause, InvariantKind, View};
 use crate::ledger::event::Event;
-use crate::plan::{DiskFault, DiskOperation, FaultKind, Plan};
-use crate::units::{NodeId, SimTime};
+use crate::ledger::subject::ViolationSubject;
+use crate::plan::Plan;
+use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskErrorKind;
 
 /// The world checks this invariant for every protection.
 pub(crate) const READY: About = About {
     id: "recovery/ready",
     kind: InvariantKind::Outcome,
-    states: "Once all faults have ended, every node becomes ready. A node whose disk is too small, or whose stored data a \
-             fault has corrupted, may refuse to start.",
+    states: "Once all faults have ended, every node becomes ready. A node whose disk has run out of space, or that has \
+             read data that a fault corrupted, may refuse to start.",
 };
 
 /// The recovery of one node.
@@ -23,10 +24,22 @@ pub(crate) struct NodeRecovery {
     pub restarts: u32,
     /// The reason with which the node last gave up, unless it has been ready since.
     pub gave_up: Option<&'static str>,
-    /// Whether its disk is full or corrupted. The end of the faults repairs neither.
-    pub has_lasting_damage: bool,
-    /// Whether a fault made a read fail while this incarnation was starting.
-    pub failed_read_at_boot: bool,
+    /// Whether its disk has run out of space without a fault. The end of the faults does not repair that.
+    pub is_disk_full: bool,
+}
+
+/// Whether the node has read data that the disk silently corrupted or lost. Earlier boots count, because the program
+/// may have copied the damage to other files.
+pub(crate) fn has_read_corruption(view: &dyn View, node: NodeId) -> bool {
+    use EffectCause::{FlippedBit, LyingFlush, MisdirectedWrite};
+    let damage = view.damage_read(node, Life(0));
+    damage.iter().any(|effect| matches!(effect.cause, FlippedBit | LyingFlush | MisdirectedWrite))
+}
+
+/// The subject of a node's failure to recover. Any of its files can be the cause.
+pub(crate) fn stored_state(view: &dyn View, node: NodeId) -> ViolationSubject {
+    let subject = ViolationSubject::new(node, format!("the stored state of {node}"));
+    subject.with_paths(&view.effects(node, Life(0))).with_crash(SimTime(0))
 }
 
 /// The recovery of all nodes.
@@ -38,16 +51,7 @@ pub(crate) struct Recovery {
 
 impl Recovery {
     pub fn new(plan: &Plan) -> Self {
-        use DiskFault::{FlippedBit, LyingFlush, MisdirectedWrite};
-        let mut nodes = vec![NodeRecovery::default(); plan.nodes.len()];
-        for fault in &plan.faults {
-            if let FaultKind::Disk { node, fault: FlippedBit | LyingFlush | MisdirectedWrite, .. } =
-                fault.kind
-            {
-                nodes[node.index()].has_lasting_damage = true;
-            }
-        }
-        Self { nodes, quiesced_at: None }
+        Self { nodes: vec![NodeRecovery::default(); plan.nodes.len()], quiesced_at: None }
     }
 
     pub fn of(&self, node: NodeId) -> &NodeRecovery {
@@ -67,21 +71,10 @@ impl Recovery {
             Event::Died { node, .. } => {
                 let node = &mut self.nodes[node.index()];
                 node.ready_since = None;
-                node.failed_read_at_boot = false;
                 node.restarts += u32::from(self.quiesced_at.is_some());
             }
             Event::DiskAnswered { node, error: Some(DiskErrorKind::NoSpace), injected: false, .. } => {
-                self.nodes[node.index()].has_lasting_damage = true;
-            }
-            Event::DiskAnswered {
-                node,
-                operation: DiskOperation::Open | DiskOperation::Read,
-                error: Some(_),
-                injected: true,
-                ..
-            } => {
-                let node = &mut self.nodes[node.index()];
-                node.failed_read_at_boot |= node.ready_since.is_none();
+                self.nodes[node.index()].is_disk_full = true;
             }
             _ => {}
         }

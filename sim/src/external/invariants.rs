@@ -3,7 +3,7 @@
 use super::event::{ProgramEvent, Step};
 use super::settings::is_traced;
 use crate::program::prelude::*;
-use crate::recovery::Recovery;
+use crate::recovery::{has_read_corruption, stored_state};
 
 /// What a run without strace leaves untested.
 pub const NOT_TESTED_WITHOUT_TRACE: &str = "Not tested without tracing: power failures, missing fsyncs, torn writes, crashes during a \
@@ -21,32 +21,34 @@ impl Judge for NumberOnce {
         let Some((node, Step::Numbered { to, number })) = ProgramEvent::of(event) else { return };
         found.checked();
         if let Some(first) = self.0.insert((node, to, number), found.at) {
-            found.did_wrong(node, format!("used number {number} for {to} twice (t={first}, t={})", found.at));
+            let mut effects = found.view.effects(node, Life(0));
+            effects.retain(|effect| effect.at >= first);
+            let subject = ViolationSubject::new(node, format!("the counter of {node} for {to}"));
+            let did = format!("used number {number} for {to} twice (t={first}, t={})", found.at);
+            found.violated(subject.with_paths(&effects).with_crash(first), did);
         }
     }
 }
 
 #[derive(Default)]
 pub struct NoExit {
-    recovery: Recovery,
     starts: u64,
 }
 
 impl Judge for NoExit {
     const ID: &'static str = "exec/no-exit";
-    const STATES: &'static str = "Once it is ready, the program does not exit instead of answering, unless a fault has corrupted its stored data.";
-
-    fn begin(&mut self, plan: &Plan) {
-        self.recovery = Recovery::new(plan);
-    }
+    const STATES: &'static str = "Once it is ready, the program does not exit instead of answering, unless it started from data that a fault had corrupted.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match ProgramEvent::of(event) {
             Some((_, Step::Started(_))) => self.starts += 1,
             Some((node, Step::Exited { status, was_ready: true, .. }))
-                if !self.recovery.of(node).has_lasting_damage =>
+                if !has_read_corruption(found.view, node) =>
             {
-                found.did_wrong(node, format!("exited instead of answering ({status})"));
+                found.violated(
+                    stored_state(found.view, node),
+                    format!("exited instead of answering ({status})"),
+                );
             }
             _ => {}
         }

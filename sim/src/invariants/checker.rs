@@ -196,10 +196,12 @@ mod tests {
 
     impl Judge for Lenient {
         const ID: &'static str = "test/lenient";
-        const STATES: &'static str = "Tolerates every event.";
+        const STATES: &'static str = "Tolerates one of the two cases of every event.";
 
         fn event(&mut self, _: &Event<'_>, found: &mut Found<'_>) {
             found.reached("point");
+            found.checked();
+            found.checked();
             found.tolerated("deviation");
         }
     }
@@ -226,6 +228,13 @@ mod tests {
         let outcome = outcome(3, true);
         assert_eq!(outcome.coverage["point"], 6);
         assert_eq!(outcome.deviations["deviation"], 6);
+    }
+
+    #[test]
+    fn an_excused_case_counts_as_skipped() {
+        let outcome = outcome(3, true);
+        assert_eq!(outcome.counted(cases::CHECKED, Lenient::ID), 3);
+        assert_eq!(outcome.counted(cases::SKIPPED, Lenient::ID), 3);
     }
 
     #[test]

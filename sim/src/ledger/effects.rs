@@ -151,6 +151,8 @@ pub struct Effect {
     pub lost: FileVersion,
     /// What it holds instead.
     pub left: FileVersion,
+    /// The newest change that a power failure undid, numbered like [`View::disk_operations`](super::view::View::disk_operations).
+    pub undone_operation: Option<u64>,
 }
 
 impl Effect {
@@ -226,6 +228,15 @@ impl LoadedRecord {
         Self { name, image, is_misfiled: false, is_marked, damage: Vec::new() }
     }
 
+    /// Whether the record is torn, unreadable, misfiled or missing.
+    pub fn is_bad(&self) -> bool {
+        match self.image {
+            RecordImage::Absent => self.is_marked,
+            RecordImage::Whole { .. } => self.is_misfiled,
+            RecordImage::Torn => true,
+        }
+    }
+
     pub(crate) fn read(name: RecordName, version: &FileVersion, is_marked: bool, damage: &[Effect]) -> Self {
         let image = version.record();
         let is_misfiled = match (version, &image) {
@@ -254,6 +265,31 @@ pub struct ClockSpan {
     pub ahead_ms: u64,
     /// The most time that the wall clock lost between any two instants, by a step, a freeze, drift or its correction.
     pub lost_ms: u64,
+}
+
+const MILLION: u64 = 1_000_000;
+
+/// Rounds up.
+fn scale(ns: u64, numerator: u64, denominator: u64) -> u64 {
+    let scaled = (u128::from(ns) * u128::from(numerator)).div_ceil(denominator.into());
+    u64::try_from(scaled).unwrap_or(u64::MAX)
+}
+
+impl ClockSpan {
+    /// The most true time that a wait of `ns` on the monotonic clock can take.
+    pub fn longest_ns(&self, ns: u64) -> u64 {
+        scale(ns, MILLION, MILLION - self.slow_ppm).saturating_add(self.paused_ns)
+    }
+
+    /// The least true time that it can take.
+    pub fn shortest_ns(&self, ns: u64) -> u64 {
+        scale(ns, MILLION, MILLION + self.fast_ppm)
+    }
+
+    /// The most by which the monotonic clock can advance in `ns` of true time.
+    pub fn most_elapsed_ns(&self, ns: u64) -> u64 {
+        scale(ns, MILLION + self.fast_ppm, MILLION)
+    }
 }
 
 /// The subject of a violation, and what faults did to it.

@@ -24,6 +24,7 @@ pub mod observer;
 pub(crate) mod selection;
 #[doc(hidden)]
 pub mod spans;
+pub(crate) mod subject;
 pub(crate) mod totals;
 pub(crate) mod view;
 

@@ -2,6 +2,7 @@
 
 use super::effects::{ClockSpan, Effect, Explanation, FileId, LoadedRecord};
 use crate::outcome::Violation;
+use crate::plan::Death;
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::units::{MonotonicNs, WallMs};
@@ -86,6 +87,14 @@ pub trait View {
     /// Every record that it found, and every marker without one, in order of name.
     fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {
         load_visible_records(self, node)
+    }
+    /// The number of operations that the node's disk has executed.
+    fn disk_operations(&self, _node: NodeId) -> u64 {
+        0
+    }
+    /// When and how a fault last crashed the node.
+    fn last_crash(&self, _node: NodeId) -> Option<(SimTime, Death)> {
+        None
     }
     /// How the node's clocks ran between two instants, neither of which may be in the future.
     fn clock_span(&self, _node: NodeId, _from: SimTime, _to: SimTime) -> ClockSpan {

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::cases::CaseCounts;
-use crate::invariants::{InvariantKind, View};
+use crate::invariants::{Effect, Explanation, InvariantKind, View};
 use crate::ledger::mask::EventMask;
 use crate::outcome::Violation;
 use std::any::Any;
@@ -76,6 +76,8 @@ pub struct Found<'a> {
     invariant: &'static str,
     broken: &'a mut Vec<Violation>,
     met: &'a mut Met,
+    /// The number of tolerated deviations at this event.
+    excused: u64,
 }
 
 /// How often each tolerated deviation was met, and each coverage point reached.
@@ -111,8 +113,32 @@ impl Found<'_> {
         self.broken(node, format!("{node} {did}"));
     }
 
-    /// Counts a tolerated deviation instead of a violation.
+    /// Like [`did_wrong`](Self::did_wrong), and names the `subject` of the violation, such as `the log of node 1`. Reports
+    /// show the latest of the `effects` as its cause. Get them from [`View::effects_on`].
+    pub fn did_wrong_to(&mut self, node: NodeId, did: String, subject: String, effects: &[Effect]) {
+        self.violated(ViolationSubject::new(node, subject).with_paths(effects), did);
+    }
+
+    /// Reports that the subject's node `did` something wrong, with an explanation.
+    pub(crate) fn violated(&mut self, subject: ViolationSubject, did: String) {
+        self.did_wrong(subject.node, did);
+        self.explain(subject);
+    }
+
+    /// Explains the violation that was just reported.
+    pub(crate) fn explain(&self, subject: ViolationSubject) {
+        self.attach(subject.explain(self.view, self.at));
+    }
+
+    /// Like [`explain`](Self::explain), for a subject that belongs to no single node.
+    pub(crate) fn attach(&self, explanation: Explanation) {
+        self.view.explain(self.broken.last().expect("a violation was reported"), explanation);
+    }
+
+    /// Counts a tolerated deviation instead of a violation. If a case was counted as checked for this event, it counts as
+    /// skipped instead.
     pub fn tolerated(&mut self, deviation: &'static str) {
+        self.excused += 1;
         *self.met.deviations.entry(deviation).or_default() += 1;
     }
 
@@ -133,6 +159,24 @@ pub fn judged<J: Judge>(judge: J) -> Box<dyn Invariant> {
     Box::new(Judged { judge, met: Met { deviations: BTreeMap::new(), points, cases: CaseCounts::default() } })
 }
 
+impl<J: Judge> Judged<J> {
+    #[inline]
+    fn call(
+        &mut self,
+        at: SimTime,
+        view: &dyn View,
+        broken: &mut Vec<Violation>,
+        call: impl FnOnce(&mut J, &mut Found<'_>),
+    ) {
+        let checked_before = self.met.cases.checked;
+        let mut found = Found { at, view, invariant: J::ABOUT.id, broken, met: &mut self.met, excused: 0 };
+        call(&mut self.judge, &mut found);
+        let excused = found.excused.min(found.met.cases.checked - checked_before);
+        self.met.cases.checked -= excused;
+        self.met.cases.skipped += excused;
+    }
+}
+
 impl<J: Judge> Invariant for Judged<J> {
     fn about(&self) -> &'static About {
         &J::ABOUT
@@ -147,8 +191,7 @@ impl<J: Judge> Invariant for Judged<J> {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
-        let met = &mut self.met;
-        self.judge.event(event, &mut Found { at, view, invariant: J::ABOUT.id, broken, met });
+        self.call(at, view, broken, |judge, found| judge.event(event, found));
     }
 
     fn observation(
@@ -159,13 +202,11 @@ impl<J: Judge> Invariant for Judged<J> {
         view: &dyn View,
         broken: &mut Vec<Violation>,
     ) {
-        let met = &mut self.met;
-        self.judge.observation(node, value, &mut Found { at, view, invariant: J::ABOUT.id, broken, met });
+        self.call(at, view, broken, |judge, found| judge.observation(node, value, found));
     }
 
     fn end(&mut self, at: SimTime, view: &dyn View, broken: &mut Vec<Violation>) {
-        let met = &mut self.met;
-        self.judge.end(&mut Found { at, view, invariant: J::ABOUT.id, broken, met });
+        self.call(at, view, broken, J::end);
     }
 
     fn deviations(&self, into: &mut BTreeMap<&'static str, u64>) {

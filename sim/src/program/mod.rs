@@ -39,6 +39,7 @@ pub mod prelude {
     pub use crate::figures::{Cell, Figure, Shape, add_row};
     pub use crate::invariants::{About, Deviation, Invariant, Point};
     pub use crate::ledger::event::Event;
+    pub(crate) use crate::ledger::subject::ViolationSubject;
     pub use crate::plan::{Entry, Plan, Section};
     pub use crate::units::{Life, MessageId, NodeId, SimTime};
     pub use futures_util::future::BoxFuture;
@@ -98,6 +99,10 @@ pub trait Program: Send + Sync + 'static {
     /// `recovery/delivers` skips these refusals, so the program's own invariants should check them. See also [`WITHHELD`].
     const EXPECTED_REFUSALS: &'static [&'static str] = &[];
 
+    /// The storage key of the record without which a node withholds its messages, if it uses the engine's store.
+    #[doc(hidden)]
+    const LEASE_KEY: Option<&'static str> = None;
+
     /// An upper bound on the time that one node needs to send or receive `messages`, in milliseconds. A generated run continues
     /// this long after its last message. The default allows one sequential durable write per message.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
@@ -155,7 +160,7 @@ fn invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Inva
     }
     all.push(Box::<PerBoot<NoPanic>>::default());
     all.push(Box::<PerBoot<NoThread>>::default());
-    all.push(judged(Delivers::new(P::EXPECTED_REFUSALS, P::DEVIATIONS)));
+    all.push(judged(Delivers::new(P::EXPECTED_REFUSALS, P::LEASE_KEY)));
     all
 }
 

@@ -65,8 +65,12 @@ impl Node {
     }
 
     /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back into the node.
+    /// A node that does this before it is ready counts as having read all damage on the disk.
     pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
-        self.shared().with(|world| inspect(&world.disks[self.id().index()]))
+        self.shared().with(|world| {
+            world.record_inspection(self.id());
+            inspect(&world.disks[self.id().index()])
+        })
     }
 
     /// The world that it lives in.
@@ -220,6 +224,7 @@ impl World {
         self.faults.on[index] = true;
         self.record(&Event::FaultBegan { fault: id });
         self.node(node).down_for = Some(index);
+        self.node(node).record.last_crash = Some((self.now(), death));
         self.end_life(death, down_us, survival);
     }
 

@@ -1,10 +1,11 @@
 //! Checks `recovery/ready`.
 
 use super::World;
+use super::view::DiskView;
 use crate::cases::{self, CaseCounts};
-use crate::invariants::MOST_VIOLATIONS_PER_INVARIANT;
+use crate::invariants::{MOST_VIOLATIONS_PER_INVARIANT, View};
 use crate::outcome::{Outcome, Violation};
-use crate::recovery::READY;
+use crate::recovery::{READY, has_read_corruption, stored_state};
 use crate::units::NodeId;
 use crate::words::counted;
 
@@ -25,6 +26,8 @@ impl World {
 
     /// Adds a violation for each node that is not ready at the end of the run.
     pub(super) fn check_readiness(&self, outcome: &mut Outcome) {
+        let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
+            .with_record(&self.link_delays, &self.explanations);
         let mut counts = CaseCounts::default();
         let mut violations = Vec::new();
         for node in self.expected_nodes() {
@@ -33,7 +36,9 @@ impl World {
             let was_stopped = !self.is_up(node) && recovery.gave_up.is_none();
             if self.is_ready(node) {
                 counts.checked += 1;
-            } else if counts.count(!recovery.has_lasting_damage && !was_stopped) {
+            } else if counts
+                .count(!was_stopped && !recovery.is_disk_full && !has_read_corruption(&view, node))
+            {
                 let state = match recovery.gave_up {
                     Some(reason) if recovery.restarts > 0 => {
                         format!("it failed to start {} ({reason})", counted(recovery.restarts.into(), "time"))
@@ -41,7 +46,9 @@ impl World {
                     _ => "it never finished starting".to_owned(),
                 };
                 let saw = format!("{node} did not become ready after all faults had ended: {state}");
-                violations.push(Violation { invariant: READY.id, at: self.now(), node: Some(node), saw });
+                let violation = Violation { invariant: READY.id, at: self.now(), node: Some(node), saw };
+                view.explain(&violation, stored_state(&view, node).explain(&view, self.now()));
+                violations.push(violation);
             }
         }
         violations.truncate(MOST_VIOLATIONS_PER_INVARIANT);

@@ -8,6 +8,7 @@ use crate::invariants::{
 };
 use crate::ledger::view::{load_visible_record, load_visible_records};
 use crate::outcome::Violation;
+use crate::plan::Death;
 use crate::units::{Life, NodeId, SimTime};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
@@ -169,6 +170,14 @@ impl View for DiskView<'_> {
         };
         let loaded = listed.map(|name| self.loaded_record(node, name));
         loaded.filter(|record| record.is_marked || record.image != RecordImage::Absent).collect()
+    }
+
+    fn disk_operations(&self, node: NodeId) -> u64 {
+        self.disks.get(node.index()).map_or(0, Disk::operations)
+    }
+
+    fn last_crash(&self, node: NodeId) -> Option<(SimTime, Death)> {
+        self.record(node)?.last_crash
     }
 
     fn clock_span(&self, node: NodeId, from: SimTime, to: SimTime) -> ClockSpan {

@@ -26,7 +26,7 @@ impl Judge for Accepted {
             if why == CHALLENGE {
                 text += "; if that is by design, set guarantee.new_packets=challenge";
             }
-            found.did_wrong(node, text);
+            found.violated(ViolationSubject::message(node, message).with_crash(SimTime(0)), text);
         }
     }
 }
@@ -118,7 +118,7 @@ impl Judge for AcceptedAsGuaranteed {
                 found.checked();
                 let boot = self.boots.entry(node).or_default();
                 if let Some(text) = boot.needless_challenge(message, copy, route.sender) {
-                    found.did_wrong(node, text);
+                    found.violated(ViolationSubject::message(node, message), text);
                 }
             }
             NewPackets::Challenge | NewPackets::Accept => Accepted.event(event, found),

@@ -18,6 +18,15 @@ pub struct ActedOnce {
     acts: BTreeMap<(Option<NodeId>, MessageId), LatestAct>,
     /// Empty without a horizon.
     undecided: BTreeMap<(NodeId, MessageId), Undecided>,
+    /// The first arrival of each message that a node has not decided yet.
+    arrivals: BTreeMap<(NodeId, MessageId), Arrival>,
+}
+
+/// A node can record a message only with disk operations that follow its arrival.
+#[derive(Clone, Copy, Debug, Default)]
+struct Arrival {
+    at: SimTime,
+    disk_operations: u64,
 }
 
 /// The packets of one message that a node has taken. It may decide them in any order, so all count from the first.
@@ -31,6 +40,7 @@ struct Undecided {
 struct LatestAct {
     node: NodeId,
     at: SimTime,
+    arrival: Arrival,
     horizon_start: SimTime,
     is_renewed: bool,
 }
@@ -38,6 +48,16 @@ struct LatestAct {
 impl LatestAct {
     fn is_protected(&self, horizon_ms: u64, now: SimTime) -> bool {
         horizon_ms == 0 || now < self.horizon_start.plus_ns((horizon_ms - CLOCK_RESOLUTION_MS) * NS_PER_MS)
+    }
+
+    /// The message, with what its node has lost of the changes that it made once the packet had arrived.
+    fn subject(&self, message: MessageId, found: &Found<'_>) -> ViolationSubject {
+        let Arrival { at, disk_operations } = self.arrival;
+        let mut effects = found.view.effects(self.node, Life(0));
+        effects.retain(|effect| {
+            effect.at >= at && effect.undone_operation.is_none_or(|undone| undone > disk_operations)
+        });
+        ViolationSubject::message(self.node, message).with_paths(&effects).with_crash(self.at)
     }
 }
 
@@ -64,8 +84,14 @@ impl ActedOnce {
     fn acted(&mut self, node: NodeId, message: MessageId, found: &mut Found<'_>) {
         let now = found.at;
         let horizon_ms = self.guarantee.horizon_ms;
-        let act =
-            LatestAct { node, at: now, horizon_start: self.taken_at(node, message, now), is_renewed: false };
+        let arrival = self.arrivals.remove(&(node, message)).unwrap_or_default();
+        let act = LatestAct {
+            node,
+            at: now,
+            arrival,
+            horizon_start: self.taken_at(node, message, now),
+            is_renewed: false,
+        };
         let Some(earlier) = self.acts.insert(self.key(node, message), act) else { return found.checked() };
         if !found.checked_if(earlier.is_protected(horizon_ms, now)) {
             return;
@@ -80,11 +106,14 @@ impl ActedOnce {
             text += &format!(" that a duplicate renewed at t={}", earlier.horizon_start);
         }
         found.did_wrong(node, text);
+        let subject = earlier.subject(message, found);
+        found.explain(if horizon_ms > 0 { subject.with_clocks(earlier.at) } else { subject });
     }
 
     fn refused(&mut self, node: NodeId, message: MessageId, now: SimTime) {
         let Guarantee { horizon_ms, horizon_from, .. } = self.guarantee;
         let taken_at = self.taken_at(node, message, now);
+        self.arrivals.remove(&(node, message));
         // Other nodes of a group can refuse the packet without having an entry to renew.
         if horizon_ms > 0
             && horizon_from == HorizonStart::LastSeen
@@ -109,8 +138,16 @@ impl Judge for ActedOnce {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        if let Event::Died { node, .. } = *event {
-            self.undecided.retain(|(holder, _), _| *holder != node);
+        match *event {
+            Event::Died { node, .. } => {
+                self.undecided.retain(|(holder, _), _| *holder != node);
+                self.arrivals.retain(|(holder, _), _| *holder != node);
+            }
+            Event::FrameDelivered { message: Some(message), to, .. } => {
+                let arrival = Arrival { at: found.at, disk_operations: found.view.disk_operations(to) };
+                self.arrivals.entry((to, message)).or_insert(arrival);
+            }
+            _ => {}
         }
         match event.seen::<Seen>() {
             Some(Seen::Noted { message, node, what: TAKEN, .. }) => {

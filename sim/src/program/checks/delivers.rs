@@ -1,21 +1,22 @@
 //! Checks `recovery/delivers`.
 
+use crate::invariants::{EffectKind, View};
 use crate::ledger::loss::LossCause;
-use crate::plan::{Fault, NodePlan};
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::prelude::*;
-use crate::recovery::Recovery;
+use crate::recovery::{self, Recovery};
 use crate::words::counted;
-use crate::world::clock;
 use crate::world::network::REPLAYED;
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::store::name::record_name;
 
 /// The refusal reason of a message that its sender [withholds](Peer::withhold).
 pub const WITHHELD: &str = "withheld";
 
-/// Applies only to a program that lists it in [`Program::DEVIATIONS`].
+/// Applies only to a program that has a [`Program::LEASE_KEY`].
 pub(crate) const SILENT_AFTER_FAILED_READ: Deviation = Deviation {
     id: "silent-after-failed-read",
-    means: "A read failed while a node was starting, so it does not know its last sequence and sends nothing until it restarts.",
+    means: "A node could not read its lease when it started, so it does not know its last sequence and sends nothing until it restarts.",
     invariants: &[Delivers::ID],
 };
 
@@ -26,7 +27,7 @@ const TOLERATED_RESTARTS: u32 = 1;
 const FAILING_BATCHES: u64 = 2;
 
 /// A clock that is ahead runs at half speed after the faults end, so it needs twice its error to become correct.
-const CLOCK_CORRECTION_FACTOR: u128 = 2;
+const CLOCK_CORRECTION_FACTOR: u64 = 2;
 
 /// What happened to a message. If its copies differ, the later variant counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,23 +50,19 @@ struct NewMessage {
 /// New traffic is delivered once all faults have ended.
 pub(in crate::program) struct Delivers {
     expected_refusals: &'static [&'static str],
-    deviations: &'static [Deviation],
+    lease: Option<RecordName>,
     recovery: Recovery,
     settling_ns: u64,
-    nodes: Vec<NodePlan>,
-    faults: Vec<Fault>,
     messages: BTreeMap<MessageId, NewMessage>,
 }
 
 impl Delivers {
-    pub fn new(expected_refusals: &'static [&'static str], deviations: &'static [Deviation]) -> Self {
+    pub fn new(expected_refusals: &'static [&'static str], lease_key: Option<&str>) -> Self {
         Self {
             expected_refusals,
-            deviations,
+            lease: lease_key.map(record_name),
             recovery: Recovery::default(),
             settling_ns: 0,
-            nodes: Vec::new(),
-            faults: Vec::new(),
             messages: BTreeMap::new(),
         }
     }
@@ -101,11 +98,14 @@ impl Delivers {
             },
         }
     }
+}
 
-    /// Whether a clock may still have been wrong when the message was sent.
-    fn may_be_skewed(&self, message: &NewMessage, quiesced_at: SimTime) -> bool {
-        let spread_ns = clock::spread(&self.nodes, &self.faults, quiesced_at);
-        u128::from(message.sent_at.0 - quiesced_at.0) < spread_ns * CLOCK_CORRECTION_FACTOR
+impl NewMessage {
+    /// Whether a clock at either end had been so far ahead that it, or a time that it had shown, may still have been wrong.
+    fn may_be_skewed(&self, view: &dyn View, quiesced_at: SimTime) -> bool {
+        let elapsed_ms = (self.sent_at.0 - quiesced_at.0) / 1_000_000;
+        let ahead_ms = |node| view.clock_span(node, SimTime(0), self.sent_at).ahead_ms;
+        self.ends.into_iter().any(|node| elapsed_ms < ahead_ms(node) * CLOCK_CORRECTION_FACTOR)
     }
 }
 
@@ -118,8 +118,6 @@ impl Judge for Delivers {
     fn begin(&mut self, plan: &Plan) {
         self.recovery = Recovery::new(plan);
         self.settling_ns = plan.record_ns().saturating_mul(FAILING_BATCHES);
-        self.nodes.clone_from(&plan.nodes);
-        self.faults.clone_from(&plan.faults);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -170,18 +168,27 @@ impl Judge for Delivers {
                 found.skipped();
                 continue;
             };
-            let is_damaged = [from, to].iter().any(|node| self.recovery.of(*node).has_lasting_damage);
             // `recovery/ready` reports a node that is still not running.
             let are_ready = [from, to].iter().all(|node| self.recovery.of(*node).ready_since.is_some());
-            let is_skewed = matches!(last.fate, Fate::Refused(_)) && self.may_be_skewed(last, quiesced_at);
-            if !found.checked_if(are_ready && !is_damaged && !is_skewed) {
+            let is_skewed =
+                matches!(last.fate, Fate::Refused(_)) && last.may_be_skewed(found.view, quiesced_at);
+            // Only the sender's state can make it withhold a message.
+            let is_withheld = last.fate == Fate::Refused(WITHHELD);
+            let suspects: &[NodeId] = if is_withheld { &[from] } else { &[from, to] };
+            let lease = self.lease.filter(|_| is_withheld).map(|name| found.view.loaded_record(from, name));
+            let is_damaged = match &lease {
+                Some(lease) => lease.is_bad() && !lease.damage.is_empty(),
+                None => suspects.iter().any(|node| recovery::has_read_corruption(found.view, *node)),
+            };
+            if lease
+                .is_some_and(|lease| lease.damage.iter().any(|effect| effect.kind == EffectKind::Unreadable))
+            {
+                found.checked();
+                found.tolerated(SILENT_AFTER_FAILED_READ.id);
                 continue;
             }
-            if last.fate == Fate::Refused(WITHHELD)
-                && self.recovery.of(from).failed_read_at_boot
-                && self.deviations.contains(&SILENT_AFTER_FAILED_READ)
-            {
-                found.tolerated(SILENT_AFTER_FAILED_READ.id);
+            let is_full = suspects.iter().any(|node| self.recovery.of(*node).is_disk_full);
+            if !found.checked_if(are_ready && !is_damaged && !is_full && !is_skewed) {
                 continue;
             }
             let cause = match last.fate {
@@ -198,6 +205,7 @@ impl Judge for Delivers {
                 "acted on none of {sent} from {from} after all faults had ended: the last was {cause}"
             );
             found.did_wrong(to, did);
+            found.explain(recovery::stored_state(found.view, if is_withheld { from } else { to }));
         }
     }
 }

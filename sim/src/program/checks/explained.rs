@@ -1,5 +1,6 @@
 //! Checks `program/explained`.
 
+use crate::invariants::Explanation;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::prelude::*;
@@ -55,6 +56,7 @@ impl Judge for Explained {
             let text =
                 format!("message {first} was not acted on, refused or lost ({total} unresolved in total)");
             found.broken(None::<NodeId>, text);
+            found.attach(Explanation::new(format!("message {first}"), Vec::new()));
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Checks `program/refusal-bound`.
 
 use crate::figures::LimitUse;
+use crate::invariants::Explanation;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{GUARANTEE, Guarantee, HUNDRED_PERCENT};
 use crate::program::prelude::*;
@@ -79,6 +80,7 @@ impl Judge for RefusalBound {
                 GUARANTEE.max_refused_percent.format(self.max_micropercent),
             );
             found.broken(None::<NodeId>, text);
+            found.attach(Explanation::new("the refused messages".to_owned(), Vec::new()));
         }
     }
 

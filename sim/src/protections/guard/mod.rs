@@ -17,7 +17,7 @@ use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time::work_ms;
 use bytes::Bytes;
-use groundhog_engine::guard::record::SEMANTICS;
+use groundhog_engine::guard::record::{OWN_KEY, SEMANTICS};
 use serde::Deserialize;
 use tampering::Tampering;
 
@@ -112,6 +112,7 @@ impl Program for Guard {
     // `guard/true-refusal` and `guard/verdict` check each of these.
     const EXPECTED_REFUSALS: &'static [&'static str] =
         &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
+    const LEASE_KEY: Option<&'static str> = Some(OWN_KEY);
 
     /// What waits is saved together: a message waits for the record before its own, at its sender and at its receiver.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {

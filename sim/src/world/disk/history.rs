@@ -42,6 +42,8 @@ pub(super) struct FalsePromise {
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     pub stamp: Stamp,
+    /// Set while the loss of a change in a power failure is being recorded.
+    pub undone_operation: Option<u64>,
     /// The number of the latest effect.
     pub count: u64,
     /// Effects that the world has not collected yet.
@@ -76,6 +78,7 @@ impl History {
             path,
             lost: kept(lost),
             left: kept(left),
+            undone_operation: self.undone_operation,
         };
         self.fresh.push(effect.clone());
         effect
@@ -218,6 +221,12 @@ impl Disk {
         }
     }
 
+    /// Like [`Disk::visible_damage`], for every path.
+    pub(crate) fn all_visible_damage(&self) -> Vec<Effect> {
+        let paths = self.names.keys().chain(self.history.missing.keys());
+        paths.flat_map(|path| self.visible_damage(path)).collect()
+    }
+
     /// The unavoidable effects that a listing of the directory shows: files that a fault has removed or brought back.
     pub(crate) fn listed_damage(&self, directory: &DiskPath) -> Vec<Effect> {
         let is_inside = |path: &&DiskPath| above(path.as_str()) == directory.as_str();
@@ -245,6 +254,7 @@ impl Disk {
                 path: path.clone(),
                 lost: kept(self.version_at(path.as_str())),
                 left: FileVersion::Unknown,
+                undone_operation: None,
             });
         }
         effects

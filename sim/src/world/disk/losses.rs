@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 /// A change that was not durable.
 #[derive(Clone, Copy)]
 struct PendingChange {
+    operation: u64,
     kind: FileChange,
     has_failed_flush: bool,
     promise: Option<FalsePromise>,
@@ -70,7 +71,9 @@ impl Disk {
             };
             let kind = change.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
             self.history.stamp = Stamp { fault, ..crash };
+            self.history.undone_operation = undone.iter().map(|change| change.operation).max();
             self.record_loss(path, state, cause, kind);
+            self.history.undone_operation = None;
         }
         for inode in self.inodes.iter().map(|(_, inode)| inode) {
             if let (Some((cached, _)), Some(content)) = (unflushed.get(&inode.number), &inode.file) {
@@ -153,6 +156,7 @@ impl Disk {
             let name_changes = entry.changes.iter().map(|operation| {
                 let change = &self.changes[operation];
                 PendingChange {
+                    operation: *operation,
                     kind: change.file_change(),
                     has_failed_flush: change.clean,
                     promise: self.history.promises.get(operation).copied(),
@@ -174,6 +178,7 @@ impl Disk {
         let mut unflushed = UnflushedFiles::new();
         for content in self.inodes.iter().filter_map(|(_, inode)| inode.file.as_ref()) {
             let writes = content.changes.iter().map(|change| PendingChange {
+                operation: change.operation,
                 kind: FileChange::Write,
                 has_failed_flush: change.clean,
                 promise: self.history.promises.get(&change.operation).copied(),

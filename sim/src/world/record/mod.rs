@@ -14,6 +14,7 @@ use super::clock::Clock;
 use super::disk::{Disk, Stamp};
 use super::lifecycle::Status;
 use crate::ledger::effects::Effect;
+use crate::plan::Death;
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use clocks::ClockHistory;
 use delays::NodeDelays;
@@ -29,13 +30,20 @@ pub(super) struct NodeRecord {
     pub reads: Reads,
     pub clocks: ClockHistory,
     pub delays: NodeDelays,
+    pub last_crash: Option<(SimTime, Death)>,
 }
 
 impl NodeRecord {
     pub fn new(clock: &Clock) -> Self {
         let mut clocks = ClockHistory::default();
         clocks.push(SimTime(0), clock);
-        Self { effects: BTreeMap::new(), reads: Reads::default(), clocks, delays: NodeDelays::default() }
+        Self {
+            effects: BTreeMap::new(),
+            reads: Reads::default(),
+            clocks,
+            delays: NodeDelays::default(),
+            last_crash: None,
+        }
     }
 
     fn add(&mut self, effect: Effect) {

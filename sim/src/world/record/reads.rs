@@ -121,6 +121,14 @@ impl World {
         self.record_damage_read(node, damage);
     }
 
+    /// A program that starts from a snapshot of its disk meets all damage without any read operation.
+    pub(in crate::world) fn record_inspection(&mut self, node: NodeId) {
+        let disk = &self.disks[node.index()];
+        if self.nodes[node.index()].status == Status::Opening && disk.has_effects() {
+            self.record_damage_read(node, disk.all_visible_damage());
+        }
+    }
+
     pub(in crate::world) fn record_damage_read(&mut self, node: NodeId, damage: Vec<Effect>) {
         let state = &mut self.nodes[node.index()];
         for effect in damage.into_iter().filter(|effect| effect.cause.is_unavoidable()) {

@@ -1,7 +1,7 @@
 //! Checks `guard/acted-once`.
 
 use super::coverage::reach;
-use super::model::{Book, Decision, with_drift};
+use super::model::{Acceptance, Book, Decision};
 use super::shared_book::SharedBook;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
@@ -12,14 +12,14 @@ pub(super) struct ActedOnce(pub SharedBook);
 
 impl ActedOnce {
     /// Whether the guard was entitled to forget a message that is fresh only because its wall clock has lost time.
-    fn is_fresh_again(&self, decision: &Decision, found: &Found<'_>) -> bool {
-        let Some(first_came_at) = decision.accepted_copy_came_at else { return false };
+    fn is_fresh_again(&self, decision: &Decision, first: Acceptance, found: &Found<'_>) -> bool {
         let config = self.0.config;
-        let elapsed_ns = found.at.0 - first_came_at.0;
-        // The guard measures its waits on the monotonic clock, which runs at most half again as fast as true time.
-        let monotonic_ns =
-            if self.0.is_untimed { elapsed_ns + elapsed_ns / 2 } else { with_drift(elapsed_ns) };
-        let forgets_after_wait = decision.is_damaged
+        let clocks = found.view.clock_span(decision.node, first.came_at, found.at);
+        let elapsed_ns = found.at.0 - first.came_at.0;
+        // The guard measures its waits on the monotonic clock.
+        let monotonic_ns = clocks.most_elapsed_ns(elapsed_ns);
+        let lost_ns = clocks.lost_ms.saturating_mul(1_000_000).saturating_add(monotonic_ns - elapsed_ns);
+        let forgets_after_wait = decision.damaged_at > Some(first.at)
             || config.earlier_lives > 0
             || config.inherits(decision.node, decision.signed.by);
         let remembered_ns = if forgets_after_wait {
@@ -29,7 +29,7 @@ impl ActedOnce {
         };
         let is_fresh = decision.came_ms <= decision.signed.stamped_ms + config.limits.max_age_ms
             || decision.was_clock_set;
-        self.0.may_lose_time.holds(decision.node, found.at) && monotonic_ns >= remembered_ns && is_fresh
+        is_fresh && monotonic_ns >= remembered_ns && lost_ns > remembered_ns - config.limits.quarantine_ns()
     }
 }
 
@@ -44,23 +44,24 @@ impl Judge for ActedOnce {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(decision) = self.0.event(found.at, event) else { return };
+        let Some(decision) = self.0.event(event, found) else { return };
         reach(&decision, found);
         found.checked();
-        let Decision { node, message, signed, before, is_rolled_back, .. } = decision;
-        match before {
-            _ if decision.refused.is_some() => {}
-            _ if signed.by == node => {
-                found.did_wrong(node, format!("acted on message {message}, which is its own"));
-            }
-            None => {}
-            Some(_) if is_rolled_back => found.tolerated("acted-again-after-rollback"),
-            Some(_) if self.is_fresh_again(&decision, found) => {
-                found.tolerated("acted-again-after-clock-step")
-            }
-            Some(first) => {
-                found.did_wrong(node, format!("acted on message {message} again (first t={first})"));
-            }
+        let Decision { node, life, record, message, signed, refused: None, .. } = decision else { return };
+        if signed.by == node {
+            let did = format!("acted on message {message}, which is its own");
+            return found.violated(ViolationSubject::message(node, message), did);
+        }
+        let Some(first) = decision.before else { return };
+        let semantics = self.0.config.record_version(node, life);
+        // A guard reads its store only when it starts.
+        if life > first.life && record.has_lost(found.view, first.life, signed.sequence, semantics) {
+            found.tolerated("acted-again-after-rollback");
+        } else if self.is_fresh_again(&decision, first, found) {
+            found.tolerated("acted-again-after-clock-step");
+        } else {
+            let did = format!("acted on message {message} again (first t={})", first.at);
+            found.violated(record.subject(found.view, first.came_at).with_clocks(first.came_at), did);
         }
     }
 }

@@ -26,7 +26,8 @@ impl Judge for BlamesNobody {
         if let Some(Seen::Blamed { message, node, copy, what, .. }) = event.seen::<Seen>()
             && matches!(self.0.tampering(message, copy), None | Some(Tampering::Loopback))
         {
-            found.did_wrong(node, format!("blamed an honest peer for {what}, because of message {message}"));
+            let did = format!("blamed an honest peer for {what}, because of message {message}");
+            found.violated(ViolationSubject::message(node, message), did);
         }
     }
 }

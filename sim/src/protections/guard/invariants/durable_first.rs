@@ -1,48 +1,34 @@
 //! Checks `guard/durable-first` against every disk state that a power failure could leave.
 
-use super::model::Since;
-use crate::accounts::account;
+use super::records::{GuardRecord, peer_record_names};
 use crate::invariants::RecordImage;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::guard::{Config, Observed};
-use groundhog_engine::bugs::Bugs;
-use groundhog_engine::guard::record::{OWN_KEY, Row, SEMANTICS, decode, decode_own, peer_key};
-use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::record_name;
 use groundhog_engine::units::WallMs;
 use rustc_hash::FxHashMap;
-use std::sync::LazyLock;
-
-static OWN_RECORD: LazyLock<RecordName> = LazyLock::new(|| record_name(OWN_KEY));
 
 #[derive(Debug, Default)]
 pub(super) struct DurableFirst {
-    /// The name of each node's record in its peers' stores.
-    records: Vec<RecordName>,
+    record_names: Vec<RecordName>,
     config: Config,
-    signed: FxHashMap<MessageId, (NodeId, u64, WallMs)>,
-    rolled_back: Since,
+    /// The sender, the sequence, the timestamp and the true time of each signature.
+    signed: FxHashMap<MessageId, (NodeId, u64, WallMs, SimTime)>,
 }
 
 impl DurableFirst {
-    /// Whether each record that a power failure could leave covers the number. A damaged one makes its peer wait, and forbids
-    /// its node to send.
-    fn covers(
-        &self,
-        found: &mut Found<'_>,
-        node: NodeId,
-        record: RecordName,
-        covered: impl Fn(&[u8]) -> bool,
-    ) -> bool {
-        let covers = |image: &RecordImage| match image {
-            RecordImage::Absent => false,
-            RecordImage::Torn => true,
-            RecordImage::Whole { value, .. } => covered(value),
-        };
-        let is_rolled_back = self.rolled_back.holds(node, found.at);
-        !found.checked_if(!is_rolled_back) || found.view.surviving_images(node, record).iter().all(covers)
+    /// Whether a power failure could leave the record without the sequence, although no fault has undermined a version with it.
+    fn is_at_risk(&self, found: &mut Found<'_>, record: GuardRecord, life: Life, sequence: u64) -> bool {
+        let semantics = self.config.record_version(record.node, life);
+        let is_intact = |image: &RecordImage| record.holds(image, sequence, semantics) == Some(true);
+        let covers = |image: &RecordImage| *image == RecordImage::Torn || is_intact(image);
+        if found.view.surviving_images(record.node, record.name).iter().all(covers) {
+            found.checked();
+            return false;
+        }
+        let is_excused = record.effects(found.view, life).iter().any(|effect| effect.destroyed(is_intact));
+        found.checked_if(!is_excused)
     }
 }
 
@@ -53,38 +39,30 @@ impl Judge for DurableFirst {
     const STATES: &'static str = "A sequence is sent or accepted only after a durable record covers it.";
 
     fn begin(&mut self, plan: &Plan) {
-        let record = |node| record_name(&peer_key(&account(plan.seed, NodeId(node as u16))));
-        self.records = (0..plan.nodes.len()).map(record).collect();
-        (self.config, self.rolled_back) = (plan.config.said(), Since::rolled_back(plan));
+        self.record_names = peer_record_names(plan);
+        self.config = plan.config.said();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Observed::Signed { message, node, life, sequence, stamped }) = event.seen::<Observed>() {
-            let is_in_memory = self.config.is_earlier(node, life);
-            self.signed.insert(message, (node, sequence.0, stamped));
-            let covered = |value: &[u8]| decode_own(value, SEMANTICS) >= Some(sequence.0);
-            if !is_in_memory && !self.covers(found, node, *OWN_RECORD, covered) {
+            self.signed.insert(message, (node, sequence.0, stamped, found.at));
+            let lease = GuardRecord::lease(node);
+            if !self.config.is_earlier(node, life) && self.is_at_risk(found, lease, life, sequence.0) {
                 let did = format!("signed #{sequence}, which it could use again after a power failure");
-                found.did_wrong(node, did);
+                found.violated(lease.subject(found.view, SimTime(0)), did);
             }
         }
         let Some(Seen::Acted { message, node, life, .. }) = event.seen::<Seen>() else { return };
-        let (by, sequence, stamped) = self.signed[&message];
+        let (by, sequence, stamped, signed_at) = self.signed[&message];
         // The commit took so long that the same batch may have dropped the number, which is stale now.
         let stale_after = WallMs(stamped.0 + self.config.limits.max_age_ms);
         if found.view.wall_clock(node, found.at).is_some_and(|now| now > stale_after) {
             return found.skipped();
         }
-        let semantics = self.config.record_version(node, life);
-        let covered = |value: &[u8]| {
-            let row = decode(value, semantics, Bugs::NONE);
-            let Some(Row::Current { highest, regime, .. }) = row else { return false };
-            // A migration in the same batch drops the number, but makes the peer wait until the message is stale.
-            highest.0 >= sequence || regime == Regime::Migrates
-        };
-        if !self.covers(found, node, self.records[by.index()], covered) {
+        let record = GuardRecord::of_peer(node, by, self.record_names[by.index()]);
+        if self.is_at_risk(found, record, life, sequence) {
             let did = format!("acted on #{sequence} of {by} before its record was durable");
-            found.did_wrong(node, did);
+            found.violated(record.subject(found.view, signed_at), did);
         }
     }
 }

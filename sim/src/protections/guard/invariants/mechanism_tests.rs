@@ -138,7 +138,7 @@ impl History {
 
 /// The text of all violations. Each verdict's transition number is its index in `steps`.
 fn violations(judge: impl Judge, steps: &[Step]) -> String {
-    let plan = plan(None);
+    let plan = plan();
     let mut history = History {
         invariant: judged(judge),
         node: FakeNode(None),

@@ -9,6 +9,7 @@ mod durable_first;
 mod mechanism_tests;
 mod model;
 mod new_numbers;
+mod records;
 mod reference;
 mod shared_book;
 mod standing;
@@ -78,7 +79,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
 pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "acted-again-after-rollback",
-        means: "The disk lost flushed data or was rolled back, so a fresh message was accepted again.",
+        means: "A lying flush or a restored backup lost the record that covered a message, so it was accepted again while fresh.",
         invariants: &[ActedOnce::ID],
     },
     Deviation {
@@ -88,7 +89,7 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
     },
     Deviation {
         id: "number-used-again",
-        means: "The disk lost flushed data or was rolled back, so a node reused sequences and its new messages were refused as replays.",
+        means: "A lying flush or a restored backup lost a node's lease, so it reused the sequences in it and its new messages were refused as replays.",
         invariants: &[NewNumbers::ID, TrueRefusal::ID],
     },
     Deviation {

@@ -1,26 +1,25 @@
 //! Pairs every decision of a node with the observed history before it.
 
+use super::records::{GuardRecord, peer_record_names};
+use crate::invariants::{ClockSpan, View};
 use crate::ledger::mask::{EventMask, event_kinds};
-use crate::plan::{ClockFault, DiskFault, FaultKind, When};
-use crate::program::Act;
 use crate::program::prelude::*;
 use crate::program::settle_time::packet_bytes;
 use crate::protections::guard::{Config, Observed};
 use crate::world::network::REPLAYED;
+use groundhog_engine::host::observe::RecordName;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// A filter of accepted numbers is replaced after this many insertions.
 pub(super) const FILTER_CAPACITY: usize = 8_000;
 
-/// Extends a duration by the error of a clock that drifts by up to one percent.
-pub(super) const fn with_drift(ns: u64) -> u64 {
-    ns + ns / 100
-}
-
 /// One decision: a node acts on a message, or refuses it.
 #[derive(Clone, Copy, Debug)]
-pub struct Decision {
+pub(super) struct Decision {
     pub node: NodeId,
+    pub life: Life,
+    /// The receiver's record of the sender.
+    pub record: GuardRecord,
     pub message: MessageId,
     /// Why it is refused, if it is.
     pub refused: Option<&'static str>,
@@ -41,9 +40,7 @@ pub struct Decision {
     /// When this life of the receiver was ready.
     pub ready: SimTime,
     /// When the same node acted on the message before.
-    pub before: Option<SimTime>,
-    /// When the copy that it acted on arrived.
-    pub accepted_copy_came_at: Option<SimTime>,
+    pub before: Option<Acceptance>,
     /// Whether this life has accepted the message, or may be about to: another copy of it came, and is not refused.
     pub is_known: bool,
     /// Whether no copy of it came to this node before.
@@ -59,16 +56,22 @@ pub struct Decision {
     pub newer: usize,
     /// Whether an operation of the receiver's disk has failed in this life.
     pub disk_failed: bool,
-    /// Whether records of the receiver may be damaged, or may be older than they were.
-    pub is_damaged: bool,
-    pub is_rolled_back: bool,
-    /// The same of the sender's: it may use numbers again.
-    pub sender_rolled_back: bool,
+    /// When the latest boot was ready that found `record` damaged by a fault.
+    pub damaged_at: Option<SimTime>,
     /// Whether the receiver must judge the number by those of another counter, which had come further.
     pub begins_anew: bool,
     /// Whether the sender may have to wait until all is stale that this or an earlier release had accepted, and since when.
     pub may_wait: bool,
     pub waits_since: SimTime,
+}
+
+/// An act on a message.
+#[derive(Clone, Copy, Debug)]
+pub struct Acceptance {
+    pub at: SimTime,
+    pub life: Life,
+    /// When the accepted copy arrived.
+    pub came_at: SimTime,
 }
 
 /// What a message says of itself.
@@ -81,70 +84,7 @@ pub struct Signed {
     pub counter_of: Option<Life>,
 }
 
-/// From when on something may be true of nodes.
-#[derive(Clone, Debug, Default)]
-pub struct Since(BTreeMap<NodeId, SimTime>);
-
-/// The earliest time at which a fault can begin.
-fn earliest(at: When) -> SimTime {
-    if let When::Time { us } = at { SimTime::from_us(us) } else { SimTime(0) }
-}
-
-impl Since {
-    fn add(&mut self, node: NodeId, at: SimTime) {
-        let before = self.0.entry(node).or_insert(at);
-        *before = at.min(*before);
-    }
-
-    /// Whether it may be true of the node by now.
-    pub fn holds(&self, node: NodeId, now: SimTime) -> bool {
-        self.0.get(&node).is_some_and(|since| *since <= now)
-    }
-
-    /// Of nodes whose disks have a fault of some kind.
-    pub fn struck(plan: &Plan, strikes: impl Fn(DiskFault) -> bool) -> Self {
-        let mut since = Self::default();
-        for fault in &plan.faults {
-            let from = earliest(fault.at);
-            match fault.kind {
-                FaultKind::Disk { node, fault, .. } if strikes(fault) => since.add(node, from),
-                _ => {}
-            }
-        }
-        since
-    }
-
-    /// A wall clock can lose time after a clock fault, or while its error is corrected once the faults have ended.
-    pub fn losing_time(plan: &Plan) -> Self {
-        let mut since = Self::default();
-        for node in &plan.nodes {
-            if node.clock.wrong_at_boot_ms != 0 {
-                since.add(node.id, SimTime(0));
-            } else if node.clock.offset_ms > 0 || node.clock.drift_ppm > 0 {
-                since.add(node.id, SimTime::from_us(plan.quiesce_us));
-            }
-        }
-        for fault in &plan.faults {
-            if let FaultKind::Clock { node, .. } = fault.kind {
-                since.add(node, earliest(fault.at));
-            }
-        }
-        since
-    }
-
-    /// Records are older than they were: the disk reported flushes that it had not done, or became what it was.
-    pub fn rolled_back(plan: &Plan) -> Self {
-        let mut since = Self::struck(plan, |fault| fault == DiskFault::LyingFlush);
-        for action in &plan.actions {
-            if let Ok(Act::PutBack(_)) = action.act.read() {
-                since.add(action.node, SimTime::from_us(action.at_us));
-            }
-        }
-        since
-    }
-}
-
-/// See the module.
+/// The observed history of all nodes.
 #[derive(Debug, Default)]
 pub struct Book {
     config: Config,
@@ -152,8 +92,7 @@ pub struct Book {
     receivers: FxHashMap<NodeId, Receiver>,
     /// An upper bound on the processor time for one message.
     work_ns: u64,
-    damaged: Since,
-    rolled_back: Since,
+    record_names: Vec<RecordName>,
 }
 
 #[derive(Debug, Default)]
@@ -170,6 +109,8 @@ struct Receiver {
     durable_since: BTreeMap<NodeId, MigrationWait>,
     /// When each sender was first seen to be accepted after its wait for a change of releases.
     wait_ended: BTreeMap<NodeId, SimTime>,
+    /// See [`Decision::damaged_at`].
+    damaged_at: BTreeMap<NodeId, SimTime>,
     messages: FxHashMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
     senders: BTreeMap<NodeId, u64>,
@@ -208,20 +149,7 @@ struct Copies {
     /// Not decided about yet.
     open: u32,
     is_accepted: bool,
-    acted: Option<SimTime>,
-    accepted_came_at: Option<SimTime>,
-}
-
-/// Whether a machine is paused or its clock drifts so much that waiting times cannot be checked.
-pub fn is_untimed(plan: &Plan) -> bool {
-    let is_off = |ppm: i32| ppm.unsigned_abs() > MOST_DRIFT_PPM;
-    let is_untimed = |kind: &FaultKind| match kind {
-        FaultKind::Clock { fault: ClockFault::Drift { ppm }, .. } => is_off(*ppm),
-        FaultKind::Clock { fault, .. } => *fault == ClockFault::Pause,
-        _ => false,
-    };
-    plan.nodes.iter().any(|node| is_off(node.clock.drift_ppm))
-        || plan.faults.iter().any(|fault| is_untimed(&fault.kind))
+    acted: Option<Acceptance>,
 }
 
 impl Book {
@@ -230,10 +158,7 @@ impl Book {
         Self {
             config: plan.config.said(),
             work_ns: plan.profile.work_ns((1, 1), packet_bytes(plan)),
-            damaged: Since::struck(plan, |fault| {
-                !matches!(fault, DiskFault::Slow { .. } | DiskFault::WriteBack)
-            }),
-            rolled_back: Since::rolled_back(plan),
+            record_names: peer_record_names(plan),
             ..Self::default()
         }
     }
@@ -242,11 +167,13 @@ impl Book {
     pub const EVENT_KINDS: EventMask = event_kinds![Ready, Died, ClockSet, Intended, DiskAnswered, Seen];
 
     /// The decision that an event is, if it is one.
-    pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
+    pub(super) fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View) -> Option<Decision> {
         match *event {
             Event::Ready { node, life } => {
                 let receiver = self.receivers.entry(node).or_default();
-                (receiver.ready, receiver.life) = (at, life);
+                receiver.note_damage(node, &self.record_names, at, view);
+                receiver.ready = at;
+                receiver.life = life;
             }
             Event::Died { node, .. } => self.receivers.entry(node).or_default().dies(),
             Event::ClockSet { node, .. } => self.receivers.entry(node).or_default().clock_set_at = Some(at),
@@ -282,11 +209,17 @@ impl Book {
             Seen::Refused { why, .. } => Some(why),
             _ => return None,
         };
-        Some(self.decided(at, &seen, refused))
+        Some(self.decided(at, &seen, refused, view))
     }
 
-    fn decided(&mut self, at: SimTime, seen: &Seen, refused: Option<&'static str>) -> Decision {
-        let (message, node, _, copy) = seen.subjects();
+    fn decided(
+        &mut self,
+        at: SimTime,
+        seen: &Seen,
+        refused: Option<&'static str>,
+        view: &dyn View,
+    ) -> Decision {
+        let (message, node, life, copy) = seen.subjects();
         let (signed, config) = (self.signed[&message], self.config);
         let receiver = self.receivers.entry(node).or_default();
         let (is_earlier, asks) = (config.is_earlier(node, receiver.life), config.asks(node, receiver.life));
@@ -294,15 +227,17 @@ impl Book {
         let came_at = receiver.messages.get(&message).map_or(at, |copies| copies.came_at);
         // A wait can end within a batch, whose verdicts are reported in any order.
         let came_after_wait = receiver.wait_ended.get(&signed.by).is_some_and(|ended| *ended <= came_at);
-        // A rolled-back disk can restore the record from before the wait.
-        let may_wait = changes && (!came_after_wait || self.rolled_back.holds(node, at));
+        let may_wait = changes && !came_after_wait;
         // An attacker's connection does not show a durable counter, so until the sender has waited its old numbers apply.
         let separates_counters = asks && !(copy == REPLAYED && may_wait);
         let begins_anew = receiver.begins_anew(&signed, is_earlier, separates_counters);
         // These refusals leave the sender's record unchanged, so they start no wait.
         let reached_record = !matches!(refused, Some("stale" | "future" | "full" | "not-durable"));
         if reached_record && signed.counter_of.is_none() && copy != REPLAYED {
-            receiver.sees_durable(signed.by, came_at, at, config.limits.quarantine_ns());
+            if receiver.durable_since.get(&signed.by).is_none_or(|wait| wait.may_restart) {
+                let clocks = view.clock_span(node, receiver.ready, at);
+                receiver.sees_durable(signed.by, came_at, at, config.limits.quarantine_ns(), clocks);
+            }
         }
         let waits_since = match receiver.durable_since.get(&signed.by) {
             Some(wait) if asks => wait.since,
@@ -319,6 +254,8 @@ impl Book {
                 .any(|highest| *highest > signed.sequence && numbers.maybe_accepted.contains(highest));
         let decision = Decision {
             node,
+            life,
+            record: GuardRecord::of_peer(node, signed.by, self.record_names[signed.by.index()]),
             message,
             refused,
             signed,
@@ -330,7 +267,6 @@ impl Book {
             other_senders: receiver.senders.len().saturating_sub(1),
             ready: receiver.ready,
             before: copies.acted,
-            accepted_copy_came_at: copies.accepted_came_at,
             is_known: copies.is_accepted || copies.open > 0,
             is_first: copies.came == 1,
             is_replayed: copy == REPLAYED,
@@ -338,9 +274,7 @@ impl Book {
             is_overtaken,
             newer,
             disk_failed: receiver.disk_failed,
-            is_damaged: self.damaged.holds(node, at),
-            is_rolled_back: self.rolled_back.holds(node, at),
-            sender_rolled_back: self.rolled_back.holds(signed.by, at),
+            damaged_at: receiver.damaged_at.get(&signed.by).copied(),
             begins_anew,
             may_wait,
             waits_since,
@@ -358,8 +292,7 @@ impl Book {
             }
             numbers.highest_accepted = numbers.highest_accepted.max(Some(signed.sequence));
             copies.is_accepted = true;
-            copies.acted = Some(at);
-            copies.accepted_came_at = Some(copies.came_at);
+            copies.acted = Some(Acceptance { at, life, came_at: copies.came_at });
         }
         if refused == Some("full")
             && let Some(arrivals @ 2..) = receiver.senders.remove(&signed.by)
@@ -370,10 +303,21 @@ impl Book {
     }
 }
 
-/// Above this a clock's error makes a wait longer by more than a hundredth.
-const MOST_DRIFT_PPM: u32 = 9_900;
-
 impl Receiver {
+    /// Notes what faults have done to the records since the previous boot that became ready.
+    fn note_damage(&mut self, node: NodeId, record_names: &[RecordName], now: SimTime, view: &dyn View) {
+        for &peer in self.senders.keys() {
+            let record = GuardRecord::of_peer(node, peer, record_names[peer.index()]);
+            if self.damaged_at.get(&peer) == Some(&self.ready) || record.was_struck(view, self.life) {
+                // The record may no longer show that the peer has served its wait.
+                self.wait_ended.remove(&peer);
+                if view.loaded_record(node, record.name).is_bad() {
+                    self.damaged_at.insert(peer, now);
+                }
+            }
+        }
+    }
+
     fn arrives(&mut self, message: MessageId, signed: &Signed, at: SimTime, now_ms: u64, is_earlier: bool) {
         let numbers = self.counters.entry((signed.by, signed.counter_of)).or_default();
         if numbers.maybe_accepted.insert(signed.sequence) {
@@ -394,11 +338,17 @@ impl Receiver {
     }
 
     /// Who waits because of an earlier release's record shows its durable counter only after that, and then waits once more.
-    fn sees_durable(&mut self, by: NodeId, came_at: SimTime, decided_at: SimTime, quarantine_ns: u64) {
-        let drift_ns = quarantine_ns / 100;
-        let may_restart = came_at < self.ready.plus_ns(quarantine_ns + drift_ns);
-        let may_have_waited = decided_at >= self.ready.plus_ns(quarantine_ns - drift_ns);
-        if self.durable_since.get(&by).is_none_or(|wait| wait.may_restart && may_have_waited) {
+    fn sees_durable(
+        &mut self,
+        by: NodeId,
+        came_at: SimTime,
+        decided_at: SimTime,
+        quarantine_ns: u64,
+        clocks: ClockSpan,
+    ) {
+        let may_restart = came_at <= self.ready.plus_ns(clocks.longest_ns(quarantine_ns));
+        let may_have_waited = decided_at >= self.ready.plus_ns(clocks.shortest_ns(quarantine_ns));
+        if may_have_waited || !self.durable_since.contains_key(&by) {
             self.durable_since.insert(by, MigrationWait { since: decided_at, may_restart });
         }
     }

@@ -1,16 +1,17 @@
 //! Checks `guard/new-numbers`.
 
-use super::model::Since;
+use super::records::GuardRecord;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::guard::{Config, Observed};
-use rustc_hash::FxHashSet;
+use groundhog_engine::guard::record::SEMANTICS;
+use rustc_hash::FxHashMap;
 
 #[derive(Debug, Default)]
 pub(super) struct NewNumbers {
     config: Config,
-    used: FxHashSet<(NodeId, u64)>,
-    rolled_back: Since,
+    /// The latest use of each number.
+    used: FxHashMap<(NodeId, u64), (Life, SimTime)>,
 }
 
 impl Judge for NewNumbers {
@@ -21,19 +22,20 @@ impl Judge for NewNumbers {
         "A node with a durable counter never reuses a sequence number, even after a crash.";
 
     fn begin(&mut self, plan: &Plan) {
-        (self.config, self.rolled_back) = (plan.config.said(), Since::rolled_back(plan));
+        self.config = plan.config.said();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Observed::Signed { message, node, life, sequence, .. }) = event.seen::<Observed>()
             && found.checked_if(!self.config.is_earlier(node, life))
-            && !self.used.insert((node, sequence.0))
+            && let Some((used_in, used_at)) = self.used.insert((node, sequence.0), (life, found.at))
         {
-            if self.rolled_back.holds(node, found.at) {
+            let lease = GuardRecord::lease(node);
+            if life > used_in && lease.has_lost(found.view, used_in, sequence.0, SEMANTICS) {
                 return found.tolerated("number-used-again");
             }
             let did = format!("signed message {message} as #{sequence}, which it had used before");
-            found.did_wrong(node, did);
+            found.violated(lease.subject(found.view, used_at), did);
         }
     }
 }

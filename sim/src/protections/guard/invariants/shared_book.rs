@@ -1,6 +1,6 @@
 //! Lets several invariants use one [`Book`].
 
-use super::model::{Book, Decision, Since, is_untimed};
+use super::model::{Book, Decision};
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use std::sync::{Arc, Mutex};
@@ -19,9 +19,6 @@ struct Latest {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SharedBook {
     pub config: Config,
-    /// Nodes whose wall clock may have fallen behind their monotonic clock.
-    pub may_lose_time: Since,
-    pub is_untimed: bool,
     events: u64,
     latest: Arc<Mutex<Latest>>,
 }
@@ -29,12 +26,10 @@ pub(super) struct SharedBook {
 impl SharedBook {
     pub fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.said();
-        self.may_lose_time = Since::losing_time(plan);
-        self.is_untimed = is_untimed(plan);
         *self.latest.lock().expect(NEVER_POISONED) = Latest { book: Book::of(plan), ..Latest::default() };
     }
 
-    pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
+    pub fn event(&mut self, event: &Event<'_>, found: &Found<'_>) -> Option<Decision> {
         // Most disk operations succeed, which tells the book nothing.
         if let Event::DiskAnswered { error: None, .. } = event {
             return None;
@@ -43,7 +38,7 @@ impl SharedBook {
         let mut latest = self.latest.lock().expect(NEVER_POISONED);
         if latest.events < self.events {
             latest.events = self.events;
-            latest.decision = latest.book.event(at, event);
+            latest.decision = latest.book.event(found.at, event, found.view);
         }
         latest.decision
     }

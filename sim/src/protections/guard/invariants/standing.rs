@@ -65,7 +65,10 @@ impl Judge for Standings {
         if standing != expected {
             let did =
                 format!("rated peer {} as {} instead of {}", peer.short(), standing.id(), expected.id());
-            found.did_wrong(node, did);
+            found.violated(
+                ViolationSubject::new(node, format!("the standing of peer {} at {node}", peer.short())),
+                did,
+            );
         }
     }
 }

@@ -1,19 +1,20 @@
 //! Each invariant of a guard is broken by a history that breaks it, and by none that does not.
 
 use super::all;
-use crate::invariants::{RecordImage, StoreUse, View};
-use crate::ledger::event::{Event, Seen as SeenByWorld};
-use crate::plan::{
-    Crypto, Death, DiskFault, DiskProfile, Draw, Fault, FaultKind, Plan, Scenario, When, generate,
+use crate::invariants::{
+    Effect, EffectCause, EffectKind, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
 };
+use crate::ledger::event::{Event, Seen as SeenByWorld};
+use crate::plan::{Crypto, Death, DiskProfile, Draw, Plan, Scenario, generate};
 use crate::program::{Seen, protected};
 use crate::protections::guard::{Guard, Observed};
-use crate::units::{ActionId, FaultId, Life, MessageId, NodeId, SimTime};
+use crate::units::{ActionId, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::guard::record::{SEMANTICS, encode, encode_own};
 use groundhog_engine::guard::regime::Regime;
-use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
+use groundhog_engine::host::observe::{BatchNumber, RecordName};
 use groundhog_engine::store::name::record_name;
+use groundhog_engine::store::{Record, frame};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -21,16 +22,50 @@ use std::collections::BTreeMap;
 const SENDER: NodeId = NodeId(0);
 const HERE: NodeId = NodeId(1);
 
-/// Disks on which every record covers numbers up to this one.
-struct Covered(u64);
+/// Disks on which every record covers numbers up to [`COVERED`]. The effect, if any, has struck every record.
+struct Disks(Option<Effect>);
 
-impl View for Covered {
+const COVERED: u64 = 50;
+
+/// A peer's record with this highest sequence.
+fn version(highest: u64) -> FileVersion {
+    let record =
+        Record { storage_key: "peer".into(), value: encode(SEMANTICS, Regime::Unproven, Sequence(highest)) };
+    FileVersion::Content(frame::encode(BatchNumber(1), BatchNumber(0), &record))
+}
+
+fn effect(cause: EffectCause, lost: FileVersion, left: FileVersion) -> Option<Effect> {
+    Some(Effect {
+        number: 1,
+        at: SimTime(0),
+        life: Life(0),
+        fault: None,
+        cause,
+        kind: EffectKind::RolledBack,
+        path: DiskPath::root(),
+        lost,
+        left,
+        undone_operation: None,
+    })
+}
+
+impl View for Disks {
+    fn effects_on(&self, _: NodeId, _: FileId<'_>, _: Life) -> Vec<Effect> {
+        self.0.iter().cloned().collect()
+    }
+    fn loaded_record(&self, _: NodeId, name: RecordName) -> LoadedRecord {
+        LoadedRecord::new(
+            name,
+            self.0.as_ref().map_or(RecordImage::Absent, |effect| effect.left.record()),
+            false,
+        )
+    }
     fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
     fn surviving_images(&self, _: NodeId, record: RecordName) -> Vec<RecordImage> {
         let is_own = record == record_name(groundhog_engine::guard::record::OWN_KEY);
         let value = match is_own {
-            true => encode_own(SEMANTICS, self.0),
-            false => encode(SEMANTICS, Regime::Unproven, Sequence(self.0)),
+            true => encode_own(SEMANTICS, COVERED),
+            false => encode(SEMANTICS, Regime::Unproven, Sequence(COVERED)),
         };
         vec![RecordImage::Whole { generation: 1, value }]
     }
@@ -71,8 +106,8 @@ enum Step {
 }
 use Step::{Accepts, ActsOnOwn, Blames, DiskFails, Passes, Refuses, Restarts, Signs};
 
-/// A plan with two nodes, whose receiver's disk has this fault.
-pub(super) fn plan(fault: Option<DiskFault>) -> Plan {
+/// A plan with two nodes.
+pub(super) fn plan() -> Plan {
     let scenario = Scenario {
         name: "test".to_owned(),
         about: String::new(),
@@ -86,21 +121,16 @@ pub(super) fn plan(fault: Option<DiskFault>) -> Plan {
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),
     };
-    let of_disk = |fault| Fault {
-        id: FaultId(0),
-        at: When::Time { us: 0 },
-        kind: FaultKind::Disk { node: HERE, fault, operations: Vec::new(), skip: 0, count: 0 },
-        until_us: Some(1),
-    };
-    Plan { faults: fault.map(of_disk).into_iter().collect(), ..generate(&scenario, 0) }
+    generate(&scenario, 0)
 }
 
 /// What a history breaks, and what is tolerated of it.
-fn judged(plan: &Plan, covered: u64, steps: &[Step]) -> (Vec<&'static str>, Vec<&'static str>) {
-    let view = Covered(covered);
+fn judged(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, Vec<&'static str>) {
+    let view = Disks(effect);
+    let plan = plan();
     let (mut broken, mut tolerated) = (Vec::new(), BTreeMap::new());
     for mut invariant in all() {
-        invariant.begin(plan);
+        invariant.begin(&plan);
         let (mut now, mut lives) = (SimTime(0), 0);
         let mut tell = |now: SimTime, event: &Event<'_>| invariant.event(now, event, &view, &mut broken);
         tell(now, &Event::Ready { node: HERE, life: Life(0) });
@@ -226,8 +256,8 @@ fn each_invariant_is_broken_by_what_breaks_it_and_by_nothing_else() {
         (REFUSAL, vec![TEN, Refuses(10, 290, "stale")], vec![TEN, Refuses(10, 301, "stale")]),
         (REFUSAL, vec![TEN, quarantined(10)], vec![TEN]),
     ] {
-        assert!(judged(&plan(None), 50, &wrong).0.contains(&invariant), "{invariant} holds");
-        let broken = judged(&plan(Some(DiskFault::FlippedBit)), 50, &right).0;
+        assert!(judged(None, &wrong).0.contains(&invariant), "{invariant} holds");
+        let broken = judged(None, &right).0;
         assert!(!broken.contains(&invariant), "{invariant} is broken");
     }
 }
@@ -238,12 +268,38 @@ fn what_a_disk_or_a_restart_makes_unavoidable_is_tolerated_and_counted() {
     for (deviation, fault, steps) in [
         (
             "acted-again-after-rollback",
-            Some(DiskFault::LyingFlush),
+            effect(EffectCause::LyingFlush, version(10), version(9)),
             vec![TEN, Accepts(10), Restarts, Accepts(10)],
         ),
         ("refused-late-after-restart", None, [&late[..], &[Restarts, Refuses(10, 0, "floor")]].concat()),
         ("taken-for-copy", None, [&late[..], &[Refuses(10, 0, "replay")]].concat()),
     ] {
-        assert_eq!(judged(&plan(fault), 50, &steps), (vec![], vec![deviation]));
+        assert_eq!(judged(fault, &steps), (vec![], vec![deviation]));
     }
+}
+
+#[test]
+fn a_second_act_is_excused_only_if_an_unavoidable_fault_lost_the_first() {
+    use EffectCause::{Backup, FlippedBit, PowerFailure};
+    let after_restart = [TEN, Accepts(10), Restarts, Accepts(10)];
+    for (effect, steps) in [
+        (effect(Backup, version(11), version(10)), &after_restart[..]),
+        (effect(Backup, version(9), version(8)), &after_restart),
+        (effect(PowerFailure, version(10), version(9)), &after_restart),
+        (effect(FlippedBit, version(10), FileVersion::Unreadable), &after_restart),
+        (effect(Backup, version(10), version(9)), &[TEN, Accepts(10), Accepts(10)]),
+    ] {
+        assert_eq!(judged(effect.clone(), steps).0, ["guard/acted-once"], "{effect:?}");
+    }
+}
+
+#[test]
+fn a_quarantine_needs_a_boot_that_read_the_record_damaged() {
+    let after_restart = [TEN, ELEVEN, Accepts(10), Restarts, Refuses(11, 0, "quarantined")];
+    let damage = |cause| effect(cause, version(10), FileVersion::Unreadable);
+    assert!(judged(damage(EffectCause::BadSector), &after_restart).0.is_empty());
+    assert_eq!(judged(damage(EffectCause::PowerFailure), &after_restart).0, [REFUSAL]);
+    assert_eq!(judged(effect(EffectCause::Backup, version(10), version(9)), &after_restart).0, [REFUSAL]);
+    let while_running = [TEN, ELEVEN, Accepts(10), Refuses(11, 0, "quarantined")];
+    assert_eq!(judged(damage(EffectCause::BadSector), &while_running).0, [REFUSAL]);
 }

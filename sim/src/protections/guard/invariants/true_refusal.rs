@@ -1,18 +1,34 @@
 //! Checks `guard/true-refusal`.
 
-use super::model::{Book, Decision, FILTER_CAPACITY, with_drift};
+use super::model::{Book, Decision, FILTER_CAPACITY};
+use super::records::GuardRecord;
 use super::shared_book::SharedBook;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 use crate::protections::guard::inherited;
+use groundhog_engine::guard::record::SEMANTICS;
 
-/// How long a guard may hold a message before it judges its age, beyond the delays that the plan explains.
+/// How long a guard may hold a message before it judges its age, beyond the delays that its load and its clock explain.
 const SLACK_MS: u64 = 1_000;
 
 #[derive(Debug, Default)]
 pub(super) struct TrueRefusal(pub SharedBook);
 
 impl TrueRefusal {
+    /// False if the message only became stale because the guard itself held it back.
+    fn is_age_explained(&self, decision: &Decision, found: &Found<'_>) -> bool {
+        let limits = self.0.config.limits;
+        let clocks = found.view.clock_span(decision.node, decision.came_at, found.at);
+        // With serial flushes, a message is judged only when its turn comes.
+        let queued_ns = if limits.serial_flush == 1 {
+            found.at.0 - decision.came_at.0
+        } else {
+            decision.busy_ns + clocks.paused_ns
+        };
+        let judged_ms = decision.came_ms + clocks.most_elapsed_ns(queued_ns) / 1_000_000;
+        judged_ms + SLACK_MS > decision.signed.stamped_ms + limits.max_age_ms || decision.was_clock_set
+    }
+
     /// Whether records from before the run could justify a refusal. `guard/verdict` reads those and checks it.
     fn may_be_inherited(&self, decision: &Decision) -> bool {
         let config = &self.0.config;
@@ -37,7 +53,7 @@ impl Judge for TrueRefusal {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(decision) = self.0.event(found.at, event) else { return };
+        let Some(decision) = self.0.event(event, found) else { return };
         let Some(why) = decision.refused else { return };
         if !found.checked_if(!self.may_be_inherited(&decision)) {
             return;
@@ -46,23 +62,19 @@ impl Judge for TrueRefusal {
         let now_ms = found.view.wall_clock(node, found.at).map_or(came_ms, |wall| wall.0);
         let is_late = decision.is_overtaken;
         let limits = self.0.config.limits;
-        // With serial flushes, a message is judged only when its turn comes.
-        let queued_ms = if limits.serial_flush == 1 {
-            with_drift(found.at.0 - decision.came_at.0) / 1_000_000
-        } else {
-            decision.busy_ns / 1_000_000
+        let is_number_reused = || {
+            let lease = GuardRecord::lease(signed.by);
+            signed.counter_of.is_none() && lease.has_lost(found.view, Life(0), signed.sequence, SEMANTICS)
         };
-        // A message that only became stale because the guard itself held it back is refused wrongly.
-        let is_age_explained = came_ms + queued_ms + SLACK_MS > signed.stamped_ms + limits.max_age_ms
-            || decision.was_clock_set
-            || self.0.is_untimed;
         let is_true = match why {
             "full" => decision.other_senders >= limits.max_peers,
             "own" => signed.by == node,
-            "stale" => now_ms > signed.stamped_ms + limits.max_age_ms && is_age_explained,
+            "stale" => {
+                now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(&decision, found)
+            }
             "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
             "replay" | "floor" if before.is_some() => true,
-            "replay" | "floor" if decision.sender_rolled_back => return found.tolerated("number-used-again"),
+            "replay" | "floor" if is_number_reused() => return found.tolerated("number-used-again"),
             "replay" | "floor" if decision.begins_anew => return found.tolerated("counted-from-one-again"),
             "replay"
                 if !decision.is_known && is_late && (decision.is_first || decision.was_taken_for_copy) =>
@@ -76,7 +88,7 @@ impl Judge for TrueRefusal {
             "floor" if decision.newer >= FILTER_CAPACITY && decision.is_known => true,
             "floor" if decision.newer >= FILTER_CAPACITY => return found.tolerated("taken-for-copy"),
             "not-durable" => decision.disk_failed,
-            "quarantined" => decision.is_damaged || decision.may_wait,
+            "quarantined" => decision.damaged_at == Some(decision.ready) || decision.may_wait,
             // An attacker's connection does not show what its sender's counter is.
             "unproven" => decision.is_replayed,
             _ => false,
@@ -94,6 +106,10 @@ impl Judge for TrueRefusal {
         };
         let (by, sequence) = (signed.by, signed.sequence);
         let did = format!("refused message {message} (sequence {sequence} of {by}) as {why}, but {evidence}");
-        found.did_wrong(node, did);
+        let subject = match why {
+            "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.came_at),
+            _ => decision.record.subject(found.view, SimTime(0)),
+        };
+        found.violated(subject, did);
     }
 }

@@ -1,6 +1,6 @@
 //! Checks `guard/wait-ends`, and measures the outage after each boot.
 
-use super::model::{Book, Decision, with_drift};
+use super::model::{Book, Decision};
 use super::shared_book::SharedBook;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
@@ -66,19 +66,20 @@ impl Judge for WaitEnds {
             self.end_waits(at, |of| of == node);
             *self.lives.entry(node).or_default() += 1;
         }
-        let Some(decision) = self.book.event(at, event) else { return };
+        let Some(decision) = self.book.event(event, found) else { return };
         self.count(at, &decision);
         let Decision { node, signed, refused, is_replayed, waits_since, .. } = decision;
         let waits = matches!(refused, Some("quarantined" | "unsupported")) && !is_replayed;
         // A slow disk can delay the refusal, so the arrival counts.
         let waited_ns = decision.came_at.0.saturating_sub(waits_since.0);
         let may_be_permanent = refused == Some("unsupported") && self.book.config.inherits(node, signed.by);
-        if waits
-            && found.checked_if(!self.book.is_untimed && !may_be_permanent)
-            && waited_ns > with_drift(self.book.config.limits.quarantine_ns())
-        {
-            let (by, seconds) = (signed.by, waited_ns / 1_000_000_000);
-            found.did_wrong(node, format!("still quarantines {by} after {seconds} s"));
+        if !waits || !found.checked_if(!may_be_permanent) {
+            return;
+        }
+        let clocks = found.view.clock_span(node, waits_since, at);
+        if waited_ns > clocks.longest_ns(self.book.config.limits.quarantine_ns()) {
+            let did = format!("still quarantines {} after {} s", signed.by, waited_ns / 1_000_000_000);
+            found.violated(decision.record.subject(found.view, SimTime(0)).with_clocks(waits_since), did);
         }
     }
 

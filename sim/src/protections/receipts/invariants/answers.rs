@@ -68,7 +68,7 @@ impl Judge for Answered {
             let did = format!(
                 "accepted {taken} copies of message {message}, sent {answered} receipts and started {begun} handlers"
             );
-            found.did_wrong(node, did);
+            found.violated(ViolationSubject::message(node, message), did);
         }
     }
 
@@ -78,7 +78,7 @@ impl Judge for Answered {
             if answered < due && found.checked_if(last_taken.plus_ns(S) < found.at) {
                 let did =
                     format!("accepted {taken} copies of message {message} but sent {answered} receipts");
-                found.did_wrong(*node, did);
+                found.violated(ViolationSubject::message(*node, *message), did);
             }
         }
     }
@@ -106,7 +106,7 @@ impl Judge for NoProofNeeded {
             let did = format!(
                 "dropped message {message} as unauthenticated, although its sender cannot authenticate on first contact"
             );
-            found.did_wrong(node, did);
+            found.violated(ViolationSubject::message(node, message), did);
         }
     }
 }
@@ -143,7 +143,7 @@ impl Judge for Counted {
         if counted < *given_up {
             let did =
                 format!("abandoned {given_up} messages, most recently {message}, but counted {counted}");
-            found.did_wrong(node, did);
+            found.violated(ViolationSubject::message(node, message), did);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Attempts: how often one is handled, and when the next one is made.
 
-use super::{MAX_JITTER, RETRY_DELAYS, Step, Timing, is_untimed, note, step, with_drift};
+use super::{MAX_JITTER, RETRY_DELAYS, Step, Timing, is_early, is_overdue, note, step};
 use crate::program::prelude::*;
 use rustc_hash::FxHashMap;
 
@@ -97,7 +97,7 @@ impl Judge for EachAttemptOnce {
                 found.reached(COPY_ANSWERED);
                 if runs.is_last_new {
                     let did = format!("treated a new attempt of message {message} as a duplicate");
-                    found.did_wrong(node, did);
+                    found.violated(ViolationSubject::message(node, message), did);
                 }
             }
             Step::Begun => {
@@ -106,7 +106,7 @@ impl Judge for EachAttemptOnce {
                 if runs.begun > runs.due {
                     let Runs { begun, due, .. } = runs;
                     let did = format!("handled message {message} {begun} times for {due} attempts");
-                    found.did_wrong(node, did);
+                    found.violated(ViolationSubject::message(node, message), did);
                 } else if runs.forgotten > 0 && runs.begun > runs.due - runs.forgotten {
                     found.tolerated("forgotten-attempt");
                 }
@@ -119,7 +119,6 @@ impl Judge for EachAttemptOnce {
 /// Messages without a receipt are sent again in time, and not always after the same.
 #[derive(Debug, Default)]
 pub struct Retries {
-    is_untimed: bool,
     timing: Timing,
     sent: FxHashMap<(MessageId, u32), SimTime>,
     /// How often a second attempt followed after exactly this time.
@@ -140,16 +139,17 @@ impl Retries {
     /// More equal gaps are no chance: jitter makes 65,536 different ones.
     const MOST_EQUAL: u32 = 4;
 
-    /// What is wrong with a message that is sent again so long after the last time.
-    fn wrong(&mut self, copy: u32, gap_ns: u64) -> Option<String> {
+    /// What is wrong with a message that is sent again now, after its previous attempt at `last`.
+    fn wrong(&mut self, found: &Found<'_>, node: NodeId, copy: u32, last: SimTime) -> Option<String> {
+        let gap_ns = found.at.0 - last.0;
         let ms = gap_ns / 1_000_000;
         let Some(delay) = RETRY_DELAYS.get(copy as usize - 1) else {
             return Some(format!("a message was sent {} times", copy + 1));
         };
         let is_after = |window_ms: u64| {
             let least_ns = window_ms * 1_000_000 + delay.as_nanos() as u64;
-            (least_ns - least_ns / 100..=with_drift(least_ns + MAX_JITTER.as_nanos() as u64))
-                .contains(&gap_ns)
+            let most_ns = least_ns + MAX_JITTER.as_nanos() as u64;
+            !is_early(found, node, last, least_ns) && !is_overdue(found, node, last, most_ns)
         };
         let Timing { introduction_window_ms, ordinary_window_ms, .. } = self.timing;
         if ![introduction_window_ms, ordinary_window_ms].into_iter().any(is_after) {
@@ -171,7 +171,6 @@ impl Judge for Retries {
          after the second. Each delay has up to 0.2 s of jitter.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.is_untimed = is_untimed(plan);
         self.timing = plan.config.said();
     }
 
@@ -180,12 +179,13 @@ impl Judge for Retries {
             self.numbers.entry(u64::from(copy) + 1).or_default().sent += 1;
             self.sent.insert((message, copy), found.at);
 
-            let last = copy.checked_sub(1).and_then(|last| self.sent.get(&(message, last)));
-            if last.is_some() && !found.checked_if(!self.is_untimed) {
-                return;
+            if let Some(&last) = copy.checked_sub(1).and_then(|last| self.sent.get(&(message, last))) {
+                found.checked();
+                if let Some(saw) = self.wrong(found, from, copy, last) {
+                    found.broken(from, saw);
+                    found.explain(ViolationSubject::message(from, message).with_clocks(last));
+                }
             }
-            let wrong = last.copied().and_then(|last| self.wrong(copy, found.at.0 - last.0));
-            wrong.into_iter().for_each(|saw| found.broken(from, saw));
         }
         let Some(Seen::Noted { message, copy, what, .. }) = event.seen::<Seen>() else { return };
         let Some(sent) = self.sent.get(&(message, copy)) else { return };

@@ -1,8 +1,8 @@
 //! The work that waits: a metastable overload goes on after what caused it has ended.
 
-use super::{S, Step, Timing, is_untimed, step};
+use super::{S, Step, Timing, note, step};
+use crate::invariants::ClockSpan;
 use crate::program::prelude::*;
-use crate::protections::receipts::faults::Faults;
 use crate::units::FrameNumber;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -16,6 +16,9 @@ pub struct LoadFalls {
     quiesced: Option<SimTime>,
     /// Whether answers are lost or late since: then messages are rightly sent again.
     is_lossy: bool,
+    /// The shortest receipt window and the longest send in true time, given the clocks of the nodes that have sent since.
+    window_ns: u64,
+    longest_send_ns: u64,
     /// When each frame that is in flight was sent.
     in_flight: FxHashMap<FrameNumber, SimTime>,
     /// The longest that a receipt can wait for its signature.
@@ -42,13 +45,18 @@ struct Load {
 const MANY: u64 = 16;
 
 impl LoadFalls {
+    fn allow_for(&mut self, clocks: ClockSpan) {
+        let window_ms = self.timing.introduction_window_ms.min(self.timing.ordinary_window_ms);
+        self.window_ns = self.window_ns.min(clocks.shortest_ns(window_ms * 1_000_000));
+        self.longest_send_ns = self.longest_send_ns.max(clocks.longest_ns(self.timing.longest_send_ns()));
+    }
+
     /// Notes a delivery after which a correct node does the work for a message again.
     fn delivered(&mut self, at: SimTime, frame: FrameNumber, duplicate: bool) {
         let sent = self.in_flight.remove(&frame).unwrap_or(at);
         let Some(quiesced) = self.quiesced else { return };
         let round_trip_ns = 2 * (at.0 - sent.max(quiesced).0);
-        let window_ms = self.timing.introduction_window_ms.min(self.timing.ordinary_window_ms);
-        let is_late = round_trip_ns.saturating_add(self.signing_ns) > window_ms * 1_000_000;
+        let is_late = round_trip_ns.saturating_add(self.signing_ns) > self.window_ns;
         let may_be_forgotten = duplicate && self.messages.len() as u64 > self.seen_capacity;
         self.is_lossy |= is_late || may_be_forgotten;
     }
@@ -63,8 +71,8 @@ impl Judge for LoadFalls {
     fn begin(&mut self, plan: &Plan) {
         self.timing = plan.config.said();
         // A receipt that waits for a slow handler is as good as lost.
-        self.is_lossy = self.timing.is_receipt_after_handler() || is_untimed(plan);
-        self.is_lossy |= plan.config.said::<Faults>().failed_writes_per_mille > 0;
+        self.is_lossy = self.timing.is_receipt_after_handler();
+        self.window_ns = u64::MAX;
         self.signing_ns = plan.profile.costs.signature_ns.saturating_mul(plan.config.number("waits"));
         self.seen_capacity = plan.config.number("seen_capacity");
     }
@@ -72,17 +80,27 @@ impl Judge for LoadFalls {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let at = found.at;
         match *event {
-            Event::Quiesced => self.quiesced = Some(at),
+            Event::Quiesced => {
+                self.quiesced = Some(at);
+                self.allow_for(ClockSpan::default());
+            }
             Event::FrameLost { message: None, .. } => self.is_lossy |= self.quiesced.is_some(),
-            Event::FrameSent { frame, .. } => drop(self.in_flight.insert(frame, at)),
+            Event::FrameSent { frame, from, .. } => {
+                self.in_flight.insert(frame, at);
+                if self.quiesced.is_some() {
+                    self.allow_for(found.view.clock_span(from, at, at));
+                }
+            }
             Event::FrameDelivered { frame, duplicate, .. } => self.delivered(at, frame, duplicate),
             Event::Died { node, .. } => drop(self.nodes.remove(&node)),
             _ => {}
         }
+        if let Some(Seen::Noted { what: note::ANSWER_FAILED, .. }) = event.seen::<Seen>() {
+            self.is_lossy |= self.quiesced.is_some();
+        }
         let Some((step, node, message, _)) = step(event) else { return };
         let load = self.nodes.entry(node).or_default();
-        let is_calm =
-            self.quiesced.is_some_and(|quiesced| quiesced.plus_ns(self.timing.longest_send_ns()) < at);
+        let is_calm = self.quiesced.is_some_and(|quiesced| quiesced.plus_ns(self.longest_send_ns) < at);
         let waited = *load.waited.get_or_insert(load.waiting);
         let minute = self.minutes.entry(at.0 / (60 * S)).or_default();
         match step {
@@ -113,7 +131,7 @@ impl Judge for LoadFalls {
                 "started {begun} handlers, more than its backlog and new messages needed, but {waiting} \
                  copies are still queued: retries sustain the overload"
             );
-            found.did_wrong(node, did);
+            found.violated(ViolationSubject::new(node, format!("the backlog of {node}")), did);
             // Once is enough.
             self.is_lossy = true;
         }

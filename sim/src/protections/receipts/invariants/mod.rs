@@ -9,7 +9,6 @@ mod sends;
 mod tests;
 
 use super::timing::Timing;
-use crate::plan::FaultKind;
 use crate::program::prelude::*;
 use answers::{Answered, Counted, HELD, NoProofNeeded};
 use attempts::{COPY_ANSWERED, EachAttemptOnce, Retries};
@@ -209,14 +208,17 @@ impl Timing {
     }
 }
 
-/// Whether a clock runs wrong or a machine is paused: then a node's seconds are not those of the world, and no limit of time
-/// is judged.
-fn is_untimed(plan: &Plan) -> bool {
-    plan.nodes.iter().any(|node| node.clock.drift_ppm.unsigned_abs() > 9_900)
-        || plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Clock { .. }))
+/// Deadlines allow one part in this many for the work between a timer and the event that shows it.
+const SLACK_DIVISOR: u64 = 100;
+
+/// Whether more time has passed since `since` than a wait of `ns` can have taken on the node's clock.
+fn is_overdue(found: &Found<'_>, node: NodeId, since: SimTime, ns: u64) -> bool {
+    let elapsed_ns = found.at.0 - since.0;
+    elapsed_ns > found.view.clock_span(node, since, found.at).longest_ns(ns + ns / SLACK_DIVISOR)
 }
 
-/// The same on a clock that runs up to a hundredth too slow.
-const fn with_drift(ns: u64) -> u64 {
-    ns + ns / 100
+/// Whether less time has passed than it must have taken.
+fn is_early(found: &Found<'_>, node: NodeId, since: SimTime, ns: u64) -> bool {
+    let elapsed_ns = found.at.0 - since.0;
+    elapsed_ns < found.view.clock_span(node, since, found.at).shortest_ns(ns - ns / SLACK_DIVISOR)
 }

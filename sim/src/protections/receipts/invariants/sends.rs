@@ -1,6 +1,6 @@
 //! What a sender learns, and when.
 
-use super::{Timing, is_untimed, note, with_drift};
+use super::{Timing, is_overdue, note};
 use crate::ledger::loss::LossCause;
 use crate::program::prelude::*;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -14,7 +14,6 @@ pub(super) const SLOW: &str = "receipts/slow-and-acknowledged";
 /// Each send ends, and is refused only where too many wait.
 #[derive(Debug, Default)]
 pub struct SendsEnd {
-    is_untimed: bool,
     timing: Timing,
     limit: usize,
     /// The sends that have not ended, with their begin.
@@ -37,7 +36,6 @@ impl Judge for SendsEnd {
     const POINTS: &'static [&'static str] = &[RECOVERED];
 
     fn begin(&mut self, plan: &Plan) {
-        self.is_untimed = is_untimed(plan);
         self.timing = plan.config.said();
         self.limit = plan.config.number("waits") as usize;
     }
@@ -64,11 +62,12 @@ impl Judge for SendsEnd {
         ) {
             return;
         }
-        let began = self.sends.remove(&(node, message));
-        let took_ns = began.map_or(0, |began| at.0 - began.0);
-        if found.checked_if(!self.is_untimed) && took_ns > with_drift(self.timing.longest_send_ns()) {
+        let began = self.sends.remove(&(node, message)).unwrap_or(at);
+        let took_ns = at.0 - began.0;
+        found.checked();
+        if is_overdue(found, node, began, self.timing.longest_send_ns()) {
             let did = format!("took {} s to complete the send of message {message}", took_ns / super::S);
-            found.did_wrong(node, did);
+            found.violated(ViolationSubject::message(node, message).with_clocks(began), did);
         }
         if what == note::WAITS_FULL {
             self.refusing.insert(node);
@@ -77,7 +76,7 @@ impl Judge for SendsEnd {
             if waiting < self.limit {
                 let did =
                     format!("refused a send with {waiting} messages waiting; the limit is {}", self.limit);
-                found.did_wrong(node, did);
+                found.violated(ViolationSubject::message(node, message), did);
             }
         } else if what == note::ACKNOWLEDGED
             && took_ns < self.timing.window_ns()
@@ -88,11 +87,10 @@ impl Judge for SendsEnd {
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        for ((node, message), began) in &self.sends {
-            let is_overdue = found.at.0 - began.0 > with_drift(self.timing.longest_send_ns());
-            if found.checked_if(is_overdue && !self.is_untimed) {
+        for (&(node, message), &began) in &self.sends {
+            if found.checked_if(is_overdue(found, node, began, self.timing.longest_send_ns())) {
                 let did = format!("never completed the send of message {message}, started at t={began}");
-                found.did_wrong(*node, did);
+                found.violated(ViolationSubject::message(node, message).with_clocks(began), did);
             }
         }
     }
@@ -101,7 +99,6 @@ impl Judge for SendsEnd {
 /// A sender is told that an attempt arrived if it has, and in time.
 #[derive(Debug, Default)]
 pub struct Proven {
-    is_untimed: bool,
     timing: Timing,
     sent: FxHashMap<(MessageId, u32), SimTime>,
     taken: FxHashSet<(MessageId, u32)>,
@@ -116,7 +113,6 @@ impl Judge for Proven {
     const POINTS: &'static [&'static str] = &[SLOW];
 
     fn begin(&mut self, plan: &Plan) {
-        self.is_untimed = is_untimed(plan);
         self.timing = plan.config.said();
     }
 
@@ -134,19 +130,17 @@ impl Judge for Proven {
                 // The arrival and the deadline are one case each.
                 found.checked();
                 let attempt = copy + 1;
-                let took_ns = self.sent.get(&(message, copy)).map_or(0, |sent| at.0 - sent.0);
-                let did = if !self.taken.contains(&(message, copy)) {
-                    format!(
-                        "reported attempt {attempt} of message {message} as acknowledged, but it had not arrived"
-                    )
-                } else if found.checked_if(!self.is_untimed) && took_ns > with_drift(self.timing.window_ns())
-                {
-                    let ms = took_ns / 1_000_000;
-                    format!("reported attempt {attempt} of message {message} as acknowledged after {ms} ms")
-                } else {
-                    return;
-                };
-                found.did_wrong(node, did);
+                let sent = self.sent.get(&(message, copy)).copied().unwrap_or(at);
+                let subject = ViolationSubject::message(node, message);
+                let did = format_args!("reported attempt {attempt} of message {message} as acknowledged");
+                if !self.taken.contains(&(message, copy)) {
+                    return found.violated(subject, format!("{did}, but it had not arrived"));
+                }
+                found.checked();
+                if is_overdue(found, node, sent, self.timing.window_ns()) {
+                    let ms = (at.0 - sent.0) / 1_000_000;
+                    found.violated(subject.with_clocks(sent), format!("{did} after {ms} ms"));
+                }
             }
             Some(Seen::Acted { message, node, copy, .. }) => {
                 self.working.insert((node, message, copy), at);

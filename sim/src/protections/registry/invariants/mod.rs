@@ -6,7 +6,6 @@ mod reference;
 #[cfg(test)]
 mod tests;
 
-use crate::plan::{ClockFault, FaultKind};
 use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
 use crate::words::counted;
@@ -144,7 +143,8 @@ impl Judge for HandledOnce {
                 let (node, message, at) = (decision.node, decision.message, before.at);
                 let meanwhile =
                     if before.state == State::Running { ", whose handler was still running" } else { "" };
-                found.did_wrong(node, format!("handled message {message} again (first t={at}){meanwhile}"));
+                let did = format!("handled message {message} again (first t={at}){meanwhile}");
+                found.violated(ViolationSubject::message(node, message).with_clocks(at), did);
             }
         }
     }
@@ -177,7 +177,10 @@ impl Judge for Valid {
         } else {
             return;
         };
-        found.did_wrong(node, format!("handled message {message}, {wrong}"));
+        found.violated(
+            ViolationSubject::message(node, message),
+            format!("handled message {message}, {wrong}"),
+        );
     }
 }
 
@@ -219,7 +222,7 @@ impl Judge for TrueRefusal {
             let did = format!(
                 "refused message {message} as {why}: {known}, and holds {held} of {entries} other ids"
             );
-            found.did_wrong(node, did);
+            found.violated(ViolationSubject::message(node, message), did);
         }
     }
 }
@@ -281,7 +284,7 @@ impl Judge for Limit {
         if decision.refused.is_none() && held >= entries {
             let held = counted(held as u64, "other id");
             let did = format!("handled message {message} with {held} reserved; its limit is {entries}");
-            found.did_wrong(node, did);
+            found.violated(ViolationSubject::message(node, message), did);
         }
     }
 
@@ -306,9 +309,8 @@ impl Judge for Limit {
 pub struct OneAnswer {
     /// When each submission was taken that is not answered yet.
     due: BTreeMap<(NodeId, MessageId), Vec<SimTime>>,
-    longest_us: u64,
-    /// A handler can be paused until this time.
-    paused_until_us: u64,
+    /// The longest time that a handler sleeps.
+    handler_ns: u64,
     /// What the handlers of each message answered, for the registry that keeps the ids of rejected messages and for the one
     /// that releases them.
     handled: BTreeMap<(NodeId, MessageId), [Handled; 2]>,
@@ -320,8 +322,8 @@ struct Handled {
     rejected: u64,
 }
 
-/// How much longer a handler may take than it is to: its node may be paused, and its clock slow.
-const SLACK_US: u64 = 2_000_000;
+/// How much longer a handler may take than it sleeps.
+const SLACK_NS: u64 = 2_000_000_000;
 
 impl Judge for OneAnswer {
     const ID: &'static str = "registry/one-answer";
@@ -330,12 +332,7 @@ impl Judge for OneAnswer {
 
     fn begin(&mut self, plan: &Plan) {
         let Config { handler_ms, .. } = plan.config.said();
-        self.longest_us = 2_000 * handler_ms + SLACK_US;
-        for fault in &plan.faults {
-            if let FaultKind::Clock { fault: ClockFault::Pause, .. } = fault.kind {
-                self.paused_until_us = self.paused_until_us.max(fault.until_us.unwrap_or(plan.quiesce_us));
-            }
-        }
+        self.handler_ns = handler_ms * 1_000_000;
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -354,7 +351,7 @@ impl Judge for OneAnswer {
         found.checked();
         if self.due.get_mut(&(node, message)).and_then(Vec::pop).is_none() {
             let did = format!("gave an extra answer, {answer}, to message {message}");
-            found.did_wrong(node, did);
+            found.violated(ViolationSubject::message(node, message), did);
         }
         let handled = &mut self.handled.entry((node, message)).or_default()[usize::from(releases)];
         handled.accepted += u64::from(answer == "accept");
@@ -362,14 +359,18 @@ impl Judge for OneAnswer {
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        let end_us = found.at.as_us();
-        let late = |since: &&SimTime| since.as_us().max(self.paused_until_us) + self.longest_us < end_us;
-        for since in self.due.values().flatten() {
-            found.checked_if(late(&since));
+        let mut first_late = None;
+        for (&(node, message), submissions) in &self.due {
+            for &since in submissions {
+                let longest_ns = found.view.clock_span(node, since, found.at).longest_ns(self.handler_ns);
+                if found.checked_if(since.plus_ns(longest_ns + SLACK_NS) < found.at) {
+                    first_late.get_or_insert((node, message, since));
+                }
+            }
         }
-        let late = self.due.iter().find_map(|(of, due)| Some((*of, *due.iter().find(late)?)));
-        if let Some(((node, message), since)) = late {
-            found.did_wrong(node, format!("never answered message {message}, received at t={since}"));
+        if let Some((node, message, since)) = first_late {
+            let did = format!("never answered message {message}, received at t={since}");
+            found.violated(ViolationSubject::message(node, message).with_clocks(since), did);
         }
     }
 

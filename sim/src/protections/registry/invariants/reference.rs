@@ -61,7 +61,7 @@ impl Judge for MatchesModel {
             Ok(None) => {}
             Err(difference) => {
                 model.has_diverged = true;
-                found.did_wrong(node, difference);
+                found.violated(ViolationSubject::new(node, format!("the registry of {node}")), difference);
             }
         }
     }

@@ -11,12 +11,13 @@ mod tables;
 
 use crate::accounts::account;
 use crate::invariants::{InvariantKind, View};
-use crate::plan::{DiskFault, DiskOperation};
+use crate::plan::DiskOperation;
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use crate::protections::guard::inherited::storage_keys;
-use crate::protections::guard::invariants::model::Since;
+use crate::protections::guard::invariants::records::GuardRecord;
 use crate::protections::guard::node::Call;
+use crate::recovery::stored_state;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::guard::record::OWN_KEY;
 use groundhog_engine::host::disk::DiskErrorKind;
@@ -57,6 +58,22 @@ impl Default for RecordNames {
     }
 }
 
+impl RecordNames {
+    /// The record that a report is about.
+    fn of(&self, report: &GuardEvent) -> Option<RecordName> {
+        match report {
+            GuardEvent::Judged { from: peer, .. } | GuardEvent::Dropped { peer, .. } => {
+                Some(self.peers.get(peer)?.1)
+            }
+            GuardEvent::Reserved { .. } => Some(self.own),
+            _ => None,
+        }
+    }
+}
+
+/// A mismatch, and the record that it concerns if there is one.
+type Finding = (Option<RecordName>, Mismatch);
+
 /// The inputs of one node at the time of an event.
 struct Context<'a> {
     node: NodeId,
@@ -75,6 +92,17 @@ impl Context<'_> {
         self.view.monotonic_clock(self.node, self.at).map_or(0, |now| now.0)
     }
 
+    /// The record with this name as the subject of a mismatch, or the whole store if no known record is concerned.
+    fn subject(&self, name: Option<RecordName>) -> ViolationSubject {
+        let peer = self.names.peers.values().find(|(_, record)| Some(*record) == name);
+        let record = match peer {
+            Some(&(peer, name)) => GuardRecord::of_peer(self.node, peer, name),
+            None if name == Some(self.names.own) => GuardRecord::lease(self.node),
+            None => return stored_state(self.view, self.node),
+        };
+        record.subject(self.view, SimTime(0))
+    }
+
     fn call(&self) -> Result<Call, Mismatch> {
         let call = self.view.asked(self.node).and_then(|state| *state.downcast_ref::<Option<Call>>()?);
         call.ok_or_else(|| "reported a verdict without having received a message".to_owned())
@@ -83,7 +111,7 @@ impl Context<'_> {
 
 #[derive(Default)]
 enum Phase {
-    /// The node has not booted, or the model has lost track of it until its next boot.
+    /// The node has not booted, or has differed from the model since its last boot.
     #[default]
     Unknown,
     Starting(Startup),
@@ -91,9 +119,11 @@ enum Phase {
 }
 
 impl Phase {
-    fn event(&mut self, event: &Event<'_>, context: &Context<'_>) -> Result<(), Mismatch> {
+    fn event(&mut self, event: &Event<'_>, context: &Context<'_>) -> Result<(), Finding> {
         match (&mut *self, *event) {
-            (Self::Running(guard), Event::Commit { event, .. }) => guard.commit(event, context.names.own)?,
+            (Self::Running(guard), Event::Commit { event, .. }) => {
+                guard.commit(event, context.names.own).map_err(|mismatch| (None, mismatch))?;
+            }
             // The cleanup after a failed batch removes files that may not exist, which does not explain the failure.
             (
                 _,
@@ -108,16 +138,7 @@ impl Phase {
             }
             (Self::Running(guard), _) => {
                 if let Some((_, report)) = event.reported() {
-                    guard.report(report, context)?;
-                }
-            }
-            (Self::Starting(startup), Event::DiskAnswered { operation, error, injected, .. }) => {
-                match operation {
-                    DiskOperation::List => startup.read_disk(context.view, context.node),
-                    DiskOperation::Open | DiskOperation::Read => {
-                        startup.is_uncertain |= injected && error.is_some()
-                    }
-                    _ => {}
+                    guard.report(report, context).map_err(|mismatch| (context.names.of(report), mismatch))?;
                 }
             }
             (Self::Starting(startup), Event::Commit { life, event: CommitEvent::Opened { .. }, .. }) => {
@@ -134,16 +155,19 @@ impl Phase {
         Ok(())
     }
 
-    fn opened(startup: Startup, life: Life, context: &Context<'_>) -> Result<Self, Mismatch> {
+    fn opened(startup: Startup, life: Life, context: &Context<'_>) -> Result<Self, Finding> {
         let config = context.config;
         if config.is_misconfigured(life) {
-            return Err("opened with limits that remove peers while their messages are fresh".to_owned());
-        }
-        if startup.is_uncertain {
-            return Ok(Self::Unknown);
+            return Err((
+                None,
+                "opened with limits that remove peers while their messages are fresh".to_owned(),
+            ));
         }
         let version = config.record_version(context.node, life).into();
-        let tables = startup.finish(context.names, version, config.limits, context.monotonic_ns())?;
+        let loaded = context.view.loaded_records(context.node);
+        let tables = startup
+            .finish(loaded, context.names, version, config.limits, context.monotonic_ns())
+            .map_err(|(record, mismatch)| (Some(record), mismatch))?;
         Ok(Self::Running(Box::new(RunningGuard::new(tables))))
     }
 }
@@ -153,8 +177,6 @@ impl Phase {
 pub(super) struct Verdicts {
     config: Config,
     names: RecordNames,
-    /// A misdirected write can leave an intact record in the wrong file, which a [`View`] does not reveal.
-    misdirected: Since,
     nodes: Vec<Phase>,
 }
 
@@ -183,7 +205,6 @@ impl Judge for Verdicts {
 
     fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.said();
-        self.misdirected = Since::struck(plan, |fault| fault == DiskFault::MisdirectedWrite);
         self.nodes.resize_with(plan.nodes.len(), Phase::default);
         for node in (0..self.config.inherited_peers.max(plan.nodes.len() as u16)).map(NodeId) {
             let did = account(plan.seed, node);
@@ -194,16 +215,12 @@ impl Judge for Verdicts {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let (node, result) = match *event {
+        let result = match *event {
             Event::Booted { node, .. } => {
                 self.nodes[node.index()] = Phase::Starting(Startup::default());
                 return;
             }
             Event::DiskAnswered { node, .. } | Event::Commit { node, .. } | Event::Engine { node, .. } => {
-                let phase = &mut self.nodes[node.index()];
-                if let Phase::Starting(startup) = phase {
-                    startup.is_uncertain |= self.misdirected.holds(node, found.at);
-                }
                 let context = Context {
                     node,
                     at: found.at,
@@ -211,16 +228,19 @@ impl Judge for Verdicts {
                     config: &self.config,
                     names: &self.names,
                 };
-                (node, phase.event(event, &context))
+                let result = self.nodes[node.index()].event(event, &context);
+                result.map_err(|(record, mismatch)| (context.subject(record), mismatch))
             }
             _ => {
                 let Some(seen) = event.seen::<Seen>() else { return };
-                (seen.subjects().1, self.decided(seen, found))
+                let (message, node, ..) = seen.subjects();
+                self.decided(seen, found)
+                    .map_err(|mismatch| (ViolationSubject::message(node, message), mismatch))
             }
         };
-        if let Err(mismatch) = result {
-            self.nodes[node.index()] = Phase::Unknown;
-            found.did_wrong(node, mismatch);
+        if let Err((subject, mismatch)) = result {
+            self.nodes[subject.node.index()] = Phase::Unknown;
+            found.violated(subject, mismatch);
         }
     }
 }

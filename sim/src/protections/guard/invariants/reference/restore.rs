@@ -3,7 +3,7 @@
 use super::peer::{PeerModel, PeerStatus};
 use super::tables::{Lease, Tables};
 use super::{Mismatch, RecordNames, expect_equal};
-use crate::invariants::{RecordImage, View};
+use crate::invariants::{LoadedRecord, RecordImage};
 use crate::program::prelude::*;
 use crate::protections::guard::limits::GuardLimits;
 use groundhog_engine::guard::events::Hold;
@@ -40,8 +40,6 @@ pub(super) struct Startup {
     /// The integers in each record, or `None` if it is damaged or missing.
     records: BTreeMap<RecordName, Option<Vec<u64>>>,
     pub reported: BTreeMap<RecordName, RestoredPeer>,
-    /// Whether the guard may have read something other than `records`.
-    pub is_uncertain: bool,
 }
 
 /// Decodes a series of LEB128 integers.
@@ -83,24 +81,20 @@ fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> 
 }
 
 impl Startup {
-    /// Must be called before the scan, because opening rewrites records and can damage them.
-    pub fn read_disk(&mut self, view: &dyn View, node: NodeId) {
-        let present = view.visible_records(node).into_iter().map(|(name, _)| name);
-        let read = |name| match view.visible_image(node, name) {
-            RecordImage::Whole { value, .. } => (name, Some(integers(&value))),
-            RecordImage::Absent | RecordImage::Torn => (name, None),
-        };
-        self.records = present.chain(view.visible_orphan_markers(node)).map(read).collect();
-    }
-
-    /// Builds the tables, and checks that the guard has restored the same peers.
+    /// Builds the tables from the records that the boot has read, and checks that the guard has restored the same peers.
     pub fn finish(
         mut self,
+        loaded: Vec<LoadedRecord>,
         names: &RecordNames,
         version: u64,
         limits: GuardLimits,
         now_ns: u64,
-    ) -> Result<Tables, Mismatch> {
+    ) -> Result<Tables, (RecordName, Mismatch)> {
+        let decode = |record: LoadedRecord| match record.image {
+            RecordImage::Whole { value, .. } if !record.is_misfiled => (record.name, Some(integers(&value))),
+            _ => (record.name, None),
+        };
+        self.records = loaded.into_iter().map(decode).collect();
         let lease_end = match self.records.remove(&names.own).as_ref().map(Option::as_deref) {
             None => Some(0),
             Some(Some(&[stored, end])) if stored == version || stored == LEGACY_VERSION => Some(end),
@@ -110,7 +104,8 @@ impl Startup {
         for (name, mut records) in self.records_by_peer(names) {
             let expected = merge(records.iter().map(|record| self.records[record].as_deref()), version);
             let what = format_args!("restored record {}", name.short());
-            expect_equal(what, self.reported.remove(&name), Some(expected), describe_restored)?;
+            expect_equal(what, self.reported.remove(&name), Some(expected), describe_restored)
+                .map_err(|mismatch| (name, mismatch))?;
             records.retain(|record| *record != name);
             let quarantine_ns = if expected.hold == Hold::Quarantine { limits.quarantine_ns() } else { 0 };
             let status = PeerStatus {
@@ -124,10 +119,9 @@ impl Startup {
             peers.insert(name, PeerModel::new(status, expected.floor));
         }
         if let Some(name) = self.reported.keys().next() {
-            return Err(format!(
-                "restored a peer from record {}, which no peer is filed under",
-                name.short()
-            ));
+            let mismatch =
+                format!("restored a peer from record {}; the model expects no such peer", name.short());
+            return Err((*name, mismatch));
         }
         Ok(Tables::new(limits, peers, lease_end.map(|end| Lease { used: end, end }), now_ns))
     }

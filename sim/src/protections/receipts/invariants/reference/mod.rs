@@ -79,7 +79,7 @@ impl Judge for MatchesModel {
             Ok(None) => {}
             Err(difference) => {
                 model.has_diverged = true;
-                found.did_wrong(node, difference);
+                found.violated(ViolationSubject::new(node, format!("the receipts of {node}")), difference);
             }
         }
     }
@@ -92,7 +92,7 @@ impl Judge for MatchesModel {
                 && found.checked_if(!model.has_diverged)
                 && let Err(difference) = model.check_end(config, *counters, uptime(node, found))
             {
-                found.did_wrong(node, difference);
+                found.violated(ViolationSubject::new(node, format!("the receipts of {node}")), difference);
             }
         }
     }
