@@ -44,6 +44,7 @@ mod store_looks;
 mod sweep_plans;
 mod table_limits;
 mod traffic;
+mod unrelated_faults;
 mod unusual_settings;
 mod user_text;
 mod verdicts;

@@ -1,0 +1,458 @@
+//! A fault that never strikes, or that strikes only an unrelated node or record, must not hide an injected bug.
+
+use crate::common::groundhog;
+use groundhog_engine::host::disk::{DiskError, DiskPath};
+use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::{
+    Action, ClockPlan, Crypto, DiskFault, Draw, Fault, FaultKind, NodePlan, Scenario, When, generate,
+};
+use groundhog_sim::program::prelude::*;
+use groundhog_sim::program::protected;
+use groundhog_sim::protection::{self, detected_by};
+use groundhog_sim::run::{RunOptions, run};
+use groundhog_sim::units::FaultId;
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+
+/// A case is postponed by this much to make room for the unrelated faults. A whole minute keeps periodic work in phase.
+const PRELUDE_US: u64 = 60_000_000;
+
+/// Each unrelated fault has a slot of this length to itself, and lasts for half of it.
+const SLOT_US: u64 = 1_000_000;
+
+/// A plan and the invariant that it violates.
+struct Case {
+    name: String,
+    plan: Plan,
+    invariant: String,
+}
+
+impl Case {
+    fn is_shown_by(&self, outcome: &Outcome) -> bool {
+        outcome.violations.iter().any(|violation| violation.invariant == self.invariant)
+    }
+}
+
+fn outcome(plan: &Plan) -> Outcome {
+    run(plan, RunOptions::default()).expect("the plan is valid")
+}
+
+fn is_streams(plan: &Plan) -> bool {
+    plan.protection.id() == "streams"
+}
+
+/// Faults at `node` that affect nothing but its current work for `sender`.
+fn local_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
+    let disk = [
+        json!("write-back"),
+        json!({ "slow": { "factor": 3 } }),
+        json!({ "stuck": { "fails": false } }),
+        json!("bad-sector"),
+        json!("flipped-bit"),
+        json!("misdirected-write"),
+        json!("lying-flush"),
+        json!("error"),
+        json!("no-space"),
+        json!("failed-flush"),
+        json!({ "failed-directory-flush": { "read_only": false } }),
+        json!({ "stuck": { "fails": true } }),
+    ];
+    let link = [
+        json!({ "loss": { "per_mille": 1_000 } }),
+        json!({ "duplicate": { "per_mille": 1_000 } }),
+        json!({ "delay": { "us": 1_000 } }),
+        json!({ "bandwidth": { "bytes_per_s": 100_000 } }),
+        json!({ "stall-channel": { "channel": 0 } }),
+        json!({ "stall-receiver": { "channel": 0 } }),
+        json!("partition"),
+        json!("drop-connection"),
+    ];
+    // Each pair cancels out, so that the clock is correct again when the case begins.
+    let clock = [
+        json!({ "step": { "by_ms": 100 } }),
+        json!({ "step": { "by_ms": -100 } }),
+        json!({ "drift": { "ppm": 50_000 } }),
+        json!({ "drift": { "ppm": -50_000 } }),
+        json!("freeze"),
+        json!("pause"),
+    ];
+    let mut faults = vec![json!({ "kind": "slow-processor", "node": node, "factor": 3 })];
+    faults.extend(disk.map(|fault| disk_fault(node, &fault)));
+    faults.extend(clock.map(|fault| json!({ "kind": "clock", "node": node, "fault": fault })));
+    faults.extend(link.map(
+        |fault| json!({ "kind": "link", "from": sender, "to": node, "one_way": false, "fault": fault }),
+    ));
+    if is_streams(plan) {
+        let of = json!({ "origin": sender, "destination": node, "class": "control", "table": "receiver" });
+        let acts = [
+            json!({ "remove-marker": { "of": of } }),
+            json!({ "without-charge": { "of": of } }),
+            json!({ "flip-bit": { "of": of, "bit": 9 } }),
+            json!({ "truncate": { "of": of, "to_bytes": 3 } }),
+            json!({ "unreadable": { "of": of, "sector": 0 } }),
+            json!({ "remove-record": { "of": of } }),
+            json!({ "clear": { "of": of } }),
+        ];
+        faults.extend(acts.map(|act| operator_act(node, &act)));
+    }
+    faults
+}
+
+/// Those faults, and the ones that affect all of `node`.
+fn all_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
+    let mut faults = local_faults(plan, node, sender);
+    faults.push(json!({ "kind": "clock", "node": node, "fault": { "behind-at-boot": { "by_ms": 100 } } }));
+    faults.push(disk_fault(node, &json!({ "failed-directory-flush": { "read_only": true } })));
+    faults.extend(
+        ["process", "power"]
+            .map(|death| json!({ "kind": "crash", "node": node, "death": death, "down_us": 0 })),
+    );
+    if is_streams(plan) {
+        let acts =
+            [json!("shared-snapshot"), json!({ "lower-budget": { "to_bytes": 1 } }), json!("remove-store")];
+        faults.extend(acts.map(|act| operator_act(node, &act)));
+    }
+    faults
+}
+
+fn disk_fault(node: u16, fault: &Value) -> Value {
+    json!({ "kind": "disk", "node": node, "fault": fault, "operations": [], "skip": 0, "count": 1 })
+}
+
+fn operator_act(node: u16, act: &Value) -> Value {
+    json!({ "kind": "store", "node": node, "act": act, "stopped_us": 0 })
+}
+
+fn add_fault(plan: &mut Plan, at: When, until_us: Option<u64>, kind: Value) {
+    let id = FaultId(plan.faults.last().map_or(0, |last| last.id.0 + 1));
+    plan.faults.push(Fault { id, at, until_us, kind: serde_json::from_value(kind).expect("a fault") });
+}
+
+fn add_action(plan: &mut Plan, at_us: u64, node: u16, mut action: Value) {
+    action["id"] = plan.actions.last().map_or(0, |last| last.id.0 + 1).into();
+    action["at_us"] = at_us.into();
+    action["node"] = node.into();
+    plan.actions.push(serde_json::from_value(action).expect("an action"));
+}
+
+/// Arms every disk fault for the whole run but lets all operations pass, and gives other faults an unreachable trigger.
+fn with_idle_faults(plan: &Plan) -> Plan {
+    let mut armed = plan.clone();
+    for (node, sender) in plan.links.iter().flat_map(|link| [(link.a, link.b), (link.b, link.a)]) {
+        for mut fault in all_faults(plan, node.0, sender.0) {
+            let mut at = When::Poll { node, life: Life(1_000_000), poll: 0 };
+            if fault["kind"] == "disk" {
+                fault["skip"] = u32::MAX.into();
+                at = When::Time { us: 0 };
+            }
+            add_fault(&mut armed, at, None, fault);
+        }
+    }
+    armed
+}
+
+fn postponed(plan: &Plan) -> Plan {
+    let mut plan = plan.clone();
+    plan.quiesce_us += PRELUDE_US;
+    plan.end_us += PRELUDE_US;
+    for Action { at_us, act, .. } in &mut plan.actions {
+        *at_us += PRELUDE_US;
+        let mut fields = act.fields();
+        if let Some(taken_us) = fields.get_mut("taken_us") {
+            *taken_us = (taken_us.as_u64().expect("a time") + PRELUDE_US).into();
+        }
+        *act = Entry::of(&fields);
+    }
+    for fault in &mut plan.faults {
+        fault.until_us = fault.until_us.map(|us| us + PRELUDE_US);
+        if let When::Time { us } = &mut fault.at {
+            *us += PRELUDE_US;
+        }
+    }
+    plan
+}
+
+fn add_node(plan: &mut Plan) -> u16 {
+    let id = plan.nodes.len() as u16;
+    plan.nodes.push(NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default() });
+    id
+}
+
+fn add_link(plan: &mut Plan, one: u16, other: u16) {
+    let link = json!({
+        "a": one.min(other), "b": one.max(other), "latency_us": 1_000, "jitter_us": 0, "bandwidth_bytes_per_s": 0,
+        "channels": 1, "ordered": true, "loss_per_mille": 0, "duplicate_per_mille": 0,
+    });
+    plan.links.push(serde_json::from_value(link).expect("a link"));
+}
+
+/// Sends one message in each of the first `slots` slots.
+fn add_traffic(plan: &mut Plan, from: u16, to: u16, slots: usize) {
+    let mut send = json!({ "do": "send", "to": to, "count": slots, "every_us": SLOT_US, "bytes": 1 });
+    if is_streams(plan) {
+        send["class"] = "control".into();
+        send["copies"] = 1.into();
+        for field in ["copy_every_us", "cancel_reserve_every", "cancel_admit_every", "cancel_after_us"] {
+            send[field] = 0.into();
+        }
+    }
+    add_link(plan, from, to);
+    add_action(plan, SLOT_US + SLOT_US / 10, from, send);
+}
+
+fn add_in_slots(plan: &mut Plan, faults: Vec<Value>) {
+    for (slot, fault) in (1..).zip(faults) {
+        let us = slot * SLOT_US;
+        add_fault(plan, When::Time { us }, Some(us + SLOT_US / 2), fault);
+    }
+}
+
+/// Adds two nodes that talk only to each other. Returns the plan without and with faults at their receiver.
+fn with_unrelated_node(plan: &Plan) -> (Plan, Plan) {
+    let mut control = postponed(plan);
+    let sender = add_node(&mut control);
+    let receiver = add_node(&mut control);
+    let faults = all_faults(plan, receiver, sender);
+    add_traffic(&mut control, sender, receiver, faults.len());
+    let mut faulty = control.clone();
+    add_in_slots(&mut faulty, faults);
+    let late_us = PRELUDE_US - 2 * SLOT_US;
+    add_action(
+        &mut faulty,
+        late_us,
+        receiver,
+        json!({ "do": "put-back", "taken_us": SLOT_US, "down_us": 0 }),
+    );
+    let has_mail = plan.own.fields().contains_key("ring")
+        || plan.config.fields().get("mail").is_some_and(Value::is_object);
+    if is_streams(plan) && !has_mail {
+        let second = add_node(&mut faulty);
+        add_action(&mut faulty, SLOT_US / 2, second, json!({ "do": "second-runtime", "of": sender }));
+        add_traffic(&mut faulty, second, receiver, 1);
+    }
+    (control, faulty)
+}
+
+/// Adds a node that sends to all others before the case begins. Returns the plan without and with faults at the
+/// receivers, which at that time hold no records but those of the new node.
+fn with_unrelated_record(plan: &Plan) -> (Plan, Plan) {
+    let mut control = postponed(plan);
+    let sender = add_node(&mut control);
+    for receiver in 0..sender {
+        add_traffic(&mut control, sender, receiver, local_faults(plan, receiver, sender).len());
+    }
+    let mut faulty = control.clone();
+    for receiver in 0..sender {
+        add_in_slots(&mut faulty, local_faults(plan, receiver, sender));
+    }
+    (control, faulty)
+}
+
+/// Runs the plan, and returns its outcome with the faults that struck.
+fn outcome_and_strikes(plan: &Plan) -> (Outcome, BTreeSet<FaultId>) {
+    let (strikes, struck) = std::sync::mpsc::channel();
+    let faults: BTreeMap<FaultId, Fault> =
+        plan.faults.iter().map(|fault| (fault.id, fault.clone())).collect();
+    let mut last_answer = None;
+    let mut options = RunOptions::default();
+    options.ledger.sink = Some(Box::new(move |line: &Line<'_>| {
+        let (id, has_struck) = match *line.event {
+            Event::DiskAnswered { node, .. } => return last_answer = Some((node, line.at)),
+            Event::FaultBegan { fault } => (fault, !matches!(faults[&fault].kind, FaultKind::Disk { .. })),
+            Event::FaultEnded { fault } => match faults[&fault].kind {
+                // A stuck disk answers when the fault ends. Any other disk fault ends early once it has struck.
+                FaultKind::Disk { node, fault: DiskFault::Stuck { .. }, .. } => {
+                    (fault, last_answer == Some((node, line.at)))
+                }
+                _ => (fault, Some(line.at.as_us()) < faults[&fault].until_us),
+            },
+            _ => return,
+        };
+        if has_struck {
+            strikes.send(id).expect("the receiver outlives the run");
+        }
+    }));
+    let outcome = run(plan, options).expect("the plan is valid");
+    (outcome, struck.try_iter().collect())
+}
+
+/// Checks all three variants of each case. `uses_disk` is false for a protection that no disk fault can strike.
+fn assert_nothing_is_hidden(cases: &[Case], uses_disk: bool) {
+    let mut hidden = Vec::new();
+    for case in cases {
+        let expected = outcome(&case.plan);
+        assert!(case.is_shown_by(&expected), "{}", case.name);
+        let actual = outcome(&with_idle_faults(&case.plan));
+        if !expected.violations.iter().all(|violation| actual.violations.contains(violation)) {
+            hidden.push(format!("{}: faults that never strike", case.name));
+        }
+    }
+    type Variant = fn(&Plan) -> (Plan, Plan);
+    for (subject, variant) in [("node", with_unrelated_node as Variant), ("record", with_unrelated_record)] {
+        let mut has_struck = BTreeMap::new();
+        let mut compared = 0;
+        for case in cases {
+            let (control, faulty) = variant(&case.plan);
+            // The added nodes alone can change a case, for example by filling a table.
+            if !case.is_shown_by(&outcome(&control)) {
+                continue;
+            }
+            compared += 1;
+            let (actual, struck) = outcome_and_strikes(&faulty);
+            if !case.is_shown_by(&actual) {
+                hidden.push(format!("{}: faults at an unrelated {subject}", case.name));
+            }
+            for fault in &faulty.faults[control.faults.len()..] {
+                if uses_disk || !matches!(fault.kind, FaultKind::Disk { .. }) {
+                    *has_struck.entry(faulty.told(fault).kind).or_default() |= struck.contains(&fault.id);
+                }
+            }
+        }
+        println!("unrelated {subject}: {compared} of {} cases compared", cases.len());
+        assert!(2 * compared > cases.len(), "only {compared} of {} cases survive the new nodes", cases.len());
+        has_struck.retain(|_, has_struck: &mut bool| !*has_struck);
+        assert!(has_struck.is_empty(), "these never struck an unrelated {subject}: {:?}", has_struck.keys());
+    }
+    assert!(hidden.is_empty(), "{} variants of {} cases pass: {hidden:#?}", hidden.len(), cases.len());
+}
+
+/// The first of the plans that violates the invariant.
+fn first_failure(name: &str, invariant: &str, plan_of_seed: impl Fn(u64) -> Plan) -> Case {
+    let case =
+        |seed| Case { name: name.to_owned(), plan: plan_of_seed(seed), invariant: invariant.to_owned() };
+    let found = (0..100).map(case).find(|case| case.is_shown_by(&outcome(&case.plan)));
+    found.unwrap_or_else(|| panic!("{name} is not detected"))
+}
+
+/// The files in a folder of this crate.
+fn files(folder: &str) -> BTreeMap<String, String> {
+    let files = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().expect("a folder");
+    let read = |path: PathBuf| {
+        let name = path.file_stem().expect("a name").display().to_string();
+        (name, std::fs::read_to_string(path).expect("a file"))
+    };
+    files.map(|file| read(file.expect("a file").path())).collect()
+}
+
+/// A failing seed for each injected bug of a protection that `is_wanted` selects.
+fn injected_bugs(protection: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<Case> {
+    let all = protection::all();
+    let protection = all.iter().find(|one| one.id() == protection).expect("it is built in");
+    let scenarios = files("catalogue");
+    let case = |bug: &Bug| {
+        let name = bug.id();
+        let detects = |(_, text): &(&String, &String)| text.contains(&format!("\"{name}\""));
+        let (scenario, _) = scenarios.iter().find(detects).expect("a scenario detects the bug");
+        first_failure(name, detected_by(*bug).0, |seed| {
+            let plan = groundhog(&["plan", scenario, "--seed", &seed.to_string(), "--bug", name]);
+            Plan { crypto: Crypto::KeyedHash, ..serde_json::from_slice(&plan.stdout).expect("a plan") }
+        })
+    };
+    protection.vocabulary().bugs.iter().filter(|bug| is_wanted(bug.id())).map(case).collect()
+}
+
+fn named_bugs(protection: &str, names: &[&str]) -> Vec<Case> {
+    let cases = injected_bugs(protection, |name| names.contains(&name));
+    assert_eq!(cases.len(), names.len());
+    cases
+}
+
+#[test]
+fn streams() {
+    let mut cases = Vec::new();
+    for (name, text) in files("corpus") {
+        let plan: Plan = serde_json::from_str(&text).expect("a plan");
+        if is_streams(&plan) && !plan.bugs.is_empty() {
+            cases.push(Case { name, invariant: plan.shows.clone().expect("an invariant"), plan });
+        }
+    }
+    assert_nothing_is_hidden(&cases, true);
+}
+
+#[test]
+fn guard() {
+    let bugs =
+        ["accepted-from-buffer", "counter-in-memory", "one-sided-horizon", "damaged-for-ever", "restart-gap"];
+    assert_nothing_is_hidden(&named_bugs("guard", &bugs), true);
+}
+
+#[test]
+fn registry() {
+    assert_nothing_is_hidden(&named_bugs("registry", &["no-registry", "panic-keeps-id"]), false);
+}
+
+#[test]
+fn receipts() {
+    assert_nothing_is_hidden(&named_bugs("receipts", &["no-jitter", "unbounded-retries"]), false);
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn every_injected_bug_of_the_programs() {
+    let cases = ["guard", "registry", "receipts"].map(|protection| injected_bugs(protection, |_| true));
+    assert_nothing_is_hidden(&cases.into_iter().flatten().collect::<Vec<_>>(), true);
+}
+
+/// A third-party program that writes a file for each packet, and has one defect.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Defective {
+    ForgetsAtRestart,
+    FailsToReopen,
+    SilentAfterRestart,
+}
+
+impl Program for Defective {
+    const ID: &'static str = "defective";
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        let defect = *self;
+        Box::pin(async move {
+            let has_restarted = peer.life() > Life(0);
+            if has_restarted && defect == Self::FailsToReopen {
+                return peer.gives_up("store");
+            }
+            let mut seen = BTreeSet::new();
+            peer.ready();
+            loop {
+                match peer.next().await {
+                    Work::Send(message) if has_restarted && defect == Self::SilentAfterRestart => {
+                        peer.withhold(&message);
+                    }
+                    Work::Send(message) => peer.send(&message, message.id.to_string().into()),
+                    Work::Packet(packet) if !seen.insert(packet.id()) => peer.refuse(packet, "replay"),
+                    Work::Packet(packet) => match save(&peer, packet.id()).await {
+                        Ok(()) => peer.act(packet),
+                        Err(_) => peer.refuse(packet, "disk-error"),
+                    },
+                }
+            }
+        })
+    }
+}
+
+async fn save(peer: &Peer, message: MessageId) -> Result<(), DiskError> {
+    let host = peer.host();
+    let directory = DiskPath::new("data");
+    let file = host.create(&directory.join(&format!("{message}-{}", peer.life().0))).await?;
+    host.write(file, 0, "seen".into()).await?;
+    host.flush(file).await?;
+    host.close(file);
+    host.flush_directory(&directory).await
+}
+
+#[test]
+fn a_third_party_program() {
+    let case = |(defect, invariant): (Defective, &str)| {
+        let mut scenario = Scenario::new("defective", protected(defect), 3);
+        scenario.draws.insert("crashes.at_time", Draw::Fixed(4));
+        scenario.draws.insert("load.messages", Draw::Fixed(5));
+        first_failure(&format!("{defect:?}"), invariant, |seed| generate(&scenario, seed))
+    };
+    let cases = [
+        (Defective::ForgetsAtRestart, "program/acted-once"),
+        (Defective::FailsToReopen, "recovery/ready"),
+        (Defective::SilentAfterRestart, "recovery/delivers"),
+    ];
+    assert_nothing_is_hidden(&cases.map(case), true);
+}
