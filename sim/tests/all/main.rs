@@ -15,6 +15,7 @@ mod link_faults;
 mod mail;
 mod own_protection;
 mod processor_faults;
+mod program_effects;
 mod protections;
 mod quiesce;
 mod quota;

@@ -138,8 +138,9 @@ impl FakeView {
         let kind = if left == FileVersion::Absent { EffectKind::Removed } else { EffectKind::Replaced };
         let number = self.effects.len() as u64 + 1;
         let path = path_of(file).expect("a record or the store");
-        self.effects
-            .push((NodeId(node), Effect { number, at, life, fault: None, cause, kind, path, lost, left }));
+        let effect =
+            Effect { number, at, life, fault: None, cause, kind, path, lost, left, undone_operation: None };
+        self.effects.push((NodeId(node), effect));
     }
 
     /// A boot reads the node's store.

@@ -1,0 +1,131 @@
+//! The recorded effects of faults excuse and explain the violations of a third-party program.
+
+use groundhog_engine::host::disk::{DiskError, DiskPath};
+use groundhog_sim::invariants::{Explanation, FileId};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::{Scenario, generate};
+use groundhog_sim::program::prelude::*;
+use groundhog_sim::program::protected;
+use groundhog_sim::run::{RunOptions, run_explained};
+use serde_json::{Value, json};
+
+const CONTENT: &str = "seen";
+
+/// Writes a file for each packet and flushes its content, but never its directory.
+#[derive(Clone, Copy, PartialEq)]
+enum Store {
+    /// Starts from a snapshot of its disk, as an `exec` program does, and refuses to start if a file is corrupt.
+    Validates,
+    /// Refuses to restart without looking at its disk.
+    NeverReopens,
+}
+
+impl Program for Store {
+    const ID: &'static str = "store";
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        vec![judged(groundhog_sim::program::ActedOnce::default()), judged(KeepsFirstFile)]
+    }
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        let store = *self;
+        Box::pin(async move {
+            if store == Self::NeverReopens && peer.life() > Life(0) {
+                return peer.gives_up("store");
+            }
+            let files = peer.inspect_disk(|disk| disk.snapshot(&DiskPath::new("data")));
+            if files.values().flatten().any(|content| content != CONTENT) {
+                return peer.gives_up("corrupt");
+            }
+            peer.ready();
+            loop {
+                match peer.next().await {
+                    Work::Send(message) => peer.send(&message, Default::default()),
+                    Work::Packet(packet) if files.contains_key(&path(packet.id().ordinal)) => {
+                        peer.refuse(packet, "replay");
+                    }
+                    Work::Packet(packet) => {
+                        save(&peer, packet.id().ordinal).await.expect("no operation fails");
+                        peer.act(packet);
+                    }
+                }
+            }
+        })
+    }
+}
+
+fn path(ordinal: u32) -> DiskPath {
+    DiskPath::new(format!("data/{ordinal}"))
+}
+
+async fn save(peer: &Peer, ordinal: u32) -> Result<(), DiskError> {
+    let file = peer.host().create(&path(ordinal)).await?;
+    peer.host().write(file, 0, CONTENT.into()).await?;
+    peer.host().flush(file).await
+}
+
+struct KeepsFirstFile;
+
+impl Judge for KeepsFirstFile {
+    const ID: &'static str = "store/keeps-first-file";
+    const STATES: &'static str = "A power failure does not affect the first file.";
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::PowerLost { node, .. } = *event {
+            let effects = found.view.effects_on(node, FileId::Path(&path(0)), Life(0));
+            found.did_wrong_to(node, "lost a file".to_owned(), "the first file".to_owned(), &effects);
+        }
+    }
+}
+
+/// Node 0 sends two messages to node 1, which then suffers `faults`. An attacker replays the second message.
+fn run(store: Store, faults: Value) -> (Outcome, Vec<Explanation>) {
+    let actions = json!([
+        { "id": 0, "at_us": 100_000, "node": 0, "do": "send", "to": 1, "count": 2, "every_us": 100_000, "bytes": 1 },
+        { "id": 1, "at_us": 900_000, "node": 0, "do": "replay", "from": 0, "to": 1, "number": 1 },
+    ]);
+    let mut plan = generate(&Scenario::new("store", protected(store), 2), 0);
+    plan.actions = serde_json::from_value(actions).expect("actions");
+    plan.faults = serde_json::from_value(faults).expect("faults");
+    plan.profile.disk = groundhog_sim::plan::DiskProfile::Strict;
+    run_explained(&plan, RunOptions::default()).expect("the plan is valid")
+}
+
+fn crash(death: &str) -> Value {
+    json!({
+        "id": 1, "at": { "time_us": 500_000 }, "kind": "crash", "node": 1, "death": death, "down_us": 0,
+        "survivors": { "of": 0, "kept": [] },
+    })
+}
+
+#[test]
+fn corruption_excuses_a_failed_start_only_if_the_node_has_read_it() {
+    let flipped_bit = json!({
+        "id": 0, "at": { "time_us": 0 }, "kind": "disk", "node": 1, "fault": "flipped-bit", "operations": [],
+        "skip": 0, "count": 1,
+    });
+    let faults = json!([flipped_bit, crash("process")]);
+    let (outcome, _) = run(Store::Validates, faults.clone());
+    assert_eq!(outcome.violations, []);
+    assert_eq!(outcome.counted("cases-skipped", "recovery/ready"), 1);
+
+    let (outcome, explanations) = run(Store::NeverReopens, faults);
+    assert_eq!(outcome.violations[0].invariant, "recovery/ready");
+    assert!(explanations[0].effects[0].starts_with("a flipped bit corrupted data/0"), "{explanations:?}");
+}
+
+#[test]
+fn a_violation_names_only_the_effects_on_its_subject() {
+    let (_, explanations) = run(Store::Validates, json!([crash("power")]));
+    let lines = |explanation: &Explanation| {
+        let effects = explanation.effects.iter().filter_map(|effect| effect.split(" (t=").next());
+        explanation.subject.as_deref().into_iter().chain(effects).collect::<Vec<_>>().join("; ")
+    };
+    assert_eq!(
+        explanations.iter().map(lines).collect::<Vec<_>>(),
+        [
+            "the first file; the creation of data/0 was not durable at the power failure",
+            "message 0#1 at node 1; node 1 lost power; the creation of data/1 was not durable at the power failure",
+        ]
+    );
+}
