@@ -45,7 +45,6 @@ fn is_streams(plan: &Plan) -> bool {
 /// Faults at `node` that affect nothing but its current work for `sender`.
 fn local_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
     let disk = [
-        json!("write-back"),
         json!({ "slow": { "factor": 3 } }),
         json!({ "stuck": { "fails": false } }),
         json!("bad-sector"),
@@ -102,6 +101,8 @@ fn local_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
 /// Those faults, and the ones that affect all of `node`.
 fn all_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
     let mut faults = local_faults(plan, node, sender);
+    // A write-back makes any pending change durable, including one that a bug has left unflushed.
+    faults.push(disk_fault(node, &json!("write-back")));
     faults.push(json!({ "kind": "clock", "node": node, "fault": { "behind-at-boot": { "by_ms": 100 } } }));
     faults.push(disk_fault(node, &json!({ "failed-directory-flush": { "read_only": true } })));
     faults.extend(

@@ -55,7 +55,7 @@ impl Program for Store {
 }
 
 fn path(ordinal: u32) -> DiskPath {
-    DiskPath::new(format!("data/{ordinal}"))
+    DiskPath::new(&format!("data/{ordinal}"))
 }
 
 async fn save(peer: &Peer, ordinal: u32) -> Result<(), DiskError> {

@@ -124,7 +124,7 @@ fn mail_that_is_taken_twice_or_is_nowhere_breaks_it() {
 
 #[test]
 fn after_its_last_instant_a_mail_may_be_forgotten() {
-    let last = super::crate::protections::streams::model::lifespan::spent(&sent()).0;
+    let last = spent(&sent()).0;
     for (wall, breaks) in [(last, 1), (last + 1, 0)] {
         let does = [held(3), Delivered(FIRST), Later(wall), Delivered(STALE), STORED];
         assert_eq!(saw(&does).len(), breaks, "{wall}");

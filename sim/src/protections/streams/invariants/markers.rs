@@ -231,6 +231,6 @@ mod tests {
         let mut unmarked = ledger();
         unmarked.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 16)]), false);
         unmarked.restarted(3);
-        assert!(unmarked.finish()[0].contains("opened its store but left record"));
+        assert!(unmarked.finish()[0].contains("opened its store but left receiver record"));
     }
 }
