@@ -26,6 +26,7 @@ mod ring_adversary;
 mod ring_mail;
 mod second_runtime;
 mod shrink;
+mod storage_faults;
 mod store_acts;
 mod store_first_open;
 mod support;

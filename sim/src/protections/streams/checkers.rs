@@ -71,7 +71,7 @@ impl MonitorChecker {
         cases.skipped += excused;
         for (violation, subject) in std::mem::take(&mut self.found.pending) {
             if let Some(subject) = subject.or_else(|| subject_of_event(violation.node?, now)) {
-                now.view.explain(&violation, subject.explain(now, now.view));
+                now.view.explain(&violation, subject.explain(now, now.view, now.at));
             }
             violations.push(violation);
         }

@@ -1,13 +1,11 @@
 //! Names the record that a violation is about, and describes what faults did to it.
 
 use super::model::Known;
-use crate::invariants::{Effect, EffectKind, Explanation, FileId, View};
-use crate::units::{Life, NodeId};
+use crate::invariants::{EffectKind, Explanation, FileId, View};
+use crate::ledger::subject::ViolationSubject;
+use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::FileName;
-
-/// An explanation lists only the latest effects.
-const MAX_LISTED_EFFECTS: usize = 4;
 
 /// One record of one node.
 #[derive(Clone, Copy, Debug)]
@@ -29,27 +27,20 @@ impl Subject {
         Self { since: Life(self.since.0.saturating_sub(1)), ..self }
     }
 
-    pub fn explain(self, known: &Known, view: &dyn View) -> Explanation {
+    pub fn explain(self, known: &Known, view: &dyn View, now: SimTime) -> Explanation {
         let Self { node, record, since } = self;
         let title = known.record_title(node, record);
-        let mut effects: Vec<(Effect, String)> = Vec::new();
-        for (file, name) in [
-            (FileId::Record(record), title.clone()),
-            (FileId::Marker(record), format!("the marker of {title}")),
-            (FileId::Store, "the store's directory".to_owned()),
-        ] {
-            effects
-                .extend(view.effects_on(node, file, since).into_iter().map(|effect| (effect, name.clone())));
-        }
-        for effect in view.effects(node, since) {
-            let is_temporary = FileName::parse(effect.path.name()) == FileName::Temporary(record);
-            if is_temporary && matches!(effect.kind, EffectKind::Failed(_)) {
-                effects.push((effect, format!("the temporary file of {title}")));
-            }
-        }
-        effects.sort_by_key(|(effect, _)| effect.number);
-        let latest = &effects[effects.len().saturating_sub(MAX_LISTED_EFFECTS)..];
-        let sentences = latest.iter().map(|(effect, name)| effect.describe(name)).collect();
-        Explanation::new(format!("the {title} at {node}"), sentences)
+        let effects_on = |file| view.effects_on(node, file, since);
+        let mut failed_writes = view.effects(node, since);
+        failed_writes.retain(|effect| {
+            matches!(effect.kind, EffectKind::Failed(_))
+                && FileName::parse(effect.path.name()) == FileName::Temporary(record)
+        });
+        ViolationSubject::new(node, format!("the {title} at {node}"))
+            .with_file(&title, &effects_on(FileId::Record(record)))
+            .with_file(&format!("the marker of {title}"), &effects_on(FileId::Marker(record)))
+            .with_file(&format!("the temporary file of {title}"), &failed_writes)
+            .with_file("the store's directory", &effects_on(FileId::Store))
+            .explain(view, now)
     }
 }

@@ -9,6 +9,7 @@ pub(super) const DAMAGED_RECORD: &str = "damaged-record";
 pub(super) const DAMAGED_EPOCH: &str = "damaged-epoch";
 pub(super) const UNREADABLE_RECORD: &str = "unreadable-record";
 pub(super) const UNAVAILABLE_STREAM: &str = "unavailable-stream";
+pub(super) const CHANGED_EXTERNALLY: &str = "record-changed-externally";
 pub(super) const STORE_REMOVED: &str = "store-removed";
 pub(super) use super::at_most_once::CLEARED_RECEIVER;
 pub(super) use super::delivered::CLEARED_SENDER;
@@ -62,8 +63,7 @@ deviations! {
         from "streams/available";
     TWO_ALLOCATORS, under PutBack,
         "Two running copies of a node, or a restored backup, sign the same sequence numbers twice. The honest node then looks as if it had forked its stream. A restored receiver dispatches again what the backup lacks.",
-        from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/delivered" "streams/namespace-once"
-            "streams/old-or-new" "streams/available" "streams/lease" "streams/mail" "store/markers";
+        from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/delivered" "streams/namespace-once";
     super::slots::NEWCOMER,
         "A new connection may get a slot that is still full of other parties' streams. Until these expire, it can open only its fair share of new ones.",
         from "streams/slots";
@@ -81,16 +81,17 @@ deviations! {
         from "streams/conservation";
     UNAVAILABLE_STREAM, under RecordTouched,
         "A stream whose record was damaged, moved or removed externally is refused until an operator clears it.",
-        from "streams/old-or-new" "streams/available" "streams/lease" "streams/refusal-true" "streams/mail" "commit/release"
-            "store/markers" "streams/store-bounds";
+        from "streams/available";
+    CHANGED_EXTERNALLY, under RecordTouched,
+        "An operator or a restored backup has changed a record, so the disk no longer shows what the node had made durable.",
+        from "streams/old-or-new" "streams/lease" "streams/refusal-true" "streams/mail" "commit/release" "store/markers"
+            "streams/store-bounds";
     CLEARED_RECEIVER,
         "After an operator clears a receiver's record, its stream starts again, and transactions that have not expired may be dispatched once more.",
-        from "streams/at-most-once" "streams/old-or-new" "streams/refusal-true" "streams/mail" "commit/release" "store/markers"
-            "streams/store-bounds";
+        from "streams/at-most-once";
     CLEARED_SENDER, under SenderCleared,
         "After an operator clears a sender's record, its stream starts again at sequence 0. Its messages are refused as stale or as forks, and lost, until they pass the receiver's window.",
-        from "streams/one-digest" "streams/honest" "streams/delivered" "streams/old-or-new" "streams/lease" "commit/release"
-            "store/markers" "streams/store-bounds";
+        from "streams/one-digest" "streams/honest" "streams/delivered";
     STORE_REMOVED, under StoreRemoved,
         "If the store is removed while its node runs, every write fails until the node restarts, and the disk no longer shows what refusals were based on.",
         from "streams/lease" "streams/refusal-true" "streams/mail" "commit/release" "store/markers" "streams/store-bounds";

@@ -3,11 +3,11 @@
 //! Each function returns the tolerated deviation that the violation counts as, or `None` if it stands.
 
 use super::deviations::{
-    CLEARED_RECEIVER, CLEARED_SENDER, DAMAGED_RECORD, ROLLED_BACK, STORE_REMOVED, TWO_ALLOCATORS,
-    UNAVAILABLE_STREAM, UNREADABLE_RECORD,
+    CHANGED_EXTERNALLY, CLEARED_RECEIVER, CLEARED_SENDER, DAMAGED_RECORD, ROLLED_BACK, STORE_REMOVED,
+    TWO_ALLOCATORS, UNAVAILABLE_STREAM, UNREADABLE_RECORD,
 };
 use super::prelude::*;
-use crate::invariants::{Effect, EffectCause, EffectKind, FileId};
+use crate::invariants::{Effect, EffectCause, FileId};
 
 pub(super) type Excuse = Option<&'static str>;
 
@@ -15,7 +15,7 @@ pub(super) type Excuse = Option<&'static str>;
 pub(super) fn lost_evidence(subject: Subject, now: &Now<'_>, holds: impl Fn(&RecordImage) -> bool) -> Excuse {
     let effects = now.view.effects_on(subject.node, FileId::Record(subject.record), subject.since);
     let effect = effects.iter().rfind(|effect| destroyed(effect, subject, &holds))?;
-    Some(deviation(effect, subject, now))
+    Some(deviation(effect, subject.node, now))
 }
 
 /// The node has forgotten a fact, because it was in a version of the record that was rolled back or cleared. Damage alone is no
@@ -52,13 +52,16 @@ pub(super) fn marker_or_record_changed(subject: Subject, now: &Now<'_>, after: L
         effect.cause.is_unavoidable() && effect.life >= after && is_absent[0] != is_absent[1]
     };
     let effect = effects.filter(is_created_or_removed).max_by_key(|effect| effect.number)?;
-    Some(deviation(&effect, subject, now))
+    Some(deviation(&effect, subject.node, now))
 }
 
 /// The current boot could not restore the record, and a fault is the reason.
 pub(super) fn damaged_at_open(subject: Subject, now: &Now<'_>) -> Excuse {
     let damage = now.bad_record(subject.node, subject.record)?.damage.as_ref()?;
-    Some(deviation(damage, subject, now))
+    Some(match damage.cause {
+        EffectCause::Operator | EffectCause::Backup => UNAVAILABLE_STREAM,
+        _ => deviation(damage, subject.node, now),
+    })
 }
 
 /// A complete record of another stream is no evidence for this one.
@@ -69,19 +72,13 @@ fn destroyed(effect: &Effect, subject: Subject, holds: &impl Fn(&RecordImage) ->
     })
 }
 
-fn deviation(effect: &Effect, subject: Subject, now: &Now<'_>) -> &'static str {
-    let Subject { node, record, since } = subject;
-    let is_unmarked = || {
-        let effects = now.view.effects_on(node, FileId::Marker(record), since);
-        effects.last().is_some_and(|effect| effect.kind == EffectKind::Removed)
-    };
+/// Names the fault that has changed a record behind the node's back.
+fn deviation(effect: &Effect, node: NodeId, now: &Now<'_>) -> &'static str {
     match effect.cause {
         EffectCause::LyingFlush => ROLLED_BACK,
-        EffectCause::Backup => TWO_ALLOCATORS,
         EffectCause::ReadError => UNREADABLE_RECORD,
         EffectCause::Operator if now.is_store_removed(node, now.view) => STORE_REMOVED,
-        EffectCause::Operator if effect.kind == EffectKind::Removed && is_unmarked() => cleared(subject, now),
-        EffectCause::Operator => UNAVAILABLE_STREAM,
+        EffectCause::Operator | EffectCause::Backup => CHANGED_EXTERNALLY,
         _ => DAMAGED_RECORD,
     }
 }

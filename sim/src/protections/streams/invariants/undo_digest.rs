@@ -3,10 +3,11 @@
 //! The engine reports a digest of its tables: the sum of SHA-256 over its records' values and over its quota's records,
 //! in four little-endian words. It is built anew here from the disk, and the quota from what was released. Where the
 //! failed batch has landed over a record so that the value before it can no longer be seen, that failure is not judged;
-//! nor is one of a life in which custody has expired in memory alone.
+//! nor is one after a fault has changed a record, or after custody has expired in memory alone.
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::ReferenceQuota;
+use crate::protections::streams::model::stores::changed_record;
 use groundhog_engine::streams::events::CustodyChange;
 use sha2::{Digest as _, Sha256};
 
@@ -40,7 +41,6 @@ fn digest(
     }
     for (record, batch) in records {
         let value_of = |image: RecordImage| match image {
-            _ if !is_in_place(*record, &image) => None,
             RecordImage::Whole { generation, value } if generation == *batch => Some(value),
             _ => None,
         };
@@ -77,8 +77,15 @@ impl Monitor for UndoDigest {
             Report::Commit(CommitEvent::BatchFailed { .. }) if state.custody_expired => found.skipped(),
             Report::Commit(CommitEvent::BatchFailed { batch, state_digest, .. }) => {
                 let rebuilt = digest(*node, &state.durable, now.quotas.get(*node), now.view);
-                found.checked_if(rebuilt.is_some());
-                if rebuilt.is_some_and(|rebuilt| rebuilt != *state_digest) {
+                if rebuilt == Some(*state_digest) {
+                    return found.checked();
+                }
+                let effects = now.view.effects(*node, now.life(*node));
+                let is_changed = effects
+                    .iter()
+                    .filter_map(changed_record)
+                    .any(|record| state.durable.contains_key(&record));
+                if found.checked_if(rebuilt.is_some() && !is_changed) {
                     let saw = "but its tables do not match what was durable before it";
                     found.broken(*node, format!("{node} undid batch {}, {saw}", batch.0));
                 }
@@ -120,8 +127,7 @@ mod tests {
             ledger.view.certain(3, records[1], Image::Lease(1, (3, 1), 63));
             let state_digest = digest_of(&ledger, tables);
             if !is_read {
-                let (record, reason, spells) = (records[1], "unreadable", None);
-                ledger.engine(3, Report::Own(EngineEvent::Unrestorable { record, reason, spells }));
+                ledger.view.certain(3, records[1], Image::Torn);
             }
             ledger.engine(3, opened());
             let (batch, written) = (BatchNumber(2), [(records[0], Some(9))]);

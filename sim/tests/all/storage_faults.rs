@@ -1,0 +1,173 @@
+//! The unmodified engine under faults that destroy stored data. Every violation must be excused by a recorded effect.
+
+use crate::support::{assert_held, burst, quiet_plan, watch};
+use groundhog_engine::streams::key::{Class, Table};
+use groundhog_sim::plan::{
+    Action, Death, DiskFault, DiskOperation, DiskProfile, Fault, FaultKind, Plan, When,
+};
+use groundhog_sim::run::{RunOptions, run, run_explained};
+use groundhog_sim::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
+use groundhog_sim::units::{ActionId, FaultId, NodeId};
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeSet;
+
+const SENDER: NodeId = NodeId(0);
+const RECEIVER: NodeId = NodeId(1);
+const CLASSES: [Class; 2] = [Class::Control, Class::Storage];
+const QUIESCE_US: u64 = 60_000;
+
+fn add_action(plan: &mut Plan, at_us: u64, node: NodeId, act: Act) {
+    plan.actions.push(Action { id: ActionId(plan.actions.len() as u32), at_us, node, act: act.into() });
+}
+
+fn add_fault(plan: &mut Plan, us: u64, until_us: Option<u64>, kind: FaultKind) {
+    plan.faults.push(Fault { id: FaultId(plan.faults.len() as u32), at: When::Time { us }, until_us, kind });
+}
+
+fn add_crash(plan: &mut Plan, us: u64, node: NodeId, death: Death) {
+    add_fault(plan, us, None, FaultKind::Crash { node, death, down_us: 0, survivors: None });
+}
+
+/// Two streams that send before, during and after the faults, with replays of their first messages.
+fn traffic() -> Plan {
+    let mut plan = quiet_plan(2);
+    for at_us in [5_000, 20_000, 35_000, 50_000, 100_000] {
+        for class in CLASSES {
+            plan.actions.push(burst(plan.actions.len() as u32, at_us, SENDER.0, RECEIVER.0, class, 2));
+            let frame = FrameName { origin: SENDER, destination: RECEIVER, class, sequence: 0, copy: 0 };
+            add_action(&mut plan, at_us + 8_000, SENDER, Act::Replay(Replay::of(frame, RECEIVER, None)));
+        }
+    }
+    plan.quiesce_us = QUIESCE_US;
+    plan.end_us = 200_000;
+    plan
+}
+
+fn record(class: Class, table: Table) -> RecordOf {
+    RecordOf { origin: SENDER, destination: RECEIVER, class, table }
+}
+
+fn add_random_fault(plan: &mut Plan, rng: &mut ChaCha8Rng) {
+    let of = record(*CLASSES.choose(rng).unwrap(), *[Table::Sender, Table::Receiver].choose(rng).unwrap());
+    let node = of.holder();
+    let from_us = rng.random_range(0..45_000);
+    let until_us = from_us + rng.random_range(1..12_000);
+    let disk = |fault, operations: &[DiskOperation], count| FaultKind::Disk {
+        node,
+        fault,
+        operations: operations.to_vec(),
+        skip: 0,
+        count,
+    };
+    match rng.random_range(0..8) {
+        0..3 => {
+            add_fault(plan, from_us, Some(until_us), disk(DiskFault::LyingFlush, &[], rng.random_range(0..3)))
+        }
+        3 => {
+            let faults = [
+                DiskFault::FlippedBit,
+                DiskFault::BadSector,
+                DiskFault::MisdirectedWrite,
+                DiskFault::FailedDirectoryFlush { read_only: false },
+            ];
+            add_fault(plan, from_us, Some(until_us), disk(*faults.choose(rng).unwrap(), &[], 1));
+        }
+        4 => add_fault(plan, from_us, Some(QUIESCE_US), disk(DiskFault::Error, &[DiskOperation::Read], 1)),
+        5 => add_action(plan, until_us, node, Act::PutBack { taken_us: from_us, down_us: 0 }),
+        _ => {
+            let acts = [
+                StoreAct::Clear { of },
+                StoreAct::RemoveStore,
+                StoreAct::RemoveRecord { of },
+                StoreAct::RemoveMarker { of },
+                StoreAct::FlipBit { of, bit: 1_000 },
+                StoreAct::Unreadable { of, sector: 0 },
+            ];
+            let act = *acts.choose(rng).unwrap();
+            add_fault(
+                plan,
+                from_us,
+                None,
+                OwnFault::Store { node, act, stopped_us: rng.random_range(0..2) }.into(),
+            );
+        }
+    }
+    for _ in 0..rng.random_range(0..3) {
+        let death = *[Death::Power, Death::Power, Death::Process].choose(rng).unwrap();
+        add_crash(plan, until_us + rng.random_range(0..3_000), node, death);
+    }
+}
+
+#[test]
+fn random_storage_faults_lead_only_to_named_deviations() {
+    let seeds = std::env::var("GROUNDHOG_STORAGE_SEEDS").map_or(300, |seeds| seeds.parse().unwrap());
+    let mut deviations = BTreeSet::new();
+    let mut failures = Vec::new();
+    for seed in 0..seeds {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let mut plan = traffic();
+        plan.seed = seed;
+        plan.profile.disk = *[DiskProfile::Strict, DiskProfile::Ordered].choose(&mut rng).unwrap();
+        for _ in 0..rng.random_range(1..6) {
+            add_random_fault(&mut plan, &mut rng);
+        }
+        let outcome = run(&plan, RunOptions::default()).unwrap();
+        deviations.extend(outcome.deviations.keys().copied());
+        if let Some(violation) = outcome.violations.first() {
+            let plan = serde_json::to_string(&plan).unwrap();
+            failures.push(format!("seed {seed}: {}: {}\n{plan}", violation.invariant, violation.saw));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    for expected in [
+        "rolled-back-by-lying-flush",
+        "damaged-record",
+        "unreadable-record",
+        "forks-by-two-allocators",
+        "unavailable-stream",
+        "record-changed-externally",
+        "cleared-receiver",
+        "cleared-sender",
+        "store-removed",
+    ] {
+        assert!(deviations.contains(expected), "no run needed {expected}");
+    }
+}
+
+#[test]
+fn an_invalid_value_stays_damage_after_an_open_has_rewritten_its_file() {
+    let mut plan = traffic();
+    plan.actions.retain(|action| action.at_us >= 35_000 || action.id == ActionId(0));
+    let act = StoreAct::WithoutCharge { of: record(Class::Control, Table::Receiver) };
+    add_fault(&mut plan, 15_000, None, OwnFault::Store { node: RECEIVER, act, stopped_us: 1 }.into());
+    add_crash(&mut plan, 25_000, RECEIVER, Death::Process);
+    let watched = watch(&plan);
+    assert_held(&watched);
+    assert!(watched.outcome.deviations.contains_key("unavailable-stream"));
+}
+
+#[test]
+fn an_explanation_names_the_lost_change_of_its_own_record_only() {
+    let mut plan = traffic();
+    plan.bugs = vec!["no-directory-flush".into()];
+    let mut explained = 0;
+    add_crash(&mut plan, 10_000, RECEIVER, Death::Power);
+    for seed in 0..8 {
+        plan.seed = seed;
+        let (outcome, explanations) = run_explained(&plan, RunOptions::default()).unwrap();
+        for (violation, explanation) in outcome.violations.iter().zip(explanations) {
+            if violation.invariant == "streams/at-most-once" {
+                let class = if violation.saw.contains("control") { "control" } else { "storage" };
+                let cause = format!(
+                    "the rename of receiver record n0->n1/{class} was not durable at the power failure"
+                );
+                assert!(explanation.effects[0].starts_with(&cause), "{explanation:?}");
+                assert!(explanation.effects.iter().all(|effect| effect.contains(class)), "{explanation:?}");
+                explained += 1;
+            }
+        }
+    }
+    assert!(explained > 0);
+}
