@@ -18,6 +18,9 @@ const RECEIVER: NodeId = NodeId(1);
 const CLASSES: [Class; 2] = [Class::Control, Class::Storage];
 const QUIESCE_US: u64 = 60_000;
 
+/// These combine several faults on one file: a bad sector under a flipped bit, two restores, and damage before a removal.
+const REGRESSION_SEEDS: [u64; 3] = [6_525, 18_041, 19_889];
+
 fn add_action(plan: &mut Plan, at_us: u64, node: NodeId, act: Act) {
     plan.actions.push(Action { id: ActionId(plan.actions.len() as u32), at_us, node, act: act.into() });
 }
@@ -105,7 +108,7 @@ fn random_storage_faults_lead_only_to_named_deviations() {
     let seeds = std::env::var("GROUNDHOG_STORAGE_SEEDS").map_or(300, |seeds| seeds.parse().unwrap());
     let mut deviations = BTreeSet::new();
     let mut failures = Vec::new();
-    for seed in 0..seeds {
+    for seed in (0..seeds).chain(REGRESSION_SEEDS) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut plan = traffic();
         plan.seed = seed;

@@ -54,16 +54,28 @@ impl Disk {
                 edit(&mut intended, 0, |file| file[written].copy_from_slice(bytes));
                 let byte = offset + (fault.place % (bytes.len() as u64 * 8) / 8) as usize;
                 let lost = FileVersion::Content(intended);
-                self.record_damage(inode, byte..byte + 1, EffectCause::FlippedBit, lost, visible);
+                self.record_damage(
+                    inode,
+                    byte..byte + 1,
+                    (EffectCause::FlippedBit, EffectKind::Corrupted),
+                    lost,
+                    visible,
+                );
             }
             DiskFault::BadSector => {
-                self.record_damage(inode, damaged, EffectCause::BadSector, visible, FileVersion::Unreadable);
+                self.record_damage(
+                    inode,
+                    damaged,
+                    (EffectCause::BadSector, EffectKind::Unreadable),
+                    visible,
+                    FileVersion::Unreadable,
+                );
             }
             DiskFault::MisdirectedWrite => {
                 self.record_damage(
                     inode,
                     damaged,
-                    EffectCause::MisdirectedWrite,
+                    (EffectCause::MisdirectedWrite, EffectKind::Corrupted),
                     visible,
                     FileVersion::Unknown,
                 );
@@ -77,18 +89,17 @@ impl Disk {
         &mut self,
         inode: u32,
         sector: u32,
-        cause: EffectCause,
+        (cause, kind): (EffectCause, EffectKind),
         before: FileVersion,
     ) {
         let medium = &self.content(inode).base;
-        let left = if medium.is_readable() {
-            FileVersion::Content(medium.content())
-        } else {
-            FileVersion::Unreadable
+        let left = match kind {
+            EffectKind::Unreadable => FileVersion::Unreadable,
+            _ => FileVersion::Content(medium.content()),
         };
         let bytes = sector_bytes(sector);
         let bytes = bytes.start..bytes.end.min(medium.size);
-        self.record_damage(inode, bytes, cause, before, left);
+        self.record_damage(inode, bytes, (cause, kind), before, left);
     }
 
     /// Notes the changes that an honest flush of the file would have made durable.

@@ -177,12 +177,10 @@ impl Disk {
         &mut self,
         inode: u32,
         bytes: Range<usize>,
-        cause: EffectCause,
+        (cause, kind): (EffectCause, EffectKind),
         lost: FileVersion,
         left: FileVersion,
     ) {
-        let is_unreadable = left == FileVersion::Unreadable;
-        let kind = if is_unreadable { EffectKind::Unreadable } else { EffectKind::Corrupted };
         let Some(path) = self.path_of_file(inode) else { return };
         let effect = self.history.record(cause, kind, &path, lost, left);
         self.history.add_damage(self.inodes[inode].number, bytes, effect);

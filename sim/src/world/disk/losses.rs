@@ -105,6 +105,17 @@ impl Disk {
         self.history.stamp = replaced.history.stamp;
         self.history.count = self.history.count.max(replaced.history.count);
         let before = replaced.paths(|_| true);
+        // A backup does not repair a path that it leaves as it was.
+        for (path, effect) in &replaced.history.missing {
+            if replaced.inode_at(path).is_none() && self.inode_at(path).is_none() {
+                self.history.missing.insert(path.clone(), effect.clone());
+            }
+        }
+        for (path, state) in before.iter().filter(|(_, state)| !state.damage.is_empty()) {
+            if self.version_at(path.as_str()) == state.version {
+                state.damage.iter().for_each(|effect| self.keep_effect(path, effect.clone()));
+            }
+        }
         for path in self.changed_paths(&before) {
             let state = before.get(&path).unwrap_or(&UNUSED);
             self.record_loss(&path, state, EffectCause::Backup, EffectKind::RolledBack);
@@ -121,9 +132,13 @@ impl Disk {
         self.history.fresh.extend(before.damage.iter().cloned());
         let left = self.version_at(path.as_str());
         let effect = self.history.record(cause, kind, path, before.version.clone(), left);
-        if !cause.is_unavoidable() {
-            return;
+        if cause.is_unavoidable() {
+            self.keep_effect(path, effect);
         }
+    }
+
+    /// Makes an effect last until the program durably rewrites or creates the file.
+    fn keep_effect(&mut self, path: &DiskPath, effect: Effect) {
         match self.inode_at(path) {
             Some(inode) => {
                 let length = self.inodes[inode].file.as_ref().map_or(0, |content| content.now.len());

@@ -4,7 +4,7 @@
 
 use super::content::{FileContent, flip};
 use super::{Disk, SECTOR_BYTES};
-use crate::ledger::effects::EffectCause;
+use crate::ledger::effects::{EffectCause, EffectKind};
 use groundhog_engine::host::disk::DiskPath;
 
 impl Disk {
@@ -21,7 +21,7 @@ impl Disk {
         content.base.blocks = flip(&content.base.blocks, bit);
         let sector = (bit / 8) as u32 / SECTOR_BYTES as u32;
         content.show(sector);
-        self.record_media_damage(inode, sector, EffectCause::Operator, before);
+        self.record_media_damage(inode, sector, (EffectCause::Operator, EffectKind::Corrupted), before);
         true
     }
 
@@ -39,7 +39,7 @@ impl Disk {
             content.base.bad.insert(place, sector);
         }
         content.found_anew();
-        self.record_media_damage(inode, sector, EffectCause::Operator, before);
+        self.record_media_damage(inode, sector, (EffectCause::Operator, EffectKind::Unreadable), before);
         true
     }
 
@@ -64,7 +64,12 @@ impl Disk {
                 // The sector may reach beyond the end of the file, which shows if the file grows.
                 content.loses = true;
                 content.show(place as u32);
-                return self.record_media_damage(other, place as u32, EffectCause::MisdirectedWrite, before);
+                return self.record_media_damage(
+                    other,
+                    place as u32,
+                    (EffectCause::MisdirectedWrite, EffectKind::Corrupted),
+                    before,
+                );
             }
             place -= sectors;
         }

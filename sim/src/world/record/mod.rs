@@ -22,11 +22,18 @@ use groundhog_engine::host::disk::DiskPath;
 use reads::Reads;
 use std::collections::BTreeMap;
 
+#[derive(Debug)]
+struct LoggedEffect {
+    effect: Effect,
+    /// The incarnation in which it happened, or a later one in which another fault replaced the file that it had damaged.
+    until: Life,
+}
+
 /// The record of one node.
 #[derive(Debug)]
 pub(super) struct NodeRecord {
     /// By file, oldest first. Unlike the disk's own state, this survives the restore of a backup.
-    effects: BTreeMap<DiskPath, Vec<Effect>>,
+    effects: BTreeMap<DiskPath, Vec<LoggedEffect>>,
     pub reads: Reads,
     pub clocks: ClockHistory,
     pub delays: NodeDelays,
@@ -46,10 +53,11 @@ impl NodeRecord {
         }
     }
 
-    fn add(&mut self, effect: Effect) {
-        let effects = self.effects.entry(effect.path.clone()).or_default();
-        if let Err(index) = effects.binary_search_by_key(&effect.number, |known| known.number) {
-            effects.insert(index, effect);
+    fn add(&mut self, effect: Effect, until: Life) {
+        let logged = self.effects.entry(effect.path.clone()).or_default();
+        match logged.binary_search_by_key(&effect.number, |known| known.effect.number) {
+            Ok(index) => logged[index].until = until.max(logged[index].until),
+            Err(index) => logged.insert(index, LoggedEffect { effect, until }),
         }
     }
 
@@ -64,8 +72,8 @@ impl NodeRecord {
     }
 }
 
-fn recent(effects: &[Effect], since: Life) -> impl Iterator<Item = &Effect> {
-    effects.iter().filter(move |effect| effect.life >= since)
+fn recent(logged: &[LoggedEffect], since: Life) -> impl Iterator<Item = &Effect> {
+    logged.iter().filter(move |logged| logged.until >= since).map(|logged| &logged.effect)
 }
 
 impl World {
@@ -90,7 +98,7 @@ impl World {
         disk.set_stamp(stamp);
         let result = act(disk);
         for effect in disk.take_effects() {
-            self.nodes[node.index()].record.add(effect);
+            self.nodes[node.index()].record.add(effect, stamp.life);
         }
         result
     }

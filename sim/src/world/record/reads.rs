@@ -133,7 +133,8 @@ impl World {
         let state = &mut self.nodes[node.index()];
         for effect in damage.into_iter().filter(|effect| effect.cause.is_unavoidable()) {
             state.record.reads.damage.insert(effect.number, (state.life, effect.clone()));
-            state.record.add(effect);
+            let life = effect.life;
+            state.record.add(effect, life);
         }
     }
 }

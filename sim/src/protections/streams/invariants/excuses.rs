@@ -23,7 +23,8 @@ pub(super) fn lost_evidence(subject: Subject, now: &Now<'_>, holds: impl Fn(&Rec
 pub(super) fn forgotten(subject: Subject, now: &Now<'_>, holds: impl Fn(&RecordImage) -> bool) -> Excuse {
     let effects = now.view.effects_on(subject.node, FileId::Record(subject.record), subject.since);
     let loss = effects.iter().position(|effect| destroyed(effect, subject, &holds))?;
-    effects[loss..].iter().rev().find_map(|effect| match effect.cause {
+    let later = effects[loss..].iter().filter(|effect| effect.life >= subject.since);
+    later.rev().find_map(|effect| match effect.cause {
         EffectCause::LyingFlush => Some(ROLLED_BACK),
         EffectCause::Backup => Some(TWO_ALLOCATORS),
         EffectCause::Operator => Some(cleared(subject, now)),

@@ -77,10 +77,10 @@ impl Monitor for StalledClass {
             Event::World(World::FaultBegan { .. }) => {
                 self.sent.retain(|_, (_, ends)| is_beside_a_stall(now, *ends))
             }
-            Event::World(World::FaultEnded { fault }) => {
-                if now.fault(*fault).is_some_and(|fault| Stall::of(&now.plan, fault).is_some()) {
-                    self.end(now, found);
-                }
+            Event::World(World::FaultEnded { fault })
+                if now.fault(*fault).is_some_and(|fault| Stall::of(&now.plan, fault).is_some()) =>
+            {
+                self.end(now, found);
             }
             Event::World(World::Ready { node, .. }) => *self.ready_at.at(*node) = now.at,
             Event::World(World::FrameSent { message: Some(message), copy: 0, from, to, lane, .. })

@@ -152,3 +152,27 @@ fn a_change_that_was_pending_in_a_backup_is_lost_because_of_the_backup() {
     lose_everything(&mut disk);
     assert_eq!(effects(&mut disk, "d/a")[0].0, Backup);
 }
+
+#[test]
+fn corruption_outlasts_a_bad_sector_that_hid_it() {
+    let mut disk = disk(DiskProfile::Strict);
+    disk.durable("d/a", record(1, 9));
+    disk.record_tampering(|disk| disk.break_sector(&path("d/a"), 0));
+    disk.record_tampering(|disk| disk.flip_bit(&path("d/a"), 3));
+    disk.heal();
+    let kinds: Vec<_> = disk.visible_damage(&path("d/a")).iter().map(|effect| effect.kind).collect();
+    assert_eq!(kinds, [EffectKind::Corrupted]);
+}
+
+#[test]
+fn a_second_restore_keeps_the_effects_of_the_first() {
+    let mut disk = disk(DiskProfile::Strict);
+    disk.durable("d/old", record(1, 9));
+    let backup = disk.clone();
+    disk.durable("d/old", record(2, 9));
+    disk.durable("d/young", record(1, 9));
+    disk.restore(backup.clone());
+    disk.restore(backup);
+    assert_eq!(lasting(&disk, "d/old"), [Backup]);
+    assert_eq!(lasting(&disk, "d/young"), [Backup]);
+}
