@@ -1,16 +1,17 @@
-//! Plans, scenarios and regression cases.
+//! Plans, scenarios, questions, profiles, stored cases and `exec` programs.
 
-use super::{Fixtures, SECOND_RELEASE, assert_keeps};
+use super::{Fixtures, LATER_RELEASES, SECOND_RELEASE, THIRD_RELEASE, assert_keeps};
 use crate::common::{json, out};
 use groundhog_sim::plan::Plan;
 
 #[test]
 fn plans_of_every_protection_keep_their_values_and_pass() {
-    let fixtures = Fixtures::of(SECOND_RELEASE);
-    for file in fixtures.files("plans").into_iter().chain(["run/plan.json".to_owned()]) {
-        let plan = Plan::from_json(&fixtures.text(&file)).expect("the plan loads");
-        assert_keeps(&plan.to_json().parse().expect("JSON"), &fixtures.json(&file), &file);
-        fixtures.run(&format!("run {file} --no-shrink"), 0);
+    for fixtures in LATER_RELEASES.map(Fixtures::of) {
+        for file in fixtures.files("plans").into_iter().chain(["run/plan.json".to_owned()]) {
+            let plan = Plan::from_json(&fixtures.text(&file)).expect("the plan loads");
+            assert_keeps(&plan.to_json().parse().expect("JSON"), &fixtures.json(&file), &file);
+            fixtures.run(&format!("run {file} --no-shrink"), 0);
+        }
     }
 }
 
@@ -28,4 +29,40 @@ fn a_regression_case_and_a_minimal_case_still_show_their_bugs() {
     fixtures.run("corpus run released-case --corpus corpus", 0);
     let replay = out(&fixtures.run("replay failed-shard/registry-full-5/handled-once.json", 1));
     assert!(replay.contains("registry/handled-once"), "{replay}");
+}
+
+#[test]
+fn minimal_cases_of_every_protection_still_show_their_bugs() {
+    let fixtures = Fixtures::of(THIRD_RELEASE);
+    for file in fixtures.files("cases") {
+        let result = json(&fixtures.run(&format!("run {file} --no-shrink --json"), 1));
+        let invariant = fixtures.json(&file)["shows"].to_string();
+        assert!(result["invariants_broken"].to_string().contains(&invariant), "{file}: {result}");
+    }
+}
+
+#[test]
+fn a_profile_sets_the_machines_of_a_plan() {
+    let fixtures = Fixtures::of(THIRD_RELEASE);
+    let plan = json(&fixtures.run("plan scenarios/registry-full.toml --profile profile.toml", 0));
+    assert_eq!(plan["profile"]["disk_latency"]["flush_ns"], 278_000);
+    assert_eq!(plan["groundhog_disk_model"]["flush"]["p99_ns"], 1_063_000);
+}
+
+#[test]
+fn a_sizing_question_is_answered() {
+    let fixtures = Fixtures::of(THIRD_RELEASE);
+    let answer = out(&fixtures.run("size questions/lease-length.toml --csv", 0));
+    assert!(answer.contains("leases.skipped") && answer.lines().count() > 12, "{answer}");
+    assert_eq!(json(&fixtures.run("plan questions/registry-entries.toml", 0))["protection"], "registry");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_client_of_exec_protocol_1_passes_and_its_minimal_case_still_fails() {
+    let fixtures = Fixtures::of(THIRD_RELEASE);
+    let client = "--answer-timeout 2m -- python3 -S exec/client.py";
+    fixtures.run(&format!("exec --scenario scenarios/exec.toml --seeds 2 {client} fsync"), 0);
+    let replay = out(&fixtures.run(&format!("replay exec/acted-once.json {client} no-fsync"), 1));
+    assert!(replay.contains("program/acted-once"), "{replay}");
 }

@@ -15,6 +15,10 @@ use tempfile::TempDir;
 
 const FIRST_RELEASE: &str = "84f2efc";
 const SECOND_RELEASE: &str = "90409bd";
+const THIRD_RELEASE: &str = "7f357194";
+
+/// The releases that wrote baselines, histories, shard folders and guard stores.
+const LATER_RELEASES: [&str; 2] = [SECOND_RELEASE, THIRD_RELEASE];
 
 /// A writable copy of one release's files.
 struct Fixtures(TempDir);

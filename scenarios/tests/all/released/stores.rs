@@ -1,9 +1,9 @@
-//! Stores that the released engines wrote to a real disk.
+//! Stores that the released engines wrote.
 //!
 //! The streams store has one sender lease, and sequences 39 and 41 of three incoming streams. The guard store has the
 //! node's own lease and the highest sequences of two peers.
 
-use super::{FIRST_RELEASE, Fixtures, SECOND_RELEASE, assert_keeps};
+use super::{FIRST_RELEASE, Fixtures, LATER_RELEASES, assert_keeps};
 use crate::common::json;
 use crate::store::{CRYPTO, NETWORK, signer};
 use futures_util::FutureExt;
@@ -95,12 +95,16 @@ fn assert_streams_are_restored(release: &str) {
 #[test]
 fn streams_keep_their_windows_custody_and_leases() {
     assert_streams_are_restored(FIRST_RELEASE);
-    assert_streams_are_restored(SECOND_RELEASE);
+    LATER_RELEASES.into_iter().for_each(assert_streams_are_restored);
 }
 
 #[test]
 fn a_guard_keeps_its_floors_and_lease() {
-    with_store(&Fixtures::of(SECOND_RELEASE), "node/guard", |host, root| async move {
+    LATER_RELEASES.into_iter().for_each(assert_guard_is_restored);
+}
+
+fn assert_guard_is_restored(release: &str) {
+    with_store(&Fixtures::of(release), "node/guard", |host, root| async move {
         let guard =
             Guard::open(&host, root, GuardConfig::new(NETWORK, signer(1).account())).await.expect("it opens");
         for (from, highest) in [(Did([0xaa; 20]), 41), (Did([0xbb; 20]), 300)] {
