@@ -10,6 +10,7 @@ use crate::invariants::{About, Deviation, InvariantSelection, Point};
 use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
 use crate::metrics::Instrument;
+use crate::plan::draw::crash_replays::CrashReplayKeys;
 use crate::plan::draw::disk_model::DiskModelKeys;
 use crate::plan::{Draft, Entry, Fault, Key, LinkPlan, Plan, PlanError, Scenario, Section, Told};
 use crate::recovery::READY;
@@ -230,11 +231,11 @@ pub struct Vocabulary {
 }
 
 impl Vocabulary {
-    /// Every key of its sections, in order. `[machines]` includes the keys of the disk model.
+    /// Every key of its sections, in order. `[machines]` and `[crashes]` include the keys that extend them.
     pub fn keys(&self) -> impl Iterator<Item = &'static Key> {
         self.sections.iter().flat_map(|section| {
-            let disk_model = DiskModelKeys::SECTION;
-            let added = if section.name == disk_model.name { disk_model.keys } else { &[] };
+            let extensions = [DiskModelKeys::SECTION, CrashReplayKeys::SECTION].into_iter();
+            let added = extensions.filter(|added| added.name == section.name).flat_map(|added| added.keys);
             section.keys.iter().chain(added).copied()
         })
     }

@@ -10,6 +10,7 @@ mod common;
 mod compare;
 mod consumers;
 mod corpus;
+mod crashes;
 mod determinism;
 mod examination;
 mod exec;

@@ -114,6 +114,10 @@ impl Protection for Supervised {
         self.0.act(world, index, ordinal);
     }
 
+    fn ready(&self, world: &mut World, node: NodeId) {
+        self.0.ready(world, node);
+    }
+
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
         self.0.received(world, frame, duplicate);
     }

@@ -2,6 +2,7 @@
 
 use super::ExternalProgram;
 use crate::plan::check::ensure;
+use crate::plan::crash_model::Point;
 use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::plan::{Death, DiskFault, FaultKind, Plan, PlanError, Scenario, When};
 use crate::program::Act;
@@ -107,7 +108,10 @@ pub fn check(plan: &Plan) -> Result<(), PlanError> {
         }
         let uses_disk =
             matches!(fault.kind, FaultKind::Disk { .. } | FaultKind::Crash { death: Death::Power, .. })
-                || matches!(fault.at, When::Operation { .. });
+                || matches!(fault.at, When::Operation { .. })
+                || plan.trigger(fault).is_some_and(|trigger| {
+                    matches!(trigger.on, Point::Operation(_) | Point::OperationKind(_))
+                });
         ensure(is_traced() || !uses_disk, subject, NEEDS_TRACE)?;
     }
     let restores_disk = || plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Act::PutBack(_))));

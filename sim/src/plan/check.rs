@@ -145,6 +145,7 @@ impl Plan {
         for ns in [latency.metadata_ns, latency.transfer_ns, latency.flush_ns, latency.flush_directory_ns] {
             within("profile.disk_latency", ns, 0, MAX_WAIT_US * 1_000)?;
         }
+        self.crash_model().check()?;
         if let Some(model) = self.disk_model() {
             model.check(latency)?;
         }

@@ -1,5 +1,6 @@
 //! Describes a plan in sentences that include every parameter of its actions and faults.
 
+use super::crash_model::{Point, Trigger};
 use super::{Action, ClockFault, Fault, FaultKind, NodePlan, Phase, Plan, Table, When};
 use crate::units::NodeId;
 use crate::words::{nth, time};
@@ -86,29 +87,64 @@ impl Plan {
         let when = match fault.at {
             When::Time { us } if lasts => format!("from {}", time(us)),
             When::Time { us } if waits_for_boot => format!("after {}", time(us)),
-            When::Time { us } => format!("at {}", time(us)),
+            When::Time { us } => match self.trigger(fault).zip(fault.until_us) {
+                Some((trigger, deadline_us)) => describe_trigger(trigger, us, deadline_us),
+                None => format!("at {}", time(us)),
+            },
             When::Operation { life, operation, phase, .. } => {
-                let phase = match phase {
-                    Phase::Before => "before",
-                    Phase::Partly => "in the middle of",
-                    Phase::After => "just after",
-                };
-                format!("{phase} disk operation {operation}{}", in_life(life.0))
+                format!("{} disk operation {operation}{}", describe_phase(phase), in_life(life.0))
             }
             When::Step { life, step, table, count, .. } => {
-                let table = match table {
-                    None => "",
-                    Some(Table::Sender) => " for sender records",
-                    Some(Table::Receiver) => " for receiver records",
-                };
+                let table = describe_table(table);
                 format!("at its {} step {}{table}{}", nth(count.into()), step.id(), in_life(life.0))
             }
             When::Poll { life, poll, .. } => format!("at poll {poll}{}", in_life(life.0)),
         };
-        format!("{what} {when}{more}{}", if lasts { until() } else { String::new() })
+        let replays = self.crash_model().recent_replays;
+        let ending = if lasts {
+            until()
+        } else if replays > 0 && matches!(fault.kind, FaultKind::Crash { .. }) {
+            let messages = if replays == 1 { "message".to_owned() } else { format!("{replays} messages") };
+            format!(", then a replay of the last {messages} that it accepted")
+        } else {
+            String::new()
+        };
+        format!("{what} {when}{more}{ending}")
     }
 }
 
 fn in_life(life: u32) -> String {
     if life == 0 { String::new() } else { format!(" after its {} restart", nth(life.into())) }
+}
+
+fn describe_trigger(Trigger { on, count, after, .. }: Trigger, start_us: u64, deadline_us: u64) -> String {
+    let nth = nth(count.into());
+    let point = match on {
+        Point::Operation(phase) => format!("{} its {nth} disk update", describe_phase(phase)),
+        Point::OperationKind(phase) => {
+            format!("{} its {nth} switch to another kind of disk update", describe_phase(phase))
+        }
+        Point::Step { step, table } => format!("at its {nth} step {}{}", step.id(), describe_table(table)),
+        Point::Poll => format!("at its {nth} poll"),
+    };
+    match after {
+        Some(earlier) => format!("{point} in the recovery from fault {} (or else at its end)", earlier.0),
+        None => format!("{point} after {} (or else at {})", time(start_us), time(deadline_us)),
+    }
+}
+
+const fn describe_phase(phase: Phase) -> &'static str {
+    match phase {
+        Phase::Before => "before",
+        Phase::Partly => "in the middle of",
+        Phase::After => "just after",
+    }
+}
+
+const fn describe_table(table: Option<Table>) -> &'static str {
+    match table {
+        None => "",
+        Some(Table::Sender) => " for sender records",
+        Some(Table::Receiver) => " for receiver records",
+    }
 }

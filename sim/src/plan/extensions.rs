@@ -1,5 +1,6 @@
 //! Serializes [`Plan::own`](super::Plan::own) together with the plan fields that are stored inside it.
 
+use super::crash_model::CrashModel;
 use super::disk_model::DiskModel;
 use super::{Adjustment, Entry};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -10,6 +11,8 @@ use std::sync::Arc;
 struct Fields {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     groundhog_disk_model: Option<DiskModel>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    groundhog_crashes: Option<CrashModel>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     groundhog_adjusted: Vec<Adjustment>,
     #[serde(flatten)]
@@ -19,6 +22,7 @@ struct Fields {
 pub fn serialize<S: Serializer>(own: &Entry, serializer: S) -> Result<S::Ok, S::Error> {
     let fields = Fields {
         groundhog_disk_model: own.disk_model.as_deref().cloned(),
+        groundhog_crashes: own.crash_model.as_deref().cloned(),
         groundhog_adjusted: own.adjustments.to_vec(),
         own: own.clone(),
     };
@@ -30,6 +34,7 @@ pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Entry, 
     fields.own.change(super::exact_seeds::remove);
     Ok(Entry {
         disk_model: fields.groundhog_disk_model.map(Arc::new),
+        crash_model: fields.groundhog_crashes.map(Arc::new),
         adjustments: fields.groundhog_adjusted.into(),
         ..fields.own
     })

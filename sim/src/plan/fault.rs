@@ -21,7 +21,7 @@ pub struct Fault {
     /// What it does.
     #[serde(flatten)]
     pub kind: FaultKind,
-    /// When it ends, for one that lasts; at quiescence at the latest.
+    /// When it ends, for one that lasts; at quiescence at the latest. For a crash with a trigger, its deadline.
     pub until_us: Option<u64>,
 }
 
@@ -93,7 +93,7 @@ impl When {
 pub enum Phase {
     /// It has no effect.
     Before,
-    /// Some of its effect: any subset of a write's sectors; another operation takes effect or not.
+    /// Some of its effect: a part of a write; another operation takes effect or not.
     Partly,
     /// Its whole effect, and no answer.
     After,

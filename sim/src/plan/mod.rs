@@ -5,6 +5,7 @@
 
 mod adjustment;
 pub(crate) mod check;
+pub(crate) mod crash_model;
 mod describe;
 mod dice;
 pub(crate) mod disk_model;
@@ -123,7 +124,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "swarm::Levels::is_empty")]
     pub swarm: swarm::Levels,
     /// Additional protection-specific fields. Edit them with [`Entry::change`]: assigning a new entry also
-    /// drops the plan's disk model.
+    /// drops the plan's disk model and crash rules.
     #[serde(flatten, with = "extensions")]
     pub own: Entry,
 }
@@ -150,6 +151,8 @@ pub struct Entry {
     /// Set only in [`Plan::own`], and invisible to protections. It is stored here because [`Plan`] cannot gain a field.
     disk_model: Option<Arc<disk_model::DiskModel>>,
     /// Stored here for the same reason.
+    crash_model: Option<Arc<crash_model::CrashModel>>,
+    /// Stored here for the same reason.
     adjustments: Arc<[Adjustment]>,
 }
 
@@ -161,7 +164,7 @@ impl Entry {
     pub fn of(said: &impl Serialize) -> Self {
         let text = serde_json::to_string(said).expect("it has a form in JSON");
         assert!(text.starts_with('{'), "an entry is an object, not {text}");
-        Self { text: JsonText::new(&text), disk_model: None, adjustments: Arc::default() }
+        Self { text: JsonText::new(&text), disk_model: None, crash_model: None, adjustments: Arc::default() }
     }
 
     /// Deserializes the entry.
@@ -216,7 +219,7 @@ impl Entry {
 /// It says nothing.
 impl Default for Entry {
     fn default() -> Self {
-        Self { text: JsonText::new("{}"), disk_model: None, adjustments: Arc::default() }
+        Self { text: JsonText::new("{}"), disk_model: None, crash_model: None, adjustments: Arc::default() }
     }
 }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 const DETAILS: &[&str] = &[
     "crashes.power_per_mille",
     "crashes.down_us",
+    "crashes.recent_replays",
     "disks.slow_factor",
     "disks.lasts_ms",
     "network.one_way_per_mille",

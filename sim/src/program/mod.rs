@@ -348,6 +348,10 @@ impl<P: Program> Protection for Programmed<P> {
         transport::received(world, frame, duplicate);
     }
 
+    fn ready(&self, world: &mut World, node: NodeId) {
+        transport::replay_recent(world, node);
+    }
+
     fn died(&self, world: &mut World, node: NodeId) {
         transport::died(world, node);
     }

@@ -172,6 +172,7 @@ impl Peer {
             intended_ns: packet.sent.message.intended.0,
             sent_ns: packet.sent.at.0,
         };
+        self.0.alive(|world| transport::accepted(world, self.id(), &packet));
         self.decide(&packet, event);
     }
 

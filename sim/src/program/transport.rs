@@ -13,6 +13,7 @@ use crate::units::{ActionId, FrameNumber, Lane, MessageId, NodeId, SimTime};
 use crate::world::World;
 use crate::world::disk::Disk;
 use crate::world::network::{Carried, Connection, Frame, Outgoing, REPLAYED};
+use crate::world::recently_accepted::RecentlyAccepted;
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -25,6 +26,7 @@ const MAX_RETRIES: u32 = 8;
 /// These distinguish the random link behaviour of a frame from that of a packet or a replay with the same number.
 const CONTROL_SALT: u64 = u64::MAX;
 const CHALLENGE_SALT: u64 = u64::MAX - 1;
+const RECENT_REPLAY_SALT: u64 = 1 << 63;
 
 /// A recorded packet.
 type OnWire = (Arc<Sent>, Bytes);
@@ -36,6 +38,8 @@ pub(super) struct Transport {
     nodes: Vec<Inbox>,
     /// The packets that the plan replays, by sender, receiver and number. Each is `None` until it is sent.
     recorded: BTreeMap<(NodeId, NodeId, u64), Option<OnWire>>,
+    /// The packets to replay after a crash, each with the neighbour that delivered it.
+    accepted: RecentlyAccepted<(NodeId, OnWire)>,
     /// Disk snapshots that have not been restored yet.
     snapshots: BTreeMap<ActionId, Box<Disk>>,
     /// For each route, the number of packets sent and the highest number that has arrived.
@@ -95,7 +99,7 @@ impl Transport {
         let recorded = replays.collect();
         let nodes = plan.nodes.iter().map(|_| Inbox::default()).collect();
         let has_horizon = Guarantee::of(plan).horizon_ms > 0;
-        Self { acts, nodes, recorded, has_horizon, ..Self::default() }
+        Self { acts, nodes, recorded, accepted: RecentlyAccepted::new(plan), has_horizon, ..Self::default() }
     }
 }
 
@@ -180,6 +184,28 @@ pub(super) fn act(world: &mut World, index: u32, ordinal: u32, alter: &dyn Fn(&B
             if !is_sent {
                 world.record(&Event::ReplayMissed { node });
             }
+        }
+    }
+}
+
+/// Records a packet that a node acts on.
+pub(super) fn accepted(world: &mut World, node: NodeId, packet: &Packet) {
+    let recorded = || (packet.from, (Arc::clone(&packet.sent), packet.bytes.clone()));
+    world.kept_mut::<Transport>().accepted.record(node, recorded);
+}
+
+/// Replays the packets that a node accepted last, if it has just restarted from a crash.
+pub(super) fn replay_recent(world: &mut World, node: NodeId) {
+    if !world.is_exposed_by_crash(node) {
+        return;
+    }
+    let salt = RECENT_REPLAY_SALT + u64::from(world.life(node).0);
+    for (from, (sent, bytes)) in world.kept::<Transport>().accepted.of(node) {
+        if world.connection(from, node).is_some() {
+            world.name_replayed(|| format!("message {}", sent.message.id));
+        }
+        if !send_frame(world, (from, node), (None, REPLAYED), [sent.number, salt], sent, bytes) {
+            world.record(&Event::ReplayMissed { node: from });
         }
     }
 }

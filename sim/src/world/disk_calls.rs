@@ -6,13 +6,14 @@
 
 use super::World;
 use super::completions::SlotKey;
-use super::disk::{Choice, Disk, PowerLossReport, Request};
+use super::disk::Request;
 use super::faults::DiskEffect;
+use super::survival::Survival;
 use super::timeline::Due;
-use crate::draw::{Draws, Identity, Purpose};
+use crate::draw::{Draws, Identity};
 use crate::ledger::event::Event;
 use crate::ledger::narrator::Annotation;
-use crate::plan::{DiskFault, DiskOperation, Fault, FaultKind, Phase, Survivors};
+use crate::plan::{DiskFault, DiskOperation, Phase};
 use crate::units::{FaultId, Life, NodeId};
 
 /// One operation under way.
@@ -95,7 +96,7 @@ impl World {
             survival.cut_short(&mut self.disks[node.index()], &request);
         }
         if self.is_alive(node, life) && !self.quiesced && !self.faults.on[index] {
-            self.crash(index, survival);
+            self.strike_crash(index, survival);
         }
         true
     }
@@ -106,14 +107,6 @@ impl World {
             Some(call) => call.abandoned = true,
             None => drop(self.disk_answers.free(key)),
         }
-    }
-
-    /// The answers to what a death of the plan at this node asks.
-    pub(super) fn survival(&self, index: usize, node: NodeId) -> Survival {
-        let Fault { id, kind, .. } = &self.plan.faults[index];
-        let survivors = if let FaultKind::Crash { survivors, .. } = kind { survivors.clone() } else { None };
-        let drawn = Survival::drawn(self.plan.seed, node, self.nodes[node.index()].life);
-        Survival { fault: Some(*id), survivors, ..drawn }
     }
 
     /// An operation's time has come.
@@ -208,87 +201,6 @@ impl World {
             }
         }
     }
-}
-
-/// The answers to what one death asks.
-#[derive(Clone, Debug)]
-pub(crate) struct Survival {
-    seed: u64,
-    pub(super) node: NodeId,
-    pub(super) life: Life,
-    /// The fault that kills, where one does.
-    pub(super) fault: Option<FaultId>,
-    /// The answers that the plan gives, where it decides the death.
-    survivors: Option<Survivors>,
-    /// How many questions were put so far.
-    asked: usize,
-}
-
-impl Survival {
-    /// Of a death that no fault brings.
-    pub(super) const fn drawn(seed: u64, node: NodeId, life: Life) -> Self {
-        Self { seed, node, life, fault: None, survivors: None, asked: 0 }
-    }
-
-    /// Changes that the plan decided so far; `None` where it decides none.
-    pub(super) fn asked(&self) -> Option<usize> {
-        self.survivors.as_ref().map(|_| self.asked)
-    }
-
-    /// Puts a list of questions; the returned answers know each of them by its name.
-    fn ask(&mut self, purpose: Purpose, choices: Vec<Choice>) -> impl FnMut(Choice) -> bool + use<'_> {
-        let first = self.asked;
-        self.asked += choices.len();
-        let Self { seed, node, life, survivors, .. } = self;
-        move |choice| match survivors {
-            Some(survivors) => {
-                let place = choices.iter().position(|asked| *asked == choice).map(|place| first + place);
-                place.is_some_and(|place| survivors.kept.binary_search(&(place as u32)).is_ok())
-            }
-            None => survives(*seed, purpose, *node, *life, choice),
-        }
-    }
-
-    /// The operation that the death strikes in its middle.
-    fn cut_short(&mut self, disk: &mut Disk, request: &Request) {
-        disk.interrupt(request, &mut self.ask(Purpose::DiskPartly, disk.interruption_choices(request)));
-    }
-
-    /// Another operation, under way when the life ends. Nobody is left to be answered.
-    fn under_way(&mut self, disk: &mut Disk, call: &DiskCallMeta) {
-        if self.survivors.is_some() {
-            return self.cut_short(disk, &call.request);
-        }
-        match call.identity(self.seed).draw(Purpose::DiskUnderWay).below(3) {
-            0 => {}
-            1 => self.cut_short(disk, &call.request),
-            _ => drop(disk.execute(&call.request, call.effect.fault.as_ref())),
-        }
-    }
-
-    /// Power fails.
-    pub(super) fn power_failure(&mut self, disk: &mut Disk) -> PowerLossReport {
-        // Files that only open handles lead to are gone, and nothing is asked about them.
-        disk.process_crash();
-        disk.power_failure(&mut self.ask(Purpose::DiskSurvival, disk.pending_choices()))
-    }
-}
-
-/// Whether one pending change survives, drawn by its identity.
-pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, choice: Choice) -> bool {
-    let (kind, operation, inode, sector) = match choice {
-        Choice::Name { operation } => (0, operation, 0, 0),
-        Choice::Size { inode, operation } => (1, operation, inode, 0),
-        Choice::Sector { inode, operation, sector } => (2, operation, inode, sector),
-        Choice::Effect { operation } => (3, operation, 0, 0),
-    };
-    let place = u64::from(node.0) << 40 | u64::from(life.0) << 8;
-    let draws = Draws::new(seed);
-    // A fair coin alone would leave a long chain of ordered changes almost always short: some deaths take little, some
-    // nearly everything.
-    let kept_per_mille = [500, 500, 900, 100][draws.draw(purpose, [place]).below(4) as usize];
-    let draw = draws.draw(purpose, [place | kind, operation, inode, u64::from(sector)]);
-    draw.chance_per_mille(kept_per_mille)
 }
 
 #[cfg(all(test, feature = "streams"))]

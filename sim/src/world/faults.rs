@@ -4,9 +4,11 @@
 
 use super::World;
 use super::clock::{Clock, ClockChange};
+use super::crash_triggers::WaitingCrashes;
 use super::disk::OpFault;
-use super::disk_calls::{DiskCallMeta, survives};
+use super::disk_calls::DiskCallMeta;
 use super::lifecycle::Status;
+use super::survival::survives;
 use super::timeline::Due;
 use crate::draw::Purpose;
 use crate::ledger::event::Event;
@@ -62,6 +64,7 @@ pub struct ActiveFaults {
     disks: Vec<Vec<DiskFaultOn>>,
     /// Which of the plan's faults are on.
     pub(super) on: Vec<bool>,
+    pub(super) crashes: WaitingCrashes,
 }
 
 impl ActiveFaults {
@@ -115,7 +118,7 @@ impl World {
                 _ => self.begin_fault(index),
             }
         }
-        death
+        death.or(self.faults.crashes.at_operation(call))
     }
 
     /// The disk's faults strike one operation; those that it uses up end.
@@ -175,7 +178,8 @@ impl World {
             Table::Sender => roles.leases > 0,
             Table::Receiver => roles.windows > 0,
         };
-        let due = self.faults.come_to((node, life, Place::Step(step)), touches);
+        let mut due = self.faults.come_to((node, life, Place::Step(step)), touches);
+        due.extend(self.faults.crashes.at_step(node, step, touches));
         self.look_at_step(node, life, step, &due);
         if let Some(index) = due.first() {
             self.begin_fault(*index);
@@ -191,6 +195,16 @@ impl World {
         self.node(node).state.strike_at(next);
     }
 
+    /// Has a fault begin at the `count`-th poll from now, unless the node crashes first.
+    pub(super) fn wait_for_polls(&mut self, node: NodeId, index: usize, count: u32) {
+        let life = self.node(node).life;
+        let now = self.node(node).state.polls();
+        let place = (node, life, Place::Poll(now + u64::from(count) - 1));
+        self.faults.waiting.entry(place).or_default().push(Waiting { index, table: None, left: 1 });
+        let next = self.faults.next_poll(node, life, now);
+        self.node(node).state.strike_at(next);
+    }
+
     /// A fault takes effect.
     pub(super) fn begin_fault(&mut self, index: usize) {
         if self.quiesced || self.faults.on[index] {
@@ -199,7 +213,7 @@ impl World {
         let plan = Arc::clone(&self.plan);
         let fault = &plan.faults[index];
         if let FaultKind::Crash { node, .. } = fault.kind {
-            return self.crash(index, self.survival(index, node));
+            return self.begin_crash(index, node);
         }
         self.faults.on[index] = true;
         if !matches!(fault.kind, FaultKind::Own(_)) {
@@ -283,6 +297,7 @@ impl World {
     /// Every fault ends; none begins any more.
     pub(super) fn quiesce(&mut self) {
         self.faults.waiting.clear();
+        self.faults.crashes = WaitingCrashes::default();
         self.spare_disk_calls();
         let cannot_open = self.opening_and_stuck();
         let plan = Arc::clone(&self.plan);

@@ -5,11 +5,11 @@
 
 use super::clock::Clock;
 use super::disk::Disk;
-use super::disk_calls::Survival;
 use super::machine::SimMachine;
 use super::panics::Panic;
 use super::processor::Processor;
 use super::record::NodeRecord;
+use super::survival::Survival;
 use super::tasks::LifeState;
 use super::timeline::Due;
 use super::{Shared, World};
@@ -96,6 +96,7 @@ impl Node {
                 world.connected(node, connection);
             }
             world.protection().ready(world, node);
+            world.resume_crashes(node);
         });
     }
 
@@ -230,7 +231,7 @@ impl World {
 
     /// The life ends, by nothing that the plan names.
     pub fn die(&mut self, node: NodeId, death: Death, down_us: u64) {
-        self.end_life(death, down_us, Survival::drawn(self.plan.seed, node, self.nodes[node.index()].life));
+        self.end_life(death, down_us, Survival::drawn(&self.plan, node, self.nodes[node.index()].life));
     }
 
     /// The disk of a node becomes what it was when this copy was taken, whole: what a reader saw then. The life that is running

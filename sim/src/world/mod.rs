@@ -5,6 +5,7 @@
 mod access;
 pub mod clock;
 pub(crate) mod completions;
+mod crash_triggers;
 pub mod disk;
 mod disk_calls;
 mod disk_timing;
@@ -24,8 +25,10 @@ pub mod plants;
 pub mod probe;
 pub mod processor;
 mod readiness;
+pub(crate) mod recently_accepted;
 mod record;
 pub(crate) mod slab;
+mod survival;
 mod tasks;
 pub(crate) mod timeline;
 mod timers;
@@ -401,6 +404,7 @@ fn new_disk(plan: &Plan, store_root: &DiskPath) -> Disk {
     if let Some(model) = plan.disk_model() {
         disk.set_model(model, plan.seed);
     }
+    disk.set_crash_model(plan.crash_model());
     if plan.profile.disk_ignores_case {
         disk.ignore_case();
     }

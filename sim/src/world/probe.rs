@@ -4,8 +4,8 @@
 use super::World;
 use super::completions::SlotKey;
 use super::disk::{Ends, Images, Request, State, Unread};
-use super::disk_calls::Survival;
 use super::lifecycle::Status;
+use super::survival::Survival;
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
 use crate::plan::{Death, FaultKind, Phase, Survivors, When};

@@ -124,6 +124,11 @@ impl LifeState {
         self.dead.store(true, Ordering::Relaxed);
     }
 
+    /// The number of the next poll.
+    pub fn polls(&self) -> u64 {
+        self.polls.load(Ordering::Relaxed)
+    }
+
     /// The next strike falls at this poll; `u64::MAX` for none.
     pub fn strike_at(&self, poll: u64) {
         self.strike_at_poll.store(poll, Ordering::Relaxed);

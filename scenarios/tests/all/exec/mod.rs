@@ -1,6 +1,7 @@
 //! `groundhog exec` with real programs.
 
 mod commands;
+mod crashes;
 mod examples;
 mod guarantees;
 mod misbehaviour;
@@ -10,10 +11,11 @@ use std::path::PathBuf;
 use std::process::{Command, Output};
 use tempfile::TempDir;
 
-const PROGRAMS: [(&str, &str); 4] = [
+const PROGRAMS: [(&str, &str); 5] = [
     ("nonces.py", include_str!("../../../own/exec/nonces.py")),
     ("files.js", include_str!("../../../own/exec/files.js")),
     ("journal.py", include_str!("journal.py")),
+    ("table.py", include_str!("table.py")),
     ("markers.sh", include_str!("markers.sh")),
 ];
 

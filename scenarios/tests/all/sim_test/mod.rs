@@ -24,7 +24,7 @@ fn a_violation_is_shrunk_saved_and_reported_as_in_the_tutorial() {
     let error = without_fsync().shrink_time(Duration::MAX).out(out.path()).try_run().unwrap_err();
     assert_eq!(error.invariant(), Some("program/acted-once"));
     let plan = error.plan().unwrap();
-    assert_eq!((plan.actions.len(), plan.nodes.len()), (2, 2), "{error}");
+    assert_eq!((plan.actions.len(), plan.nodes.len()), (1, 2), "{error}");
     let file = out.path().read_dir().unwrap().next().unwrap().unwrap().path();
     assert_eq!(std::fs::read_to_string(file).unwrap(), plan.to_json());
 
@@ -43,7 +43,7 @@ fn run_panics() {
 #[test]
 fn the_environment_selects_the_seed() {
     for (value, expected) in
-        [("0x10", "GROUNDHOG_SEED=16 cargo test"), ("-1", "GROUNDHOG_SEED: expected an integer")]
+        [("0x12", "GROUNDHOG_SEED=18 cargo test"), ("-1", "GROUNDHOG_SEED: expected an integer")]
     {
         let output = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", "sim_test::run_panics", "--nocapture"])

@@ -285,6 +285,7 @@ fn reduce(search: &mut Search<'_>) -> Result<(), Over> {
 fn remove_work(search: &mut Search<'_>) -> Result<(), Over> {
     merge::bursts(search)?;
     values::lower_counts(search)?;
+    values::fewer_recent_replays(search)?;
     cut::single_parts(search)?;
     nodes::merged(search)
 }

@@ -286,7 +286,8 @@ impl<'r> Search<'r> {
         Ok(true)
     }
 
-    fn replace_best(&mut self, plan: Plan, seen: Seen) {
+    fn replace_best(&mut self, mut plan: Plan, seen: Seen) {
+        plan.drop_unused_triggers();
         self.weight = Weight::of(&plan);
         self.best = plan;
         self.seen = seen;

@@ -150,7 +150,11 @@ pub(super) fn simpler_triggers(search: &mut Search<'_>) -> Result<(), Over> {
 /// The plan with one fault at another instant.
 fn with(plan: &Plan, place: usize, at: When) -> Plan {
     let mut plan = plan.clone();
-    plan.faults[place].at = at;
+    let fault = &mut plan.faults[place];
+    if fault.can_have_trigger() {
+        fault.until_us = None;
+    }
+    fault.at = at;
     plan
 }
 
@@ -178,7 +182,7 @@ fn instead_of(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> Vec<When> {
         let at = |phase| When::Operation { node, life, operation, phase };
         found.extend([Phase::After, Phase::Before].map(at));
     }
-    if fault.at.life().is_some() {
+    if fault.at.life().is_some() || fault.can_have_trigger() {
         found.extend(began.into_iter().flat_map(times));
     }
     found
@@ -202,8 +206,27 @@ pub(super) fn aimed_elsewhere(plan: &Plan, seen: &Seen) -> Vec<Plan> {
         let began = seen.began.get(&fault.id).into_iter().flat_map(|began| times(*began));
         found.extend(nearby(fault.at).chain(began).map(|at| with(plan, place, at)));
     }
+    for (index, fault) in plan.faults.iter().enumerate() {
+        let Some(trigger) = plan.trigger(fault) else { continue };
+        found.extend(
+            (1..trigger.count).rev().take(NEARBY as usize).map(|count| with_count(plan, fault, count)),
+        );
+        let began = seen.began.get(&fault.id).into_iter().flat_map(|began| times(*began));
+        found.extend(began.map(|at| with(plan, index, at)));
+    }
     found.extend((0..plan.faults.len()).filter_map(|index| one_operation_earlier(plan, index)));
     found
+}
+
+/// The plan in which the trigger of a crash waits for another occurrence.
+fn with_count(plan: &Plan, crash: &Fault, count: u32) -> Plan {
+    let mut plan = plan.clone();
+    plan.change_crash_model(|model| {
+        for trigger in model.triggers.iter_mut().filter(|trigger| trigger.fault == crash.id) {
+            trigger.count = count;
+        }
+    });
+    plan
 }
 
 /// The plan in which a disk fault skips one operation fewer.

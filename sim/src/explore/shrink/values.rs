@@ -7,7 +7,7 @@ use super::Over;
 use super::search::Search;
 use crate::plan::{Fault, FaultKind, Phase, Plan, When};
 use crate::protection::Vocabulary;
-use crate::units::{ActionId, FaultId};
+use crate::units::ActionId;
 use serde::Serialize;
 use serde_json::{Map, Number, Value};
 use std::collections::BTreeSet;
@@ -243,6 +243,16 @@ fn lower_repetitions(
     Ok(search.bisect(between, |index| with(least + index as i128))? || found.is_some())
 }
 
+/// Replays fewer packets after each crash, or none if the plan's own replays suffice.
+pub(super) fn fewer_recent_replays(search: &mut Search<'_>) -> Result<(), Over> {
+    let with = |count| {
+        let mut plan = search.best.clone();
+        plan.change_crash_model(|model| model.recent_replays = count);
+        plan
+    };
+    search.try_any([0, 1, 2].map(with).into()).map(drop)
+}
+
 /// Resets whole groups of values to their defaults.
 fn reset_groups(search: &mut Search<'_>) -> Result<(), Over> {
     let plan = &search.best;
@@ -251,8 +261,9 @@ fn reset_groups(search: &mut Search<'_>) -> Result<(), Over> {
     search.try_one(usual)?;
     let mut places = search.best.clone();
     places.actions.iter_mut().zip(0..).for_each(|(action, place)| action.id = ActionId(place));
-    places.faults.iter_mut().zip(0..).for_each(|(fault, place)| fault.id = FaultId(place));
+    places.renumber_faults();
     search.try_one(places)?;
+    fewer_recent_replays(search)?;
     for sorts in [&["profile", "nodes", "links"][..], &["profile"], &["nodes"], &["links"]] {
         let plan = &search.best;
         let (usual, mut tree) = (Usual::of(plan), tree(plan));
@@ -390,7 +401,8 @@ fn details(plan: &Plan) -> [u64; 3] {
         + plan.faults.iter().zip(0..).filter(|(fault, place)| fault.id.0 != *place).count();
     let triggers: u64 = plan.faults.iter().map(trigger).sum();
     let usual = Usual::of(plan);
-    let mut things = (moved + plan.deviations.len()) as u64 + triggers;
+    let mut things =
+        (moved + plan.deviations.len()) as u64 + triggers + u64::from(plan.crash_model().recent_replays);
     let (mut times, mut digits) = (0_u64, 0);
     each(&mut tree(plan), usual.vocabulary, &mut |field, value| {
         let usual = usual.value(field, value);
@@ -412,6 +424,7 @@ fn details(plan: &Plan) -> [u64; 3] {
 fn trigger(fault: &Fault) -> u64 {
     let is_death = matches!(fault.kind, FaultKind::Crash { .. });
     match fault.at {
+        When::Time { .. } if fault.can_have_trigger() => 25,
         When::Time { .. } if is_death => 14,
         When::Time { .. } => 0,
         When::Step { .. } if is_death => 0,

@@ -1,10 +1,13 @@
-//! Deaths: chains of them inside group commit at the hubs, each in the life after the one before, and single ones at
-//! operations, polls and times elsewhere.
+//! Generates crashes: in group commits at the hubs and in the recovery from those, and at disk operations, polls and times.
+//!
+//! All but the timed ones wait for a [`Trigger`], whose start `crash_times` sets once the workload is known.
 
 use super::Draft;
+use super::crash_replays::CRASH_REPLAYS;
+use crate::plan::crash_model::{Point, Trigger};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_US};
 use crate::plan::{Death, Dice, FaultKind, Phase, Table, When};
-use crate::units::{Life, NodeId};
+use crate::units::{FaultId, NodeId};
 use groundhog_engine::host::observe::Step;
 
 crate::section! {
@@ -33,6 +36,12 @@ crate::section! {
     }
 }
 
+/// A crash strikes one of this many next disk operations, which covers a commit of a few records.
+const OPERATIONS_AHEAD: u64 = 8;
+
+/// A crash strikes one of this many next polls.
+const POLLS_AHEAD: u64 = 40;
+
 /// The phases of a batch that deaths are dealt over.
 const PHASES: [Step; 5] =
     [Step::Gathering, Step::TemporaryFlushed, Step::Renamed, Step::DirectoryFlushed, Step::BeforeRelease];
@@ -47,29 +56,36 @@ pub(super) fn draw(draft: &mut Draft) {
     in_commit(draft);
     for mut dice in draft.each_fault(&CRASHES.at_operation, "at-operation") {
         let node = draft.busy_node(&mut dice);
-        let (life, operation) = (draft.next_life(node), dice.below(160));
-        let at = When::Operation { node, life, operation, phase: phase(&mut dice) };
-        draft.die_somehow(at, node, &mut dice);
+        let point = operation(&mut dice);
+        let death = draft.any_death(&mut dice);
+        draft.die_on(point, None, node, death, &mut dice);
     }
     for mut dice in draft.each_fault(&CRASHES.at_poll, "at-poll") {
         let node = draft.busy_node(&mut dice);
-        let at = When::Poll { node, life: draft.next_life(node), poll: dice.below(600) };
-        draft.die_somehow(at, node, &mut dice);
+        let point = (Point::Poll, dice.between(1, POLLS_AHEAD) as u32);
+        let death = draft.any_death(&mut dice);
+        draft.die_on(point, None, node, death, &mut dice);
     }
     for mut dice in draft.each_fault(&CRASHES.at_time, "at-time") {
-        // A node that no death is aimed at by its life, where one is soon found: a death at a time would shift its lives.
-        let unaimed =
-            (0..16).map(|_| draft.busy_node(&mut dice)).find(|node| !draft.lives.contains_key(node));
-        let node = unaimed.unwrap_or_else(|| draft.busy_node(&mut dice));
+        let node = draft.busy_node(&mut dice);
         let us = dice.below(draft.chaos_us * 9 / 10 + 1);
-        draft.die_somehow(When::Time { us }, node, &mut dice);
+        let death = draft.any_death(&mut dice);
+        draft.die(When::Time { us }, node, death, &mut dice);
     }
+}
+
+pub(super) fn recent_replays(draft: &Draft) -> u32 {
+    let key = &CRASH_REPLAYS.recent_replays;
+    draft.roll(key, &mut draft.dice(key.path, 0))
 }
 
 /// Reports a down time that no fault uses. Under swarm the crashes of a seed can be off on purpose.
 pub(super) fn check_down_time(draft: &Draft) {
     if !draft.uses_down_time && draft.levels.is_empty() {
-        draft.unused(&[CRASHES.down_us.path], "the seed has no crash; set crashes.at_time");
+        draft.unused(
+            &[CRASHES.down_us.path, CRASH_REPLAYS.recent_replays.path],
+            "the seed has no crash; set crashes.at_time",
+        );
     }
 }
 
@@ -82,22 +98,21 @@ fn in_commit(draft: &mut Draft) {
     for ((mut dice, node), (death, table, step)) in
         deaths.into_iter().zip(hubs.iter().copied().cycle()).zip(deck.into_iter().cycle())
     {
-        let (life, count) = (draft.next_life(node), step_count(step, &mut dice));
-        let at = When::Step { node, life, step, table: Some(table), count };
-        draft.die(at, node, death, &mut dice);
+        let point = (Point::Step { step, table: Some(table) }, step_count(step, &mut dice));
+        let crash = draft.die_on(point, None, node, death, &mut dice);
         // Only a record that was renamed in and never marked is marked by the next open: a rare chance, seldom let pass.
         let unmarked = death == Death::Process && step == Step::Renamed;
         let in_open_per_mille = again.share(draft.roll(&CRASHES.in_open_per_mille, &mut dice));
         let in_open_per_mille = if unmarked { in_open_per_mille.max(700) } else { in_open_per_mille };
         if dice.per_mille(in_open_per_mille) && !again.is_off() {
-            let life = draft.next_life(node);
-            let at = if unmarked && dice.per_mille(850) {
-                When::Step { node, life, step: Step::OpenMarked, table: None, count: 1 }
+            let point = if unmarked && dice.per_mille(850) {
+                (Point::Step { step: Step::OpenMarked, table: None }, 1)
             } else {
-                in_open(node, life, &mut dice)
+                in_open(&mut dice)
             };
             let is_power = dice.per_mille(if unmarked { 900 } else { 750 });
-            draft.die(at, node, if is_power { Death::Power } else { Death::Process }, &mut dice);
+            let death = if is_power { Death::Power } else { Death::Process };
+            draft.die_on(point, Some(crash), node, death, &mut dice);
         }
     }
 }
@@ -113,11 +128,11 @@ fn step_count(step: Step, dice: &mut Dice) -> u32 {
     }
 }
 
-/// A place in the open of a life, or just after it.
-fn in_open(node: NodeId, life: Life, dice: &mut Dice) -> When {
-    let step = |step, count| When::Step { node, life, step, table: None, count };
+/// A point in the opening of a store, and which occurrence of it.
+fn in_open(dice: &mut Dice) -> (Point, u32) {
+    let step = |step, count| (Point::Step { step, table: None }, count);
     match dice.weighted(&[(0, 6), (1, 2), (2, 2), (3, 1), (4, 1)]) {
-        0 => When::Operation { node, life, operation: dice.below(40), phase: phase(dice) },
+        0 => operation(dice),
         1 => step(Step::OpenDirectoryFlushed, dice.weighted(&[(1, 2), (2, 1), (3, 1)])),
         2 => step(Step::OpenMarked, dice.weighted(&[(1, 2), (2, 1)])),
         3 => step(Step::OpenTemporaryRemoved, 1),
@@ -125,20 +140,35 @@ fn in_open(node: NodeId, life: Life, dice: &mut Dice) -> When {
     }
 }
 
+/// One of the next disk operations. Half of the crashes are spread over operations, and half over their kinds.
+fn operation(dice: &mut Dice) -> (Point, u32) {
+    let phase = phase(dice);
+    let point = if dice.per_mille(500) { Point::Operation(phase) } else { Point::OperationKind(phase) };
+    (point, dice.between(1, OPERATIONS_AHEAD) as u32)
+}
+
 fn phase(dice: &mut Dice) -> Phase {
     *dice.pick(&[Phase::Before, Phase::Partly, Phase::After]).expect("there are three phases")
 }
 
 impl Draft {
-    fn next_life(&mut self, node: NodeId) -> Life {
-        let next = self.lives.entry(node).or_default();
-        *next += 1;
-        Life(*next - 1)
+    fn any_death(&self, dice: &mut Dice) -> Death {
+        if self.chance(&CRASHES.power_per_mille, dice) { Death::Power } else { Death::Process }
     }
 
-    fn die_somehow(&mut self, at: When, node: NodeId, dice: &mut Dice) {
-        let is_power = self.chance(&CRASHES.power_per_mille, dice);
-        self.die(at, node, if is_power { Death::Power } else { Death::Process }, dice);
+    /// Adds a crash with a trigger, and returns its id in the draft.
+    fn die_on(
+        &mut self,
+        (on, count): (Point, u32),
+        after: Option<FaultId>,
+        node: NodeId,
+        death: Death,
+        dice: &mut Dice,
+    ) -> FaultId {
+        self.die(When::Time { us: 0 }, node, death, dice);
+        let fault = self.faults.last().expect("a crash was just added").id;
+        self.triggers.push(Trigger { fault, on, count, after });
+        fault
     }
 
     /// Adds a death whose node is up again well before anything must arrive.

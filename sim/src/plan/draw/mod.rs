@@ -5,6 +5,8 @@
 
 pub(crate) mod adjust;
 pub mod clocks;
+pub(crate) mod crash_replays;
+mod crash_times;
 pub mod crashes;
 pub(crate) mod dependencies;
 pub(crate) mod disk_model;
@@ -13,10 +15,10 @@ pub mod links;
 pub mod machines;
 
 use super::check::MAX_RUN_US;
+use super::crash_model::{CrashModel, Trigger};
 use super::swarm::{self, Intensity, Levels};
 use super::{Action, Adjustment, Dice, Entry, Fault, FaultKind, Key, LinkPlan, Plan, Scenario, When};
 use crate::units::{ActionId, FaultId, NodeId};
-use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 crate::section! {
@@ -62,8 +64,8 @@ pub struct Draft {
     pub(crate) uses_down_time: bool,
     /// Behind a lock because values are sampled through shared references.
     adjustments: Mutex<Vec<Adjustment>>,
-    /// The life in which the next death aimed at a node by its life will strike.
-    lives: BTreeMap<NodeId, u32>,
+    /// The triggers of the crashes in `faults`.
+    triggers: Vec<Trigger>,
 }
 
 /// A node that many others talk to.
@@ -132,7 +134,8 @@ impl Draft {
 
     /// Adds a fault; ids are given in the end, in order of begin.
     pub fn fault(&mut self, at: When, until_us: Option<u64>, kind: FaultKind) {
-        self.faults.push(Fault { id: FaultId(0), at, until_us, kind });
+        let id = FaultId(u32::try_from(self.faults.len()).expect("a plan holds fewer than 2^32 faults"));
+        self.faults.push(Fault { id, at, until_us, kind });
     }
 
     /// Adds a fault that lasts.
@@ -217,7 +220,7 @@ pub(crate) fn with_levels(scenario: &Scenario, seed: u64, levels: impl FnOnce(&S
         faults: Vec::new(),
         uses_down_time: false,
         adjustments: Mutex::default(),
-        lives: BTreeMap::new(),
+        triggers: Vec::new(),
     };
     draft.compare_with(requested);
     protection.draw(&mut draft);
@@ -228,6 +231,9 @@ fn finish(mut draft: Draft) -> Plan {
     let nodes = clocks::draw(&mut draft);
     let profile = machines::profile(&draft);
     draft.own.disk_model = disk_model::sample(&draft).map(Into::into);
+    crash_times::sample(&mut draft);
+    let triggers = std::mem::take(&mut draft.triggers);
+    draft.own.crash_model = Some(CrashModel::current(crashes::recent_replays(&draft), triggers).into());
     draft.check_kinds();
     draft.check_dependencies(dependencies::DEPENDENCIES);
     crashes::check_down_time(&draft);
@@ -236,7 +242,6 @@ fn finish(mut draft: Draft) -> Plan {
     actions.sort_by_key(|action| (action.at_us, action.node));
     actions.iter_mut().zip(0..).for_each(|(action, id)| action.id = ActionId(id));
     faults.sort_by_key(|fault| if let When::Time { us } = fault.at { us } else { 0 });
-    faults.iter_mut().zip(0..).for_each(|(fault, id)| fault.id = FaultId(id));
     let ceiling = |(id, most): (&String, &u64)| (id.clone(), swarm::ceiling(&scenario, &levels, *most));
     let mut plan = Plan {
         format: super::FORMAT,
@@ -261,6 +266,7 @@ fn finish(mut draft: Draft) -> Plan {
         swarm: levels,
         own: draft.own,
     };
+    plan.renumber_faults();
     plan.end_us = plan.end_us.max(plan.protection.at_rest_us(&plan)).min(MAX_RUN_US);
     plan
 }

@@ -111,7 +111,8 @@ impl Disk {
         };
         let writes = content.changes.iter().filter(is_covered);
         let mut operations: Vec<u64> = writes.map(|change| change.operation).collect();
-        if self.commits_journal(inode, scope, content.base.size != content.now.len()) {
+        if self.commits_journal(inode, scope, !operations.is_empty(), content.base.size != content.now.len())
+        {
             operations.extend(self.unflushed(self.root));
         }
         self.history.promise(operations, EffectCause::LyingFlush);

@@ -112,6 +112,7 @@ impl Disk {
     fn make_durable(&mut self, inode: u32, scope: FlushScope) {
         let content = self.content_mut(inode);
         let old_size = content.base.size;
+        let written = content.changes.iter().any(|change| !change.clean);
         match scope {
             FlushScope::All | FlushScope::Data => content.flush(),
             FlushScope::LastWrite => content.flush_last_write(),
@@ -121,16 +122,26 @@ impl Disk {
         if self.content(inode).changes.is_empty() {
             self.history.settle_overwrites(self.inodes[inode].number, true);
         }
-        if self.commits_journal(inode, scope, resized) {
+        if self.commits_journal(inode, scope, written, resized) {
             self.flush_names(self.root);
         }
     }
 
-    /// Whether a flush of the file also makes all name changes durable. `resized` is whether it changes the durable size.
-    pub(super) fn commits_journal(&self, inode: u32, scope: FlushScope, resized: bool) -> bool {
+    /// Whether a flush of the file also makes all name changes durable. `written` is whether it has content to flush, and
+    /// `resized` whether that changes the durable size.
+    pub(super) fn commits_journal(
+        &self,
+        inode: u32,
+        scope: FlushScope,
+        written: bool,
+        resized: bool,
+    ) -> bool {
         // A data flush commits the journal only if the data could not be found without it.
         let is_new = || self.changes.values().any(|change| change.creates && change.inode == inode);
-        self.profile == DiskProfile::Ordered && (scope == FlushScope::All || resized || is_new())
+        // ext4's fsync waits only for the transaction that last changed the file's inode, as a write or a rename does.
+        let has_changed = || written || self.changes.values().any(|change| change.inode == inode);
+        let syncs_inode = || scope == FlushScope::All && (!self.fsync_needs_change || has_changed());
+        self.profile == DiskProfile::Ordered && (syncs_inode() || resized || is_new())
     }
 
     /// Every other handle on the file reports the error at its next flush.

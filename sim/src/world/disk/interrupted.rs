@@ -1,11 +1,14 @@
 //! Operations that a crash interrupts.
 //!
-//! Any subset of a write's sectors takes effect, or any prefix of an append. Other operations are atomic.
+//! Linux copies a write into the page cache one page at a time, so an interrupted write leaves a prefix that ends at a page
+//! boundary of the file. In a plan without that rule, any subset of a write's sectors takes effect, or any prefix of an append.
+//! Other operations are atomic.
 
 use super::{Choice, Choose, Disk, Request, SECTOR_BYTES};
 use groundhog_engine::host::disk::DiskRequest;
 
 const SECTOR: u64 = SECTOR_BYTES as u64;
+const PAGE: u64 = 4_096;
 
 impl Disk {
     /// Applies the parts of an interrupted operation that `choose` selects.
@@ -30,6 +33,13 @@ impl Disk {
         };
         self.operation += 1;
         let Ok(inode) = self.writable(file) else { return };
+        if self.page_prefixes {
+            let offset = offset_of(request).unwrap_or(self.content(inode).now.len() as u64);
+            let pages = choices.into_iter().take_while(|choice| choose(*choice)).count() as u64;
+            let length = (pages * PAGE).saturating_sub(offset % PAGE).min(bytes.len() as u64);
+            let _ = self.write_inode(inode, offset, &bytes.slice(..length as usize), None);
+            return;
+        }
         let Some(offset) = offset_of(request) else {
             let sectors = choices.into_iter().take_while(|choice| choose(*choice)).count();
             let prefix = bytes.slice(..bytes.len().min(sectors * SECTOR_BYTES));
@@ -54,15 +64,17 @@ impl Disk {
         };
         let Ok(inode) = self.writable(file) else { return Vec::new() };
         let inode = self.inodes[inode].number;
-        // An append counts from its own start, so that its choices do not depend on other appends in flight.
-        let offset = offset_of(request).unwrap_or(0);
+        // The choices of an append must not depend on other appends in flight, so they assume an offset. By pages, it is
+        // the one that spans the most.
+        let (unit, append_offset) = if self.page_prefixes { (PAGE, PAGE - 1) } else { (SECTOR, 0) };
+        let offset = offset_of(request).unwrap_or(append_offset);
         let end = offset.saturating_add(bytes.len() as u64);
-        let sectors = if bytes.is_empty() { 0..0 } else { offset / SECTOR..end.div_ceil(SECTOR) };
-        sectors
-            .map(|sector| Choice::Sector {
+        let units = if bytes.is_empty() { 0..0 } else { offset / unit..end.div_ceil(unit) };
+        units
+            .map(|index| Choice::Sector {
                 inode,
                 operation,
-                sector: u32::try_from(sector).unwrap_or(u32::MAX),
+                sector: u32::try_from(index * (unit / SECTOR)).unwrap_or(u32::MAX),
             })
             .collect()
     }

@@ -45,6 +45,7 @@ pub use state::{State, Unread};
 use super::slab::Slab;
 use crate::draw::Draws;
 use crate::plan::DiskProfile;
+use crate::plan::crash_model::CrashModel;
 use crate::plan::disk_model::{DiskModel, Eviction};
 use content::FileContent;
 use groundhog_engine::host::disk::{DiskPath, FileHandle};
@@ -124,6 +125,10 @@ pub struct Disk {
     /// The source of garbage for torn appends, if that fault is enabled.
     garbage: Option<Draws>,
     eviction: Eviction,
+    /// See [`CrashModel::page_prefixes`].
+    page_prefixes: bool,
+    /// See [`CrashModel::fsync_needs_change`].
+    fsync_needs_change: bool,
     /// What the latest power failure undid.
     lost: Vec<LostOperation>,
     history: History,
@@ -155,6 +160,8 @@ impl Disk {
             counts: None,
             garbage: None,
             eviction: Eviction::Never,
+            page_prefixes: false,
+            fsync_needs_change: false,
             lost: Vec::new(),
             history: History::default(),
         };
@@ -191,6 +198,11 @@ impl Disk {
     pub(crate) fn set_model(&mut self, model: &DiskModel, seed: u64) {
         self.garbage = model.garbage_appends.then(|| Draws::new(seed));
         self.eviction = model.evict_failed_pages;
+    }
+
+    pub(crate) const fn set_crash_model(&mut self, model: &CrashModel) {
+        self.page_prefixes = model.page_prefixes;
+        self.fsync_needs_change = model.fsync_needs_change;
     }
 
     /// Whether the file system has turned read-only, until the next life.

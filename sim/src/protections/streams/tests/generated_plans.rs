@@ -205,6 +205,7 @@ fn one_more_crash_moves_no_message() {
 
 #[test]
 fn deaths_in_group_commit_are_dealt_evenly_over_kind_role_and_phase() {
+    use crate::plan::crash_model::Point;
     let mut scenario = everything(16, 2_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(3));
     scenario.counts_for = 16;
@@ -212,9 +213,10 @@ fn deaths_in_group_commit_are_dealt_evenly_over_kind_role_and_phase() {
     scenario.draws.insert("crashes.in_open_per_mille", Draw::Fixed(0));
     let mut cells: BTreeMap<String, u32> = BTreeMap::new();
     for seed in 0..200 {
-        for fault in generate(&scenario, seed).faults {
-            if let (When::Step { step, table: Some(table), .. }, FaultKind::Crash { death, .. }) =
-                (fault.at, fault.kind)
+        let plan = generate(&scenario, seed);
+        for fault in &plan.faults {
+            if let (Some(Point::Step { step, table: Some(table) }), FaultKind::Crash { death, .. }) =
+                (plan.trigger(fault).map(|trigger| trigger.on), &fault.kind)
             {
                 *cells.entry(format!("{death:?} {table:?} {}", step.id())).or_default() += 1;
             }

@@ -1,6 +1,6 @@
 //! Adversaries, which replay recorded frames or flood a node from newly generated accounts.
 //!
-//! Only frames that the plan replays are recorded, byte for byte. Accounts are derived from the plan's seed. An
+//! Only frames that may be replayed are recorded, byte for byte. Accounts are derived from the plan's seed. An
 //! adversary ignores flow control and spends no simulated time on signing.
 
 use super::node::SET_UP_BEFORE_MS;
@@ -61,6 +61,15 @@ impl Recorder {
     }
 }
 
+/// A frame that a node has dispatched.
+#[derive(Clone, Debug)]
+pub struct AcceptedFrame {
+    /// The neighbour that delivered it.
+    from: NodeId,
+    name: FrameName,
+    payload: Bytes,
+}
+
 /// One transaction from a generated account.
 struct Minted<'a> {
     flood: &'a Flood,
@@ -104,6 +113,30 @@ impl Minted<'_> {
 }
 
 impl StreamsWorld<'_> {
+    /// Records a dispatched frame for [`Self::replay_recent`], if it arrived over a connection and in one piece.
+    pub(super) fn record_accepted(&mut self, node: NodeId, inbound: &Inbound, payload: &Payload) {
+        if let Some(path) = inbound.path
+            && inbound.tag.piece.is_none()
+        {
+            let name = inbound.tag.name;
+            let frame = || AcceptedFrame { from: path.origin_end, name, payload: payload.encoded().clone() };
+            self.streams_mut().accepted.record(node, frame);
+        }
+    }
+
+    /// Replays the frames that a node dispatched last, if it has just restarted from a crash.
+    pub(super) fn replay_recent(&mut self, node: NodeId) {
+        if !self.is_exposed_by_crash(node) {
+            return;
+        }
+        // Counting down keeps clear of the plan's actions, and gives each restart its own link behaviour.
+        let attack = ActionId(u32::MAX - self.life(node).0);
+        for AcceptedFrame { from, name, payload } in self.streams().accepted.of(node) {
+            let tag = Tag::alone(name, self.now());
+            self.send_as_attacker((from, attack), (node, name.class), tag, Some(payload), Some(name));
+        }
+    }
+
     /// Sends one transaction of a flood.
     pub(super) fn flood(&mut self, action: &Action, ordinal: u32, flood: &Flood) {
         let node = action.node;

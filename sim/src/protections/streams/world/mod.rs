@@ -21,7 +21,7 @@ mod workload;
 
 pub(super) use node::SET_UP_BEFORE_MS;
 
-use self::adversary::Recorder;
+use self::adversary::{AcceptedFrame, Recorder};
 use self::hostile::HostilePeer;
 use self::mail::Letter;
 use self::node::Identity;
@@ -52,6 +52,7 @@ use crate::protections::streams::ring::Order;
 use crate::words::time;
 use crate::world::Node;
 use crate::world::disk::Disk;
+use crate::world::recently_accepted::RecentlyAccepted;
 use crate::world::slab::Slab;
 use futures_util::future::BoxFuture;
 use groundhog_engine::identity::signing::KeyPair;
@@ -124,6 +125,7 @@ pub struct RunState {
     /// Messages that may be sent again, or have not left yet.
     signed: FxHashMap<MessageId, SignedMessage>,
     recorder: Recorder,
+    accepted: RecentlyAccepted<AcceptedFrame>,
     /// Message pairs that injected nondeterminism has already ordered.
     released: BTreeSet<MessageId>,
     /// All mail by destination and digest, and whether the ledger last saw it on a carrier.
@@ -250,6 +252,7 @@ impl Protection for Streams {
     }
 
     fn set_up(&self, plan: &Arc<plan::Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
+        let accepted = RecentlyAccepted::new(plan);
         let plan = Arc::new(Plan::of(plan)?);
         let bugs = VOCABULARY.bugs(&plan.bugs).map_err(|what| PlanError::wrong("plan", what))?;
         let owners = plan.accounts();
@@ -294,6 +297,7 @@ impl Protection for Streams {
             announced: IndexSet::default(),
             signed: FxHashMap::default(),
             recorder: Recorder::new(&plan.actions),
+            accepted,
             released: BTreeSet::new(),
             letters: IndexMap::default(),
             mails_handed_over: 0,
@@ -344,6 +348,7 @@ impl Protection for Streams {
 
     fn ready(&self, world: &mut World, node: NodeId) {
         StreamsWorld(world).enter_ring(node);
+        StreamsWorld(world).replay_recent(node);
     }
 
     /// Records the loss of every frame and message that the incarnation held.

@@ -254,16 +254,27 @@ impl StreamsWorld<'_> {
         tag: Tag,
         bytes: Option<Bytes>,
     ) {
-        let node = action.node;
+        let replayed = if let Act::Replay(Replay { frame, .. }) = action.act { Some(frame) } else { None };
+        self.send_as_attacker((action.node, action.id), (to, lane), tag, bytes, replayed);
+    }
+
+    /// Like [`Self::send_as_adversary`], for an attack that need not be an action of the plan.
+    pub(super) fn send_as_attacker(
+        &mut self,
+        (node, attack): (NodeId, ActionId),
+        (to, lane): (NodeId, Class),
+        tag: Tag,
+        bytes: Option<Bytes>,
+        replayed: Option<FrameName>,
+    ) {
         let way = bytes.and_then(|bytes| Some((bytes, self.first_hop(node, to, tag.name.destination)?)));
         let Some((bytes, (connection, hops))) = way else {
             return self.record(&Event::ReplayMissed { node });
         };
-        if let Act::Replay(Replay { frame, .. }) = &action.act {
-            let FrameName { origin, destination, class, sequence, .. } = *frame;
+        if let Some(FrameName { origin, destination, class, sequence, .. }) = replayed {
             self.name_replayed(|| format!("n{}->n{}/{class}#{sequence}", origin.0, destination.0));
         }
-        let tag = Tag { replay: Some(action.id), hops, ..tag };
+        let tag = Tag { replay: Some(attack), hops, ..tag };
         self.send_frame(tag.over(&connection, node, lane, bytes));
     }
 

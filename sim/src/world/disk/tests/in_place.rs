@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::plan::Dice;
+use crate::plan::crash_model::CrashModel;
 use crate::plan::disk_model::{DiskModel, Eviction};
 use crate::world::disk::Request;
 use groundhog_engine::host::disk::{FileRequest, OpenOptions};
@@ -129,6 +130,59 @@ fn an_interrupted_append_leaves_a_prefix() {
     assert_eq!(states.process.images.len(), 4);
     db.disk.interrupt(&append, &mut |choice| !matches!(choice, Choice::Sector { sector: 1, .. }));
     assert_eq!(db.visible(), runs(&[(1, 100), (2, 512)]));
+}
+
+#[test]
+fn an_interrupted_write_leaves_whole_pages_of_the_file_and_no_holes() {
+    for is_append in [false, true] {
+        let mut db = Database::new(DiskProfile::Ordered, 100);
+        db.disk.set_crash_model(&CrashModel::current(0, Vec::new()));
+        let bytes: Bytes = vec![2; 9_000].into();
+        let request = if is_append {
+            Request::File(FileRequest::Append { file: db.file, bytes })
+        } else {
+            Request::Basic(DiskRequest::Write { file: db.file, offset: 100, bytes })
+        };
+        let choices = db.disk.interruption_choices(&request);
+        let interrupted = std::slice::from_ref(&request);
+        let all = db.disk.crash_states(interrupted, &|_| false, 1_000).process;
+        let sampled = db.disk.sampled_crash_states(interrupted, &|_| false, 16).process;
+        assert!(all.complete && all.images.keys().eq(sampled.images.keys()));
+
+        let mut written = Vec::new();
+        for survivors in all.images.values() {
+            let mut disk = db.disk.clone();
+            let is_kept = |choice| survivors.kept.iter().any(|index| choices[*index as usize] == choice);
+            disk.interrupt(&request, &mut { is_kept });
+            let content = disk.visible(&path(NAME)).unwrap();
+            assert!(content[100..].iter().all(|byte| *byte == 2));
+            written.push(content.len());
+        }
+        written.sort_unstable();
+        assert_eq!(written, [100, 4_096, 8_192, 9_100]);
+    }
+}
+
+#[test]
+fn an_fsync_commits_other_names_only_if_its_file_has_changed() {
+    let commits = |model: &CrashModel, change: fn(&mut Database)| {
+        let mut db = Database::new(DiskProfile::Ordered, 100);
+        db.disk.set_crash_model(model);
+        db.disk.apply(&DiskRequest::Create { path: path("d/other") }, None).unwrap();
+        change(&mut db);
+        db.disk.apply(&DiskRequest::Flush { file: db.file }, None).unwrap();
+        !db.disk.surviving(&path("d/other")).contains(&None)
+    };
+    let current = CrashModel::current(0, Vec::new());
+    assert!(commits(&CrashModel::default(), |_| {}), "stored plans keep their rule");
+    assert!(!commits(&current, |_| {}));
+    assert!(commits(&current, |db| {
+        let write = DiskRequest::Write { file: db.file, offset: 0, bytes: vec![2].into() };
+        db.disk.apply(&write, None).unwrap();
+    }));
+    assert!(commits(&current, |db| {
+        db.disk.apply(&DiskRequest::Rename { from: path(NAME), to: path("d/moved") }, None).unwrap();
+    }));
 }
 
 #[test]

@@ -107,6 +107,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
         let intended_ns = frame.inbound.tag.intended.0;
         let sent_ns = frame.inbound.tag.sent.0;
         process.record(&Seen::Dispatched { message, node, life, transaction, verdict, intended_ns, sent_ns });
+        process.if_alive(|world| world.record_accepted(node, &frame.inbound, verified.payload()));
         let data = verified.transaction().data();
         if let Some(namespace) = &process.namespace
             && namespace.owns(data)

@@ -1,0 +1,124 @@
+//! Generated crashes strike, mostly at the points that they wait for, and are followed by replays.
+
+use crate::common::{groundhog, groundhog_in, json, out};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::{FaultKind, Plan};
+use groundhog_sim::run::{RunOptions, run};
+use serde_json::{Value, json};
+use std::path::Path;
+
+fn plan(scenario: &str, seed: u64) -> Plan {
+    let text = out(&groundhog(&["plan", scenario, "--seed", &seed.to_string()]));
+    Plan::from_json(&text).expect("the plan loads")
+}
+
+fn outcome(plan: &Plan) -> Outcome {
+    run(plan, RunOptions::default()).expect("the plan runs")
+}
+
+#[derive(Debug, Default)]
+struct Crashes {
+    planned: u32,
+    struck: u32,
+    /// Those that struck before their deadline, or have none.
+    before_deadline: u32,
+}
+
+impl Crashes {
+    fn of(scenario: &str, seeds: u64) -> Self {
+        let mut crashes = Self::default();
+        for plan in (0..seeds).map(|seed| plan(scenario, seed)) {
+            let spans = outcome(&plan).fault_spans;
+            for crash in plan.faults.iter().filter(|fault| matches!(fault.kind, FaultKind::Crash { .. })) {
+                crashes.planned += 1;
+                if let Some(span) = spans.iter().find(|span| span.fault == crash.id) {
+                    crashes.struck += 1;
+                    crashes.before_deadline +=
+                        u32::from(crash.until_us.is_none_or(|us| span.from.as_us() < us));
+                }
+            }
+        }
+        crashes
+    }
+
+    const fn mostly_strike(&self) -> bool {
+        self.struck * 10 >= self.planned * 9
+    }
+}
+
+#[test]
+fn nine_of_ten_crashes_strike_and_few_need_their_deadline() {
+    for scenario in ["crash-mid-batch", "lossy-flush", "retirement"] {
+        let crashes = Crashes::of(scenario, 5);
+        assert!(crashes.planned >= 20 && crashes.mostly_strike(), "{scenario}: {crashes:?}");
+        assert!(crashes.before_deadline * 4 >= crashes.planned * 3, "{scenario}: {crashes:?}");
+    }
+}
+
+#[test]
+#[ignore = "exhaustive: runs every scenario"]
+fn nine_of_ten_crashes_strike_in_every_scenario() {
+    let catalogue = Path::new(env!("CARGO_MANIFEST_DIR")).join("catalogue");
+    let mut missed = Vec::new();
+    for file in catalogue.read_dir().expect("the catalogue exists") {
+        let path = file.expect("a directory entry").path();
+        let scenario = path.file_stem().expect("a name").display().to_string();
+        let is_long = ["all-faults", "week-of-churn"].contains(&scenario.as_str());
+        let crashes = Crashes::of(&scenario, if is_long { 1 } else { 5 });
+        println!("{scenario}: {crashes:?}");
+        if !crashes.mostly_strike() {
+            missed.push(scenario);
+        }
+    }
+    assert!(missed.is_empty(), "{missed:?}");
+}
+
+#[test]
+fn a_restart_is_followed_by_replays_unless_the_scenario_turns_them_off() {
+    // Each of these bugs forgets messages in a crash, and the scenarios have no other replays.
+    for (scenario, invariant) in [
+        (
+            "steady-streams --bug memory-store-after-restart --set adversaries.replays=0",
+            "streams/at-most-once",
+        ),
+        ("steady-guard --bug accepted-from-buffer --set load.replays=0", "guard/acted-once"),
+    ] {
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        for (setting, is_replayed) in [("", true), ("--set crashes.recent_replays=0", false)] {
+            let line =
+                format!("run {scenario} --seeds 3 --no-shrink --json --set crashes.at_time=6 {setting}");
+            let summary = json(&groundhog_in(folder.path(), &line.split_whitespace().collect::<Vec<_>>()));
+            let violated = summary["scenarios"][0]["invariants_broken"].to_string();
+            assert_eq!(violated.contains(invariant), is_replayed, "{line}: {violated}");
+        }
+    }
+}
+
+#[test]
+fn a_trigger_does_not_capture_a_crash_that_replaces_its_fault() {
+    let mut edited = json(&groundhog(&["plan", "crash-mid-batch"]));
+    let id = edited["groundhog_crashes"]["triggers"][0]["fault"].as_u64().expect("a trigger");
+    edited["faults"] = json!([{
+        "id": id, "at": {"time_us": 1_234}, "kind": "crash", "node": 0, "death": "power", "down_us": 5, "until_us": null
+    }]);
+    let plan = Plan::from_json(&edited.to_string()).expect("the plan loads");
+    assert_eq!(outcome(&plan).fault_spans[0].from.as_us(), 1_234);
+}
+
+#[test]
+fn invalid_crash_rules_are_rejected() {
+    let trigger =
+        |count: u32, after: Value| json!({"fault": 0, "on": "poll", "count": count, "after": after});
+    for (rules, expected) in [
+        (json!({"triggers": [trigger(0, Value::Null)]}), "`count` must be at least 1"),
+        (json!({"triggers": [trigger(1, json!(0))]}), "`after` must name another fault"),
+        (json!({"triggers": [trigger(1, Value::Null), trigger(2, Value::Null)]}), "only one trigger"),
+        (json!({"recent_replays": 1_001}), "recent_replays"),
+        (json!({"replays": 1}), "unknown field `replays`"),
+    ] {
+        let mut edited = json(&groundhog(&["plan", "short-leases"]));
+        edited["groundhog_crashes"] = rules;
+        let error = Plan::from_json(&edited.to_string()).expect_err(expected).to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}

@@ -1,0 +1,152 @@
+//! The optional crash rules of a plan. Every generated plan has them. A plan without them runs as it did before they existed.
+
+use super::check::{ensure, within};
+use super::{Fault, FaultKind, Phase, Plan, PlanError, Table, When, is_usual};
+use crate::units::FaultId;
+use groundhog_engine::host::observe::Step;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The limit of [`CrashModel::recent_replays`].
+pub(crate) const MAX_RECENT_REPLAYS: u32 = 1_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct CrashModel {
+    /// A power failure picks one version of each sector and file length. Otherwise it decides each write independently.
+    pub sector_versions: bool,
+    /// An interrupted write leaves a prefix of whole pages. Otherwise it leaves any subset of its sectors.
+    pub page_prefixes: bool,
+    /// On `ordered`, an fsync commits name changes only if its file has changed. Otherwise every fsync does.
+    pub fsync_needs_change: bool,
+    /// A timed crash that finds its node down strikes when the node is next ready. Otherwise it is dropped.
+    pub waits_for_restart: bool,
+    /// How many of the packets that a node accepted last are replayed to it when it restarts from a crash.
+    pub recent_replays: u32,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub triggers: Vec<Trigger>,
+}
+
+/// Makes a timed crash wait, from its time until its `until_us`, for its node to reach a point.
+///
+/// A crash without `until_us` has no trigger, so an entry that outlives its fault does not capture a new one with that id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Trigger {
+    pub fault: FaultId,
+    pub on: Point,
+    /// Which occurrence, from 1.
+    pub count: u32,
+    /// Restricts the wait to the recovery from this other crash, at the end of which the crash strikes anyway.
+    #[serde(default, skip_serializing_if = "is_usual")]
+    pub after: Option<FaultId>,
+}
+
+/// What a [`Trigger`] counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) enum Point {
+    /// Operations that change or flush the disk.
+    Operation(Phase),
+    /// The same, but consecutive operations of one kind count once, so that many writes do not hide one rename.
+    OperationKind(Phase),
+    Step {
+        step: Step,
+        table: Option<Table>,
+    },
+    /// Polls of the node's tasks while it is ready.
+    Poll,
+}
+
+impl Fault {
+    /// Whether this is a crash with a start time and a deadline.
+    pub(crate) const fn can_have_trigger(&self) -> bool {
+        matches!((&self.kind, self.at, self.until_us), (FaultKind::Crash { .. }, When::Time { .. }, Some(_)))
+    }
+}
+
+impl CrashModel {
+    /// The rules of a newly generated plan.
+    pub const fn current(recent_replays: u32, triggers: Vec<Trigger>) -> Self {
+        Self {
+            sector_versions: true,
+            page_prefixes: true,
+            fsync_needs_change: true,
+            waits_for_restart: true,
+            recent_replays,
+            triggers,
+        }
+    }
+
+    /// Replaces the ids of faults, and drops the references for which `new_id` returns `None`.
+    pub fn renumber(&mut self, new_id: impl Fn(FaultId) -> Option<FaultId>) {
+        let renumbered = |trigger: &Trigger| {
+            let after = trigger.after.and_then(&new_id);
+            Some(Trigger { fault: new_id(trigger.fault)?, after, ..*trigger })
+        };
+        self.triggers = self.triggers.iter().filter_map(renumbered).collect();
+    }
+
+    pub(super) fn check(&self) -> Result<(), PlanError> {
+        let place = format_args!("groundhog_crashes, recent_replays");
+        within(place, self.recent_replays.into(), 0, MAX_RECENT_REPLAYS.into())?;
+        let mut faults = BTreeSet::new();
+        for trigger in &self.triggers {
+            let place = format_args!("the trigger of fault {}", trigger.fault.0);
+            ensure(trigger.count > 0, place, "`count` must be at least 1")?;
+            ensure(trigger.after != Some(trigger.fault), place, "`after` must name another fault")?;
+            ensure(faults.insert(trigger.fault), place, "a fault can have only one trigger")?;
+        }
+        Ok(())
+    }
+}
+
+impl Plan {
+    /// The crash rules, all of which are off if the plan has none.
+    pub(crate) fn crash_model(&self) -> &CrashModel {
+        static NONE: CrashModel = CrashModel {
+            sector_versions: false,
+            page_prefixes: false,
+            fsync_needs_change: false,
+            waits_for_restart: false,
+            recent_replays: 0,
+            triggers: Vec::new(),
+        };
+        self.own.crash_model.as_deref().unwrap_or(&NONE)
+    }
+
+    /// Edits the crash rules, if the plan has them.
+    pub(crate) fn change_crash_model(&mut self, change: impl FnOnce(&mut CrashModel)) {
+        if let Some(model) = &mut self.own.crash_model {
+            change(Arc::make_mut(model));
+        }
+    }
+
+    /// The trigger of a crash. Its `after` is `None` if that crash is no longer in the plan.
+    pub(crate) fn trigger(&self, fault: &Fault) -> Option<Trigger> {
+        if !fault.can_have_trigger() {
+            return None;
+        }
+        let trigger = self.crash_model().triggers.iter().find(|trigger| trigger.fault == fault.id)?;
+        let is_crash = |id: &FaultId| {
+            self.faults.iter().any(|other| other.id == *id && matches!(other.kind, FaultKind::Crash { .. }))
+        };
+        Some(Trigger { after: trigger.after.filter(is_crash), ..*trigger })
+    }
+
+    /// Removes the triggers of crashes that were removed or given another start.
+    pub(crate) fn drop_unused_triggers(&mut self) {
+        let triggers = self.faults.iter().filter_map(|fault| self.trigger(fault)).collect();
+        self.change_crash_model(|model| model.triggers = triggers);
+    }
+
+    /// Numbers the faults from 0 in their current order.
+    pub(crate) fn renumber_faults(&mut self) {
+        self.drop_unused_triggers();
+        let old_ids: Vec<FaultId> = self.faults.iter().map(|fault| fault.id).collect();
+        let new_id = |old| (0..).map(FaultId).zip(&old_ids).find(|(_, id)| **id == old).map(|(new, _)| new);
+        self.change_crash_model(|model| model.renumber(new_id));
+        self.faults.iter_mut().zip(0..).for_each(|(fault, id)| fault.id = FaultId(id));
+    }
+}

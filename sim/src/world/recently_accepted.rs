@@ -1,0 +1,45 @@
+//! The packets that each node accepted last. A crash is most likely to forget these, so an attacker replays them afterwards.
+
+use crate::plan::{FaultKind, Plan};
+use crate::units::NodeId;
+use std::collections::{BTreeMap, VecDeque};
+
+pub(crate) struct RecentlyAccepted<T> {
+    capacity: usize,
+    packets: BTreeMap<NodeId, VecDeque<T>>,
+}
+
+impl<T> Default for RecentlyAccepted<T> {
+    fn default() -> Self {
+        Self { capacity: 0, packets: BTreeMap::new() }
+    }
+}
+
+impl<T: Clone> RecentlyAccepted<T> {
+    /// Keeps packets only for the nodes that the plan crashes.
+    pub fn new(plan: &Plan) -> Self {
+        let capacity = plan.crash_model().recent_replays as usize;
+        let mut packets = BTreeMap::new();
+        for fault in &plan.faults {
+            if let FaultKind::Crash { node, .. } = fault.kind
+                && capacity > 0
+            {
+                packets.insert(node, VecDeque::new());
+            }
+        }
+        Self { capacity, packets }
+    }
+
+    pub fn record(&mut self, node: NodeId, packet: impl FnOnce() -> T) {
+        let Some(packets) = self.packets.get_mut(&node) else { return };
+        if packets.len() == self.capacity {
+            packets.pop_front();
+        }
+        packets.push_back(packet());
+    }
+
+    /// A node's packets, oldest first.
+    pub fn of(&self, node: NodeId) -> Vec<T> {
+        self.packets.get(&node).into_iter().flatten().cloned().collect()
+    }
+}

@@ -1,0 +1,178 @@
+//! Decides what survives a crash: from the plan's explicit survivors if it lists them, and otherwise from the seed.
+
+use super::World;
+use super::disk::{Choice, Disk, PowerLossReport, Request};
+use super::disk_calls::DiskCallMeta;
+use crate::draw::{Draws, Purpose};
+use crate::plan::{Fault, FaultKind, Plan, Survivors};
+use crate::units::{FaultId, Life, NodeId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The share of sectors, lengths and names that a power failure keeps, per 1,000. Each failure picks one entry.
+const KEPT_PER_MILLE: [u16; 8] = [0, 0, 100, 500, 500, 500, 900, 1_000];
+
+impl World {
+    /// The answers to what a death of the plan at this node asks.
+    pub(super) fn survival(&self, index: usize, node: NodeId) -> Survival {
+        let Fault { id, kind, .. } = &self.plan.faults[index];
+        let survivors = if let FaultKind::Crash { survivors, .. } = kind { survivors.clone() } else { None };
+        let drawn = Survival::drawn(&self.plan, node, self.nodes[node.index()].life);
+        Survival { fault: Some(*id), survivors, ..drawn }
+    }
+}
+
+/// The answers to what one death asks.
+#[derive(Clone, Debug)]
+pub(crate) struct Survival {
+    seed: u64,
+    /// Whether a power failure picks one version of each sector.
+    sector_versions: bool,
+    pub(super) node: NodeId,
+    pub(super) life: Life,
+    /// The fault that kills, where one does.
+    pub(super) fault: Option<FaultId>,
+    /// The answers that the plan gives, where it decides the death.
+    survivors: Option<Survivors>,
+    /// How many questions were put so far.
+    asked: usize,
+}
+
+impl Survival {
+    /// Of a death that no fault brings.
+    pub(super) fn drawn(plan: &Plan, node: NodeId, life: Life) -> Self {
+        let sector_versions = plan.crash_model().sector_versions;
+        Self { seed: plan.seed, sector_versions, node, life, fault: None, survivors: None, asked: 0 }
+    }
+
+    /// Changes that the plan decided so far; `None` where it decides none.
+    pub(super) fn asked(&self) -> Option<usize> {
+        self.survivors.as_ref().map(|_| self.asked)
+    }
+
+    /// Puts a list of questions; the returned answers know each of them by its name.
+    fn ask(&mut self, purpose: Purpose, choices: Vec<Choice>) -> impl FnMut(Choice) -> bool + use<'_> {
+        let first = self.asked;
+        self.asked += choices.len();
+        let Self { seed, node, life, survivors, .. } = self;
+        move |choice| match survivors {
+            Some(survivors) => {
+                let place = choices.iter().position(|asked| *asked == choice).map(|place| first + place);
+                place.is_some_and(|place| survivors.kept.binary_search(&(place as u32)).is_ok())
+            }
+            None => survives(*seed, purpose, *node, *life, choice),
+        }
+    }
+
+    /// The operation that the death strikes in its middle.
+    pub(super) fn cut_short(&mut self, disk: &mut Disk, request: &Request) {
+        disk.interrupt(request, &mut self.ask(Purpose::DiskPartly, disk.interruption_choices(request)));
+    }
+
+    /// Another operation, under way when the life ends. Nobody is left to be answered.
+    pub(super) fn under_way(&mut self, disk: &mut Disk, call: &DiskCallMeta) {
+        if self.survivors.is_some() {
+            return self.cut_short(disk, &call.request);
+        }
+        match call.identity(self.seed).draw(Purpose::DiskUnderWay).below(3) {
+            0 => {}
+            1 => self.cut_short(disk, &call.request),
+            _ => drop(disk.execute(&call.request, call.effect.fault.as_ref())),
+        }
+    }
+
+    /// Power fails.
+    pub(super) fn power_failure(&mut self, disk: &mut Disk) -> PowerLossReport {
+        // Files that only open handles lead to are gone, and nothing is asked about them.
+        disk.process_crash();
+        if self.sector_versions && self.survivors.is_none() {
+            let kept = surviving_versions(self.seed, self.node, self.life, disk.pending_choices());
+            return disk.power_failure(&mut |choice| kept.contains(&choice));
+        }
+        disk.power_failure(&mut self.ask(Purpose::DiskSurvival, disk.pending_choices()))
+    }
+}
+
+/// Whether one pending change survives, drawn by its identity.
+pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, choice: Choice) -> bool {
+    let (kind, operation, inode, sector) = match choice {
+        Choice::Name { operation } => (0, operation, 0, 0),
+        Choice::Size { inode, operation } => (1, operation, inode, 0),
+        Choice::Sector { inode, operation, sector } => (2, operation, inode, sector),
+        Choice::Effect { operation } => (3, operation, 0, 0),
+    };
+    let place = u64::from(node.0) << 40 | u64::from(life.0) << 8;
+    let draws = Draws::new(seed);
+    // A fair coin alone would leave a long chain of ordered changes almost always short: some deaths take little, some
+    // nearly everything.
+    let kept_per_mille = [500, 500, 900, 100][draws.draw(purpose, [place]).below(4) as usize];
+    let draw = draws.draw(purpose, [place | kind, operation, inode, u64::from(sector)]);
+    draw.chance_per_mille(kept_per_mille)
+}
+
+/// The changes that survive a power failure, if it picks one version of each sector and of each file's length.
+///
+/// Deciding each write independently would practically never lose a sector that was rewritten often.
+fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>) -> BTreeSet<Choice> {
+    let mut units: BTreeMap<[u64; 3], Vec<Choice>> = BTreeMap::new();
+    for choice in pending {
+        let unit = match choice {
+            Choice::Name { operation } | Choice::Effect { operation } => [0, operation, 0],
+            Choice::Size { inode, .. } => [1, inode, 0],
+            Choice::Sector { inode, sector, .. } => [2, inode, sector.into()],
+        };
+        units.entry(unit).or_default().push(choice);
+    }
+    let crash = u64::from(node.0) << 32 | u64::from(life.0);
+    let draws = Draws::new(seed);
+    let kept_per_mille = KEPT_PER_MILLE
+        [draws.draw(Purpose::DiskSurvival, [crash]).below(KEPT_PER_MILLE.len() as u64) as usize];
+    let mut kept = BTreeSet::new();
+    for ([kind, subject, sector], versions) in units {
+        let draw =
+            |question: u64| draws.draw(Purpose::DiskSurvival, [crash, kind, subject, sector, question]);
+        if !draw(0).chance_per_mille(kept_per_mille) {
+            continue;
+        }
+        let count = versions.len() as u64;
+        let is_newest = draw(1).chance_per_mille(kept_per_mille);
+        let chosen = if is_newest { count - 1 } else { draw(2).below(count) };
+        for (index, version) in (0..=chosen).zip(versions) {
+            // A sector includes its earlier versions. A length can survive although an earlier truncation does not.
+            let is_earlier_length = index < chosen && matches!(version, Choice::Size { .. });
+            if !is_earlier_length || draw(3 + index).chance_per_mille(kept_per_mille) {
+                kept.insert(version);
+            }
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_version_of_a_much_rewritten_sector_can_survive_and_often_none_does() {
+        let writes: Vec<_> =
+            (1..=64).map(|operation| Choice::Sector { inode: 1, operation, sector: 0 }).collect();
+        let mut outcomes = [0; 65];
+        for seed in 0..4_000 {
+            let kept = surviving_versions(seed, NodeId(0), Life(0), writes.clone());
+            assert!(kept.iter().eq(&writes[..kept.len()]), "one version, with those before it");
+            outcomes[kept.len()] += 1;
+        }
+        assert!(outcomes[0] > 1_500 && outcomes[64] > 1_000, "{outcomes:?}");
+        assert!(outcomes.iter().all(|count| *count > 0), "{outcomes:?}");
+    }
+
+    #[test]
+    fn losing_everything_and_keeping_everything_are_common() {
+        let sectors = (0..100).map(|sector| Choice::Sector { inode: 1, operation: 1, sector });
+        let pending: Vec<_> = sectors.chain((2..100).map(|operation| Choice::Name { operation })).collect();
+        let kept = |seed| surviving_versions(seed, NodeId(0), Life(0), pending.clone()).len();
+        let kept: Vec<_> = (0..400).map(kept).collect();
+        let failures_keeping = |count| kept.iter().filter(|kept| **kept == count).count();
+        assert!((80..120).contains(&failures_keeping(0)), "{kept:?}");
+        assert!((30..70).contains(&failures_keeping(pending.len())), "{kept:?}");
+    }
+}
