@@ -70,7 +70,11 @@ fn every_built_in_invariant_counts_its_cases() {
 #[test]
 fn an_invariant_that_skips_every_case_is_named() {
     let folder = tempdir().expect("a folder");
-    let printed = out(&call(folder.path(), "run lost-receipts --seed 0 --set receipts.receipt_after_handler=1 --out run", 0));
+    let printed = out(&call(
+        folder.path(),
+        "run lost-receipts --seed 0 --set receipts.receipt_after_handler=1 --out run",
+        0,
+    ));
     let words = printed.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(words.contains("receipts/load-falls skipped every case"), "{printed}");
     let report = std::fs::read_to_string(folder.path().join("run/report.html")).expect("a report");

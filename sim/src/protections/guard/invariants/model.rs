@@ -233,15 +233,14 @@ impl Book {
         let begins_anew = receiver.begins_anew(&signed, is_earlier, separates_counters);
         // These refusals leave the sender's record unchanged, so they start no wait.
         let reached_record = !matches!(refused, Some("stale" | "future" | "full" | "not-durable"));
-        if reached_record && signed.counter_of.is_none() && copy != REPLAYED {
-            if receiver.durable_since.get(&signed.by).is_none_or(|wait| wait.may_restart) {
-                let clocks = view.clock_span(node, receiver.ready, at);
-                receiver.sees_durable(signed.by, came_at, at, config.limits.quarantine_ns(), clocks);
-            }
+        let shows_durable = asks && reached_record && signed.counter_of.is_none() && copy != REPLAYED;
+        if shows_durable && receiver.durable_since.get(&signed.by).is_none_or(|wait| wait.may_restart) {
+            let clocks = view.clock_span(node, receiver.ready, at);
+            receiver.sees_durable(signed.by, came_at, at, config.limits.quarantine_ns(), clocks);
         }
         let waits_since = match receiver.durable_since.get(&signed.by) {
-            Some(wait) if asks => wait.since,
-            _ => receiver.ready,
+            Some(wait) => wait.since,
+            None => receiver.ready,
         };
         let numbers = receiver.counters.entry((signed.by, signed.counter_of)).or_default();
         let copies = receiver.messages.entry(message).or_default();

@@ -233,8 +233,8 @@ fn each_invariant_is_broken_by_what_breaks_it_and_by_nothing_else() {
         ("guard/blames-nobody", vec![TEN, Blames(10)], vec![TEN, Accepts(10)]),
         (
             "guard/wait-ends",
-            vec![TEN, Restarts, Passes(620), quarantined(10)],
-            vec![TEN, Restarts, Passes(600), quarantined(10)],
+            vec![TEN, Restarts, Passes(601), quarantined(10)],
+            vec![TEN, Restarts, Passes(599), quarantined(10)],
         ),
         (REFUSAL, vec![TEN, Refuses(10, 0, "replay")], vec![TEN, Accepts(10), Refuses(10, 0, "replay")]),
         (
