@@ -5,18 +5,26 @@ use super::event::Event;
 use super::spans::FaultSpans;
 use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
-use crate::plan::Plan;
+use crate::plan::{DiskOperation, Plan};
 use crate::units::SimTime;
 use std::collections::BTreeMap;
 
 /// The id of the metric that counts crashes by kind.
 pub(crate) const CRASHES: &str = "deaths";
+/// Counts of the `flushes` of files and directories and of the `writes` on all nodes, including those that failed.
+pub const DISK_OPERATIONS: &str = "disk-operations";
+/// Counts of the bytes `written` to disks and `sent` in frames by all nodes.
+pub const BYTES: &str = "io-bytes";
 
 #[derive(Default)]
 pub(crate) struct RunTotals {
     spans: FaultSpans,
     intended: u64,
     crashes: BTreeMap<&'static str, u64>,
+    flushes: u64,
+    writes: u64,
+    bytes_written: u64,
+    bytes_sent: u64,
     /// See [`Outcome::arrived`]. Only the protection knows which events count.
     pub arrived: u64,
 }
@@ -27,6 +35,16 @@ impl RunTotals {
         match event {
             Event::Intended { .. } => self.intended += 1,
             Event::Died { death, .. } => *self.crashes.entry(death.id()).or_default() += 1,
+            Event::DiskAnswered {
+                operation: DiskOperation::Flush | DiskOperation::FlushDirectory, ..
+            } => {
+                self.flushes += 1;
+            }
+            Event::DiskAnswered { operation: DiskOperation::Write, bytes, .. } => {
+                self.writes += 1;
+                self.bytes_written += u64::from(*bytes);
+            }
+            Event::FrameSent { bytes, .. } => self.bytes_sent += u64::from(*bytes),
             _ => self.spans.event(at, event, plan),
         }
     }
@@ -34,6 +52,10 @@ impl RunTotals {
     pub fn finish(&mut self, at: SimTime, endings: impl Iterator<Item = Ending>) -> Outcome {
         let (dispatched, losses) = tally(endings);
         let crashes = Figure::new("Deaths", "lives", Shape::Counts(std::mem::take(&mut self.crashes)));
+        let operations = Shape::Counts([("flushes", self.flushes), ("writes", self.writes)].into());
+        let operations = Figure::new("Disk operations", "operations", operations);
+        let bytes = Shape::Counts([("written", self.bytes_written), ("sent", self.bytes_sent)].into());
+        let bytes = Figure::new("Bytes written and sent", "bytes", bytes);
         Outcome {
             covered: at,
             fault_spans: self.spans.finish(at),
@@ -41,7 +63,9 @@ impl RunTotals {
             dispatched,
             losses,
             arrived: self.arrived,
-            figures: [(CRASHES, crashes)].into_iter().collect(),
+            figures: [(CRASHES, crashes), (DISK_OPERATIONS, operations), (BYTES, bytes)]
+                .into_iter()
+                .collect(),
             ..Outcome::default()
         }
     }

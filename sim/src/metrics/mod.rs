@@ -10,6 +10,7 @@ mod messages;
 #[cfg(any(feature = "streams", feature = "receipts"))]
 pub(crate) mod token_bucket;
 
+pub use crate::ledger::totals::{BYTES, DISK_OPERATIONS};
 pub use gauge::Gauge;
 pub(crate) use messages::Settled;
 
