@@ -59,7 +59,23 @@ pub struct Seen {
     pub repeat: Option<String>,
 }
 
+/// The names under which a nightly run reports work that it did not finish. History files store no other mark of it.
+const UNFINISHED: [&str; 7] =
+    ["regression cases", "baselines", "self-test", "random settings", "seeds", "night", "interrupted"];
+
+impl Seen {
+    /// Whether this reports a time limit, an interruption or a lost shard. No commit is to blame for those.
+    pub fn is_unfinished_work(&self) -> bool {
+        self.what.split(" with ").next().is_some_and(|name| UNFINISHED.contains(&name))
+    }
+}
+
 impl Night {
+    /// The failures of the code under test, without unfinished work.
+    pub fn findings(&self) -> impl Iterator<Item = &Seen> {
+        self.failures.iter().filter(|seen| !seen.is_unfinished_work())
+    }
+
     /// Fills in the verdict, scenario results, coverage and failures.
     pub fn of(self, scenarios: &[ScenarioFacts], failures: &[Failure], exit: Exit) -> Self {
         let mut coverage = BTreeMap::new();

@@ -86,6 +86,7 @@ pub use write::write;
 // Public for the `groundhog` command and for programs written against a release.
 #[doc(hidden)]
 pub use {
+    compare::threshold_names,
     compat::*,
     csv::csv,
     curves::{CurvePoints, Sizing},
@@ -96,7 +97,7 @@ pub use {
     page::{of_nights as nights_page, of_sizing as sizing_page},
     sections::adjusted::adjustment_lines,
     story::{Mark, Place, Step, Story},
-    terminal::terminal_about,
+    terminal::{terminal_about, terminal_nightly},
     text::{labelled, table, wrapped},
     totals::cut_id,
     write::{PLAN, write_nights, write_sizing, write_with_timelines},

@@ -195,6 +195,44 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
     lines.text + &format!("{verdict}   {words}\n")
 }
 
+/// The summary of a nightly run, which fits on one screen if it passed: a row for each phase and for each scenario that did not pass.
+pub fn terminal_nightly(report: &Report<'_>, look: Look) -> String {
+    let mut lines = Lines { text: String::new(), width: usize::from(look.width.max(LEAST_WIDTH)), look };
+    for part in report.parts {
+        lines.row(part.what, part.verdict, &format!("{} of {}", count(part.passed), count(part.of)));
+    }
+    let run: Vec<_> = report.scenarios.iter().filter(|scenario| scenario.totals.seeds > 0).collect();
+    let (seeds, passed) = report.seeds_and_passed();
+    let words = |passed, seeds| format!("{} of {} passed", count(passed), counted(seeds, "seed"));
+    let scenarios = counted(run.len() as u64, "scenario");
+    let worst = report.scenarios.iter().map(|scenario| match scenario.totals.seeds {
+        0 => Exit::Incomplete,
+        _ => scenario.exit(),
+    });
+    if let Some(worst) = worst.max() {
+        let text = match report.scenarios.len() - run.len() {
+            _ if seeds == 0 => "no seed completed".to_owned(),
+            0 if passed < seeds => words(passed, seeds),
+            0 => format!("{} of {}, {scenarios}", count(passed), counted(seeds, "seed")),
+            left => {
+                format!("no seed of {}; elsewhere {}", counted(left as u64, "scenario"), words(passed, seeds))
+            }
+        };
+        lines.row("new seeds", worst, &text);
+    }
+    for scenario in run.iter().filter(|scenario| scenario.exit() != Exit::Passed) {
+        let totals = &scenario.totals;
+        lines.row(&format!("  {}", totals.scenario), scenario.exit(), &words(totals.passed, totals.seeds));
+    }
+    let took = real(report.real);
+    let ending = match report.exit {
+        Exit::Passed => format!("every phase, in {took} of real time; -v prints each scenario"),
+        _ => format!("for the reasons below, in {took} of real time"),
+    };
+    let ending = wrapped(&ending, lines.width, report.exit.verdict().len() + 3);
+    lines.text + &format!("{}   {ending}\n", report.exit.coloured(look.colour))
+}
+
 /// Simulated time, nodes and events.
 pub(crate) fn size(totals: &Totals) -> String {
     let simulated = duration(u64::try_from(totals.covered_ns).unwrap_or(u64::MAX));

@@ -4,6 +4,7 @@
 //! baseline format and never reworded. Text for people comes from [`MetricKey::label`].
 
 use groundhog_sim::latency::LADDER;
+use groundhog_sim::metrics::{BYTES, DISK_OPERATIONS};
 
 /// The path segment of latencies that are measured from the actual send time.
 pub(super) const UNCORRECTED: &str = "uncorrected";
@@ -20,10 +21,15 @@ impl<'a> MetricKey<'a> {
         matches!(self.0[..], ["bugs" | "invariants_broken" | "losses", _, ..])
     }
 
-    /// Baselines keep totals, corrected latencies, violations and losses.
+    /// Whether this metric is an injected bug or a number of violations.
+    pub fn is_finding(&self) -> bool {
+        matches!(self.0[..], ["bugs", _] | ["invariants_broken", .., "violations"])
+    }
+
+    /// Baselines keep totals, costs, corrected latencies, violations and losses.
     pub fn is_in_baselines(&self) -> bool {
         match self.0[..] {
-            [_] => true,
+            [_] | [DISK_OPERATIONS | BYTES, _] => true,
             ["latency", .., UNCORRECTED, _] => false,
             ["latency", ..] => true,
             _ => self.is_omitted_when_zero(),

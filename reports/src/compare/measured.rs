@@ -6,6 +6,7 @@ use super::key::{MetricKey, UNCORRECTED};
 use crate::compat::summary_format_1;
 use crate::input::{has_extension, locate, read_text};
 use crate::summary::FORMAT;
+use crate::totals::Totals;
 use crate::write::{CHECKPOINTS, PLAN, SUMMARY};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -26,7 +27,7 @@ pub struct Measured {
     pub reason: Option<String>,
     /// Fingerprint prefixes of the lowest seeds.
     pub fingerprints: BTreeMap<u64, String>,
-    /// The permitted latency increase between versions, in percent, by percentile.
+    /// The scenario's own thresholds: the permitted increase between versions, in percent, by metric.
     #[serde(skip)]
     pub may_rise_percent: BTreeMap<String, u64>,
     /// Metric values by key, in display order. A percentile with too few samples is null.
@@ -129,6 +130,12 @@ fn of_scenario(summary: &Value, command: &Value) -> Measured {
 }
 
 impl Measured {
+    /// The metrics that [`measured`] would load from a summary of `totals`, which `command` produced.
+    pub fn of_totals(totals: &Totals, command: &str) -> Self {
+        let summary = serde_json::to_value(totals).expect("totals have a form in JSON");
+        of_scenario(&summary, &command.into())
+    }
+
     /// Whether an injected bug was on.
     pub fn has_bugs(&self) -> bool {
         self.figures.contains_key("bugs 0")

@@ -1,22 +1,26 @@
 //! Compares the results of two versions. Simulated metrics are exact, so every difference is reported.
 
+mod brief;
 mod key;
 mod measured;
 mod render;
+mod thresholds;
 
 pub use measured::{CompareError, Measured, measured};
+pub use thresholds::threshold_names;
 
 use crate::compat::summary_format_1::UNKNOWN_FINGERPRINT;
 use crate::failure::{Exit, Failure};
-use crate::format::share;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::ledger::compare::first_unlike_interval;
 use groundhog_sim::plan::Plan;
 use key::MetricKey;
 use serde::Serialize;
 use serde_json::Value;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::Range;
+use thresholds::Slowdown;
 
 const OTHER_SEEDS: &str = "cannot be compared: both sides must run the same seeds";
 
@@ -54,6 +58,9 @@ pub struct ScenarioPair<'a> {
     figures: Vec<Pair<'a>>,
     /// Metrics that only the second side reports, although both sides recorded the same events.
     new_metrics: Vec<&'a str>,
+    /// The commands that produced the two sides.
+    commands: [&'a str; 2],
+    slowdowns: Vec<Slowdown>,
 }
 
 /// The differences between two sets of results.
@@ -110,7 +117,7 @@ impl<'a> ScenarioPair<'a> {
             let is_added = !before.figures.contains_key(pair.figure) && !pair.after.is_null();
             same_events && is_added && !pair.key().is_omitted_when_zero()
         });
-        Self {
+        let mut pair = Self {
             scenario: &after.scenario,
             other_seeds: (!same_seeds).then_some(&before.command),
             in_common: after.fingerprints.keys().any(|seed| before.fingerprints.contains_key(seed)),
@@ -123,7 +130,16 @@ impl<'a> ScenarioPair<'a> {
                 .flatten(),
             figures,
             new_metrics: new_metrics.iter().map(|pair| pair.figure).collect(),
-        }
+            commands: [&before.command, &after.command],
+            slowdowns: Vec::new(),
+        };
+        pair.slowdowns = pair.find_slowdowns(before, after);
+        pair
+    }
+
+    /// Whether a metric exceeds its threshold.
+    pub fn is_slower(&self) -> bool {
+        !self.slowdowns.is_empty()
     }
 
     /// Figures that differ.
@@ -162,31 +178,16 @@ impl<'a> ScenarioPair<'a> {
         let all = steps.flat_map(|step| self.latencies(step.label));
         all.filter(move |(pair, ..)| known.insert(pair.key().parent()))
     }
-
-    /// Latencies that exceed their thresholds or cannot be compared. A single run is allowed to have too few samples.
-    fn failures(&self, after: &Measured) -> Vec<Failure> {
-        let mut failures = Vec::new();
-        for (label, percent) in &after.may_rise_percent {
-            let what = |metric: &str| format!("{} {metric}", self.scenario);
-            if after.plan.is_none() && self.latencies(label).next().is_none() {
-                let saw = match self.other_seeds {
-                    Some(_) => OTHER_SEEDS.to_owned(),
-                    None => format!("too few messages arrived for a {label} on both sides; run more seeds"),
-                };
-                failures.push(Failure::new(Exit::NothingChecked, what(label), saw));
-            }
-            for (pair, before, now) in self.latencies(label) {
-                if u128::from(now) * 100 > u128::from(before) * (100 + u128::from(*percent)) {
-                    let saw = format!("rose by {}; the limit is {percent} %", share(now - before, before));
-                    failures.push(Failure::new(Exit::Slow, what(&pair.key().label()), saw));
-                }
-            }
-        }
-        failures
-    }
 }
 
 impl Comparison<'_> {
+    /// The exceeded thresholds of all scenarios, the worst first.
+    fn slowdowns(&self) -> Vec<&Failure> {
+        let mut all: Vec<&Slowdown> = self.scenarios.iter().flat_map(|pair| &pair.slowdowns).collect();
+        all.sort_by_key(|slowdown| Reverse(slowdown.severity));
+        all.into_iter().map(|slowdown| &slowdown.failure).collect()
+    }
+
     /// Whether there is enough data to compare latencies.
     fn is_known(&self) -> bool {
         self.scenarios.iter().any(|pair| pair.highest().next().is_some())
@@ -194,7 +195,8 @@ impl Comparison<'_> {
     }
 }
 
-/// Compares two sets of results, and returns a failure for each missed latency threshold of `after`.
+/// Compares two sets of results, and returns a failure for each threshold that `after` exceeds, the worst first, or that
+/// cannot be checked.
 pub fn compare<'a>(before: &'a [Measured], after: &'a [Measured]) -> (Comparison<'a>, Vec<Failure>) {
     let has = |side: &[Measured], one: &Measured| side.iter().any(|other| other.scenario == one.scenario);
     let gone = before.iter().filter(|one| one.reason.is_none() && !has(after, one));
@@ -203,11 +205,12 @@ pub fn compare<'a>(before: &'a [Measured], after: &'a [Measured]) -> (Comparison
     for after in after {
         if let Some(before) = before.iter().find(|before| before.scenario == after.scenario) {
             let pair = ScenarioPair::new(before, after);
-            failures.extend(pair.failures(after));
+            failures.extend(pair.unchecked_thresholds(after));
             scenarios.push(pair);
         }
     }
     let comparison = Comparison { scenarios, alone: alone.map(|one| one.scenario.as_str()).collect() };
+    failures.splice(0..0, comparison.slowdowns().into_iter().cloned());
     if failures.is_empty() && !comparison.is_known() {
         let has_other_seeds = comparison.scenarios.iter().all(|pair| pair.other_seeds.is_some());
         let saw = if has_other_seeds { OTHER_SEEDS } else { TOO_FEW };

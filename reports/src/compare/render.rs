@@ -10,13 +10,14 @@ use std::collections::BTreeSet;
 
 impl Comparison<'_> {
     /// The headline: whether latency rose, and how many scenarios differ.
-    fn answer(&self) -> String {
+    pub(super) fn answer(&self) -> String {
         let all =
             self.scenarios.iter().flat_map(|one| one.highest().map(move |latency| (one.scenario, latency)));
         let rise = |(_, (_, before, after)): &(&str, (&Pair<'_>, u64, u64))| {
             u128::from(*after) * 1_000_000 / u128::from((*before).max(1))
         };
-        let slower = match all.max_by_key(rise) {
+        let worst = self.slowdowns().first().map(|worst| format!("Slower: {} {}.", worst.what, worst.saw));
+        let latency = match all.max_by_key(rise) {
             None if self.is_known() => "Not slower.".to_owned(),
             None => "Latency cannot be compared: both sides must run the same seeds, and enough of them."
                 .to_owned(),
@@ -25,6 +26,19 @@ impl Comparison<'_> {
                 format!("Slower: {figure} of {scenario} rose by {rise}.")
             }
             Some(_) => format!("Not slower: no latency rose (compared: {}).", self.looked_at()),
+        };
+        // A cost or a lower percentile can exceed its threshold although the highest percentiles did not rise.
+        let slower = match worst {
+            Some(worst)
+                if !self
+                    .scenarios
+                    .iter()
+                    .flat_map(ScenarioPair::highest)
+                    .any(|(_, then, now)| then < now) =>
+            {
+                worst
+            }
+            _ => latency,
         };
         let all = self.scenarios.len() as u64;
         let differ = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged()).count() as u64;
@@ -63,7 +77,7 @@ impl Comparison<'_> {
     /// Renders the comparison as JSON, with `exit` as its verdict.
     pub fn json(&self, exit: Exit) -> Value {
         let scenarios: Vec<Value> = self.scenarios.iter().map(ScenarioPair::json).collect();
-        json!({ "verdict": exit, "exit_code": exit.code(), "answer": self.answer(), "scenarios": scenarios, "only_one_side": self.alone })
+        json!({ "verdict": exit, "exit_code": exit.code(), "answer": self.answer(), "scenarios": scenarios, "only_one_side": self.alone, "slowdowns": self.slowdowns() })
     }
 }
 
@@ -92,25 +106,17 @@ impl ScenarioPair<'_> {
         parts + &others.unwrap_or_default()
     }
 
+    pub(super) fn heading(&self) -> String {
+        format!("{}: {}", self.scenario, self.parting())
+    }
+
     fn text(&self, width: usize) -> String {
-        let row = |pair: &Pair<'_>| {
-            let change = match pair.numbers() {
-                Some((before, after)) if before > 0 => {
-                    let sign = if after < before { "-" } else { "+" };
-                    format!("{sign}{}", share(after.abs_diff(before), before))
-                }
-                _ => String::new(),
-            };
-            let value = |value| with_unit(&pair.key(), value);
-            vec![pair.key().label(), value(pair.before), value(pair.after), change]
-        };
-        let rows: Vec<Vec<String>> = self.differences().map(row).collect();
-        let head = format!("{}: {}", self.scenario, self.parting());
+        let rows: Vec<Vec<String>> = self.differences().map(Pair::row).collect();
         let rows = match rows.is_empty() {
             true => "  All metrics are identical.\n".to_owned(),
             false => table(&["", "before", "after", "change"], &rows, width),
         };
-        format!("{}\n{rows}", wrapped(&head, width, 2))
+        format!("{}\n{rows}", wrapped(&self.heading(), width, 2))
     }
 
     fn json(&self) -> Value {
@@ -124,6 +130,21 @@ impl ScenarioPair<'_> {
             "differences": self.differences().collect::<Vec<_>>(),
             "new_metrics": self.new_metrics,
         })
+    }
+}
+
+impl Pair<'_> {
+    /// The metric's label, both values and the relative change.
+    pub(super) fn row(&self) -> Vec<String> {
+        let change = match self.numbers() {
+            Some((before, after)) if before > 0 => {
+                let sign = if after < before { "-" } else { "+" };
+                format!("{sign}{}", share(after.abs_diff(before), before))
+            }
+            _ => String::new(),
+        };
+        let value = |value| with_unit(&self.key(), value);
+        vec![self.key().label(), value(self.before), value(self.after), change]
     }
 }
 

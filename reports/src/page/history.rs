@@ -77,7 +77,7 @@ fn ago(nights: &[Night], is_so: impl Fn(&Night) -> bool) -> StyledCell {
 
 fn troubles(nights: &[Night]) -> Section {
     let whats: BTreeSet<&str> =
-        nights.iter().flat_map(|night| &night.failures).map(|seen| seen.what.as_str()).collect();
+        nights.iter().flat_map(Night::findings).map(|seen| seen.what.as_str()).collect();
     let mut found: Vec<_> =
         whats.into_iter().filter_map(|what| Some((what, Trouble::find(nights, what)?))).collect();
     found.sort_by_key(|(_, trouble)| Reverse(&trouble.last.at));
@@ -101,7 +101,7 @@ fn trends(nights: &[Night], charts: &mut Charts) -> Markup {
         (chart("Seeds per nightly run", vec![line("seeds", &all(|scenario| scenario.seeds))]))
         (chart("Failures per nightly run", vec![
             line("failed seeds", &all(|scenario| scenario.failed)),
-            line("causes", &|night| night.failures.len() as u64),
+            line("causes", &|night| night.findings().count() as u64),
         ]))
         (chart("Coverage points per nightly run", vec![
             line("reached", &reached), line("required", &|night| night.coverage.len() as u64),

@@ -124,7 +124,7 @@ fn verdict_words(outcome: &Outcome, totals: &Totals) -> String {
         format!("{violations} of {}", counted(totals.broken.len() as u64, "invariant"))
     } else if outcome.cut.is_some() {
         "no invariant was violated before the run was stopped".to_owned()
-    } else if outcome.dispatched == 0 {
+    } else if !totals.checked_traffic() {
         "no message was delivered".to_owned()
     } else if !totals.deviations.is_empty() {
         "every invariant held, apart from the excused violations below".to_owned()

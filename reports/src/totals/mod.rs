@@ -235,7 +235,7 @@ impl Totals {
             figures: outcome.figures.iter().filter_map(figure).collect(),
         };
         totals.add_adjustments(adjusted::of_run(plan, outcome));
-        if outcome.held() && outcome.dispatched == 0 {
+        if outcome.held() && !totals.checked_traffic() {
             let counts = Shape::Counts([("seeds", 1)].into());
             let figure = Figure::new("Seeds that delivered nothing", "seeds", counts);
             totals.figures.insert(NOTHING_DELIVERED, FigureTotal { figure, seed: None });
@@ -251,6 +251,11 @@ impl Totals {
         }
     }
 
+    /// Whether the invariants had traffic to judge: a delivered message or, in a plan without honest messages, an attacker's.
+    pub(crate) fn checked_traffic(&self) -> bool {
+        self.dispatched > 0 || (self.intended == 0 && self.arrived > 0)
+    }
+
     /// The result of all seeds, ignoring coverage.
     pub fn exit(&self) -> Exit {
         if self.differ > 0 {
@@ -259,7 +264,7 @@ impl Totals {
             Exit::Broken
         } else if !self.cuts.is_empty() {
             Exit::Incomplete
-        } else if self.seeds == 0 || self.dispatched == 0 {
+        } else if self.seeds == 0 || !self.checked_traffic() {
             Exit::NothingChecked
         } else {
             Exit::Passed

@@ -82,8 +82,12 @@ fn a_latency_that_rises_further_than_its_scenario_allows_fails() {
     let before = campaign(&[("a", &[held(0)])]);
     let after = campaign(&[("a", &[slower(held(0), "storage", 900, 4_000_000_000)])]);
     let (exit, failures) = judged(&before, &after);
-    assert_eq!((exit, failures.len(), failures[0].what.as_str()), (Exit::Slow, 1, "a latency storage p99"));
-    assert!(failures[0].saw.ends_with("the limit is 5 %"), "{}", failures[0].saw);
+    assert_eq!(exit, Exit::Slow);
+    for (percentile, limit) in [("p99", "the limit is 5 %"), ("p90", "the limit is 25 %")] {
+        let failure =
+            failures.iter().find(|failure| failure.what == format!("a latency storage {percentile}"));
+        assert!(failure.is_some_and(|failure| failure.saw.ends_with(limit)), "{failures:?}");
+    }
     assert_eq!(judged(&after, &before).0, Exit::Passed, "it may fall");
 
     let mut quiet = held(0);
@@ -91,6 +95,38 @@ fn a_latency_that_rises_further_than_its_scenario_allows_fails() {
     let quiet = campaign(&[("a", &[quiet])]);
     let (exit, failures) = judged(&quiet, &after);
     assert_eq!((exit, failures[0].what.as_str()), (Exit::NothingChecked, "a p99"));
+}
+
+#[test]
+fn costs_are_judged_per_delivered_message_and_deliveries_per_intended_one() {
+    let with = |intended: u64, delivered: u64, flushes: u64| {
+        let mut measured = campaign(&[("a", &[held(0)])]);
+        for (key, value) in
+            [("intended", intended), ("dispatched", delivered), ("disk-operations flushes", flushes)]
+        {
+            measured[0].figures.insert(key.to_owned(), value.into());
+        }
+        measured
+    };
+    let exceeded = |before: &[Measured], after: &[Measured]| -> Vec<String> {
+        judged(before, after).1.iter().map(|failure| format!("{} {}", failure.what, failure.saw)).collect()
+    };
+    let before = with(100, 100, 200);
+    assert!(exceeded(&before, &with(100, 100, 220)).is_empty());
+    assert!(exceeded(&before, &with(200, 196, 400)).is_empty());
+    let mut slower = with(100, 100, 300);
+    assert_eq!(exceeded(&before, &slower), ["a flushes per message rose by 50.0 %; the limit is 10 %"]);
+    assert!(first_line(&before, &slower).starts_with("Slower: a flushes per message"));
+    slower[0].may_rise_percent.insert("flushes".to_owned(), 50);
+    assert!(exceeded(&before, &slower).is_empty());
+    assert_eq!(
+        exceeded(&with(100, 100, 0), &before),
+        ["a flushes per message rose from zero; the limit is 10 %"]
+    );
+    assert_eq!(
+        exceeded(&before, &with(100, 97, 194)),
+        ["a delivered messages fell from 100.0 % to 97.0 %; the limit is 2 percentage points"]
+    );
 }
 
 #[test]

@@ -7,7 +7,7 @@ use crate::support::print::text;
 use crate::support::simulate::Manner;
 use crate::support::{Result, target};
 use clap::Args;
-use groundhog_reports::{Comparison, Exit, Failure, Measured, compare, exit, labelled, measured};
+use groundhog_reports::{Comparison, Exit, Failure, Measured, compare, counted, exit, labelled, measured};
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,6 +21,9 @@ pub struct Arguments {
     /// The old version's executable. Both versions rerun the first differing seed to find the first differing event.
     #[arg(long = "with", value_name = "PROGRAM")]
     program: Option<PathBuf>,
+    /// Print every difference and every exceeded threshold.
+    #[arg(long, short)]
+    verbose: bool,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -35,7 +38,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     }
     let parting =
         arguments.program.as_ref().map(|program| parting(&comparison, &after, program)).transpose()?;
-    let failures: Vec<Failure> = failures.into_iter().map(|failure| failure.repeat(this_call())).collect();
+    let mut failures = if arguments.verbose || arguments.json { failures } else { shortened(&failures) };
+    if let Some(last) = failures.last_mut() {
+        last.repeat = Some(this_call());
+    }
     if arguments.json {
         let mut json = comparison.json(exit(&failures));
         if let Some((saw, details)) = parting {
@@ -45,14 +51,25 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
         text::json(&json);
     } else {
-        text::out(&comparison.text(text::width()));
+        let width = text::width();
+        text::out(&if arguments.verbose { comparison.text(width) } else { comparison.brief(width) });
         if let Some((saw, details)) = parting {
-            let width = text::width();
             let details = details.iter().map(|(label, words)| labelled(label, words, 18, width));
             text::out(&format!("\n{}\n{}", text::wrapped(&saw, width, 0), details.collect::<String>()));
         }
     }
     Ok(print_failures(&failures, arguments.json))
+}
+
+/// Keeps the first failure of each severity, which for slowdowns is the worst, and counts the others.
+fn shortened(failures: &[Failure]) -> Vec<Failure> {
+    let first = |alike: &[Failure]| match alike.len() as u64 - 1 {
+        0 => alike[0].clone(),
+        more => {
+            alike[0].clone().detail("also", format!("{}; -v lists them", counted(more, "other threshold")))
+        }
+    };
+    failures.chunk_by(|one, other| one.exit == other.exit).map(first).collect()
 }
 
 /// Where two versions part: in a sentence, and more about it.

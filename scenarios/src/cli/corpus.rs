@@ -30,7 +30,7 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum What {
-    /// Run regression cases and check the invariant of each.
+    /// Run regression cases and check every invariant.
     Run(Run),
     /// List regression cases with their invariants and reasons.
     List(Folders),
@@ -82,7 +82,9 @@ fn run(arguments: &Run) -> Result<Exit> {
     let cases = format!("{} of {}", count(part.passed), counted(part.of, "regression case"));
     let (verdict, runs) = (part.verdict.coloured(text::colour()), counted(account.runs, "run"));
     let line = format!("{verdict}   {cases}, {runs} under {SCHEDULE_SEEDS} schedule seeds\n");
-    account.failures.extend((account.left > 0).then(|| left(account.left)));
+    if !account.left.is_empty() {
+        account.failures.push(left(account.left.len() as u64));
+    }
     Ok(print_with_statistics(&account.failures, false, || text::out(&line)))
 }
 

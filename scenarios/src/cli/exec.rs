@@ -22,6 +22,7 @@ const ACCEPTING: &[&str] = &[
     "corpus",
     "nightly",
     "merge",
+    "baseline",
     "size",
     "plan",
     "list",

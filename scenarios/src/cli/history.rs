@@ -5,7 +5,7 @@ use crate::runner::results::history_file::History;
 use crate::support::Result;
 use crate::support::print::text;
 use clap::Args;
-use groundhog_reports::history::{Night, OfScenario, Trouble, figure_words};
+use groundhog_reports::history::{Night, OfScenario, Seen, Trouble, figure_words};
 use groundhog_reports::{Exit, count, counted, labelled, simulated, table};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -61,7 +61,7 @@ fn truncation_notes(history: &History) -> String {
 
 /// Everything that failed.
 fn failed(nights: &[Night]) -> BTreeSet<&str> {
-    nights.iter().flat_map(|night| &night.failures).map(|seen| seen.what.as_str()).collect()
+    nights.iter().flat_map(Night::findings).map(|seen| seen.what.as_str()).collect()
 }
 
 /// What failed under this name, also while an injected bug was on.
@@ -96,6 +96,12 @@ fn everything(nights: &[Night], last: &Night) -> String {
     lines += &item("last", &format!("{} on {}", last.verdict, when(last)));
     lines += &item("seeds run", &count(sum(|scenario| scenario.seeds)));
     lines += &item("simulated", &simulated(sum(|scenario| scenario.simulated_ms)));
+    let is_unfinished = |night: &&Night| night.failures.iter().any(Seen::is_unfinished_work);
+    let unfinished: Vec<&Night> = nights.iter().filter(is_unfinished).collect();
+    if let Some(latest) = unfinished.last() {
+        let runs = counted(unfinished.len() as u64, "run");
+        lines += &item("unfinished", &format!("{runs} timed out or stopped early, last on {}", latest.day()));
+    }
     let row = |what: &str| {
         let trouble = Trouble::find(nights, what)?;
         Some(vec![what.to_owned(), trouble.last.day().to_owned(), trouble.since.commit_words().to_owned()])

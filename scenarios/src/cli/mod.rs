@@ -87,7 +87,7 @@ enum Command {
     Corpus(corpus::Arguments),
     /// Check that every injected bug is detected.
     SelfTest(self_test::Arguments),
-    /// Run regression cases, the self-test and new seeds within a time limit.
+    /// Run regression cases, baselines, the self-test and new seeds within a time limit.
     Nightly(nightly::Arguments),
     /// Run scenarios with random legal settings, and tally the results.
     RandomSettings(random_settings::Arguments),
@@ -97,7 +97,7 @@ enum Command {
     History(history::Arguments),
     /// Compare the results of two runs or baselines.
     Compare(compare::Arguments),
-    /// Save scenario results as a baseline.
+    /// Check scenarios for slowdowns, or save their results as baselines.
     #[command(subcommand)]
     Baseline(baseline::What),
     /// Find the load that a limit sustains, or the limit that a load needs.

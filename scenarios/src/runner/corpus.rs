@@ -1,7 +1,7 @@
-//! The regression corpus: plans that once failed.
+//! Regression cases: minimal plans that once showed a bug.
 //!
-//! A case must violate its invariant with its injected bugs, and satisfy it without them. Other invariants are ignored,
-//! because a shrunk plan may end too early for them.
+//! With its injected bugs, a case must violate its invariant. Without them it must satisfy every invariant, which includes
+//! that no node panics.
 
 use crate::compat::side_files::parse_plan;
 use crate::runner::campaign::pool;
@@ -141,8 +141,8 @@ pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<Path
 pub struct Account {
     of: u64,
     failed: u64,
-    /// Those that were not examined, because the command was told to stop.
-    pub left: u64,
+    /// The names of those that were not examined, because the command was told to stop.
+    pub left: Vec<String>,
     pub runs: u64,
     pub failures: Vec<Failure>,
 }
@@ -151,9 +151,9 @@ pub struct Account {
 pub fn examine_all(corpus: &Corpus, jobs: usize, manner: &Manner, progress: impl Fn() + Sync) -> Account {
     let mut account = Account { of: corpus.cases.len() as u64, ..Account::default() };
     let work = |_, case: &&RegressionCase| examine(case, manner);
-    pool::run(jobs, corpus.cases.iter(), work, |_, examined| {
+    pool::run(jobs, corpus.cases.iter(), work, |case, examined| {
         match examined {
-            None => account.left += 1,
+            None => account.left.push(case.name.clone()),
             Some((runs, failure)) => {
                 account.runs += runs;
                 account.failed += u64::from(failure.is_some());
@@ -196,11 +196,17 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
                     return failed(Exit::Incomplete, diagnosis::abort_subject(), saw);
                 }
             };
-            let broken = outcome.violations.iter().find(|violation| violation.invariant == shows);
+            let mut broken = outcome.violations.iter().find(|violation| violation.invariant == shows);
+            if !must_break {
+                broken = broken.or(outcome.violations.first());
+            }
             match (broken, outcome.cut) {
                 (Some(broken), _) if !must_break => {
-                    let failure =
-                        explained(failed(Exit::Broken, shows, broken.saw.clone())?, &scheduled, manner);
+                    let failure = explained(
+                        failed(Exit::Broken, broken.invariant, broken.saw.clone())?,
+                        &scheduled,
+                        manner,
+                    );
                     return Some(Failure {
                         saw: format!("regression case {run}: {}", failure.saw),
                         ..failure
@@ -219,7 +225,7 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
         let saw = format!("no longer detects {bugs} in regression case {name}, {under}");
         if must_break && !is_stopped() { failed(Exit::Broken, shows, saw) } else { None }
     };
-    // With its injected bugs, one of these runs has to break the invariant; without them, none may.
+    // With its injected bugs, one of these runs must violate the invariant; without them, none may violate any.
     let mut failure = if plan.bugs.is_empty() { None } else { judge(plan, true) };
     failure = failure.or_else(|| judge(&Plan { bugs: Vec::new(), ..plan.clone() }, false));
     (failure.is_some() || !is_stopped()).then_some((runs, failure))
@@ -227,8 +233,9 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
 
 impl Account {
     pub fn part(&self) -> Part {
-        let left = if self.left > 0 { Exit::Incomplete } else { Exit::Passed };
-        let (passed, verdict) = (self.of - self.failed - self.left, exit(&self.failures).max(left));
+        let left = if self.left.is_empty() { Exit::Passed } else { Exit::Incomplete };
+        let (passed, verdict) =
+            (self.of - self.failed - self.left.len() as u64, exit(&self.failures).max(left));
         Part { what: PART, passed, of: self.of, verdict }
     }
 }

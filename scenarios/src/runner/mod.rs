@@ -1,5 +1,7 @@
 //! Runs many simulations, shrinks failures and collects results. It builds on `support`.
 
+pub mod backlog;
+pub mod baselines;
 pub mod calibration;
 pub mod campaign;
 pub mod corpus;
@@ -17,4 +19,5 @@ pub mod scratch_directory;
 pub mod self_test;
 pub mod shrinking;
 pub mod sim_test;
+pub mod slowdowns;
 pub mod timeline;

@@ -1,12 +1,14 @@
 //! The seed list of a nightly run and its division into shards. The list starts with one seed of every scenario.
 
+use crate::runner::backlog::Backlog;
 use crate::runner::campaign::series;
-use crate::support::catalogue::{CATALOGUE, plans};
-use crate::support::external;
+use crate::support::catalogue::CATALOGUE;
 use crate::support::invocation::command;
-use crate::support::target::{self, Target, unknown};
+use crate::support::target::{self, Target, unusable};
 use groundhog_reports::history;
+use groundhog_reports::input::has_extension;
 use serde::{Deserialize, Serialize};
+use std::path::Path;
 
 /// Determines the runs, identically on every machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +25,9 @@ pub struct Night {
     /// The commit under test, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
+    /// What the last run in the history had no time for.
+    #[serde(default, skip_serializing_if = "Backlog::is_empty")]
+    pub backlog: Backlog,
 }
 
 /// The number of seeds reserved for each day, which is more than any nightly run uses.
@@ -63,27 +68,67 @@ pub fn weighed(mut shares: Vec<(String, u64)>, nights: &[history::Night]) -> Vec
     shares
 }
 
-/// The default seeds per thousand of the named scenarios, or of all.
-pub fn shares(names: &[String]) -> Result<Vec<(String, u64)>, String> {
-    let mut all = target::find("all", &[])?;
-    // The author of an external program cannot add scenarios to the catalogue.
-    if external::is_active() && !names.is_empty() {
-        let named = names.iter().map(|name| target::find(name, &[])).collect::<Result<Vec<_>, _>>()?.concat();
-        return Ok(named
-            .iter()
-            .map(|target| (target.spelled.clone(), target.seeds_per_thousand()))
-            .collect());
+/// Lowers the share of each scenario whose seeds have more events than the median, so that all get similar amounts of time.
+pub fn by_cost(mut shares: Vec<(String, u64)>, events_per_seed: &[Option<u64>]) -> Vec<(String, u64)> {
+    let mut known: Vec<u64> = events_per_seed.iter().flatten().copied().collect();
+    known.sort_unstable();
+    let Some(median) = known.get(known.len() / 2) else { return shares };
+    for ((_, share), events) in shares.iter_mut().zip(events_per_seed) {
+        if let Some(fair) = events.and_then(|events| median.saturating_mul(1_000).checked_div(events)) {
+            *share = fair.max(LEAST).min(*share);
+        }
     }
-    let known = || CATALOGUE.iter().map(|entry| entry.name);
-    if let Some(name) = names.iter().find(|name| plans().iter().any(|plan| plan.name == **name)) {
-        let run = command(["run", name]);
-        return Err(format!("{name} is a fixed plan, but a nightly run needs scenarios; use `{run}`"));
+    shares
+}
+
+/// Resolves catalogue names, scenario files and folders of them. No name selects the whole catalogue.
+pub fn select(names: &[String]) -> Result<Vec<Target>, String> {
+    if names.is_empty() {
+        return target::find("all", &[]);
     }
-    if let Some(name) = names.iter().find(|name| known().all(|known| known != *name)) {
-        return Err(unknown("scenario", name, known()));
+    let mut targets: Vec<Target> = Vec::new();
+    for name in names.iter().map(|name| expand(name)).collect::<Result<Vec<_>, _>>()?.concat() {
+        for target in target::find(&name, &[])? {
+            if target.drawn().is_none() {
+                let run = command(["run", &name]);
+                return Err(format!("{name} is a fixed plan, but this command needs scenarios; use `{run}`"));
+            }
+            match targets.iter().find(|known| known.scenario() == target.scenario()) {
+                None => targets.push(target),
+                Some(known) if known.spelled == target.spelled => {}
+                Some(known) => {
+                    let both = format!("{} and {}", known.spelled, target.spelled);
+                    return Err(format!("{both} have the same name, {}; rename one", target.scenario()));
+                }
+            }
+        }
     }
-    all.retain(|target| names.is_empty() || names.contains(&target.spelled));
-    Ok(all.iter().map(|target| (target.spelled.clone(), target.seeds_per_thousand())).collect())
+    // Shards must agree on the order, whichever order their arguments have.
+    targets.sort_by_cached_key(|target| {
+        let index = CATALOGUE.iter().position(|entry| entry.name == target.spelled);
+        (index.unwrap_or(usize::MAX), target.spelled.clone())
+    });
+    Ok(targets)
+}
+
+/// The scenario files in a folder, or else the name itself.
+fn expand(name: &str) -> Result<Vec<String>, String> {
+    let folder = Path::new(name);
+    if name == "all" || CATALOGUE.iter().any(|entry| entry.name == name) || !folder.is_dir() {
+        return Ok(vec![name.to_owned()]);
+    }
+    let mut files = Vec::new();
+    for entry in folder.read_dir().map_err(unusable(folder))? {
+        let path = entry.map_err(unusable(folder))?.path();
+        if has_extension(&path, "toml") {
+            files.push(path.display().to_string());
+        }
+    }
+    if files.is_empty() {
+        return Err(format!("{name} contains no scenario file (.toml)"));
+    }
+    files.sort();
+    Ok(files)
 }
 
 impl Night {
@@ -177,7 +222,7 @@ mod tests {
     fn night(seeds: Option<u64>) -> Night {
         let shares = [("a", 1_000), ("b", 100), ("c", 999)];
         let shares = shares.map(|(name, share)| (name.to_owned(), share)).into();
-        Night { first_seed: 5, seeds, shares, bugs: Vec::new(), commit: None }
+        Night { first_seed: 5, seeds, shares, bugs: Vec::new(), commit: None, backlog: Backlog::default() }
     }
 
     #[test]
@@ -198,6 +243,14 @@ mod tests {
         let weighed: Vec<u64> = shares(&nights).into_iter().map(|(_, share)| share).collect();
         assert_eq!(weighed, [1_000, 1_000, 1_000, 100, 400, LEAST, 70]);
         assert!(shares(&[]).iter().all(|(_, share)| *share == 70));
+    }
+
+    #[test]
+    fn expensive_scenarios_take_fewer_seeds_before_there_is_a_history() {
+        let shares = [100, 1_000, 1_000, 1_000, 1_000, 70].map(|share| (String::new(), share));
+        let events = [Some(1), Some(5), Some(10), Some(40), Some(1_000_000), None];
+        let shares: Vec<u64> = by_cost(shares.into(), &events).into_iter().map(|(_, share)| share).collect();
+        assert_eq!(shares, [100, 1_000, 1_000, 250, LEAST, 70]);
     }
 
     #[test]

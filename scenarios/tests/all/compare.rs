@@ -46,6 +46,9 @@ fn what_rises_too_far_fails_and_what_is_right_becomes_the_baseline() {
         "{}",
         out(&slower)
     );
+    ends(&slower, 5, "Only before: --set machines.flush_us=200 Only after: --set machines.flush_us=9000");
+    assert!(out(&slower).lines().count() <= 24, "{}", out(&slower));
+    assert!(out(&run(&["compare", "before", "after", "-v"])).lines().count() > 50);
     let compared = json(&run(&["compare", "before", "after", "--json"]));
     assert_eq!((&compared["verdict"], &compared["exit_code"]), (&"FAILED".into(), &5.into()));
     assert_eq!(compared["scenarios"][0]["first_seed"], 0);

@@ -1,7 +1,7 @@
 //! Regression cases as a person meets them: added with invariant and reason, run under 16 schedule seeds, and told when they
 //! no longer show what they were added for.
 
-use crate::common::{command, err, groundhog, groundhog_in, out, pasted, repeat};
+use crate::common::{assert_exit, command, err, groundhog, groundhog_in, out, pasted, repeat};
 use std::path::Path;
 
 /// A small plan that breaks what its injected bug breaks.
@@ -61,6 +61,20 @@ fn a_case_whose_invariant_no_longer_sees_its_bug_fails_and_its_command_fails_aga
     let again = pasted(repeat(&text));
     assert_eq!(again.status.code(), Some(1), "{}", err(&again));
     assert!(out(&again).contains("FAILED   streams/one-digest"), "{}", out(&again));
+}
+
+#[test]
+fn a_case_fails_if_it_violates_an_invariant_other_than_its_own() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let run = |line: &str| groundhog_in(folder.path(), &line.split(' ').collect::<Vec<_>>());
+    let plan = run("plan two-allocators --set deviations.forks-by-two-allocators=0 --set crypto=keyed-hash");
+    std::fs::write(folder.path().join("plan.json"), plan.stdout).expect("a file");
+    assert_exit(
+        &run("corpus add plan.json --invariant commit/release --corpus corpus --name x --reason test"),
+        0,
+        "added",
+    );
+    assert_exit(&run("corpus run x --corpus corpus"), 1, "FAILED   streams/");
 }
 
 #[test]

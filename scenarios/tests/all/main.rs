@@ -30,6 +30,7 @@ mod manual;
 mod nightly;
 mod nightly_history;
 mod nightly_recovery;
+mod nightly_usage;
 mod pages;
 mod recipes;
 mod released;

@@ -95,7 +95,7 @@ fn a_night_with_a_failing_regression_case_fails_and_one_without_time_is_incomple
         !text.contains("FAILED") && text.contains("INCOMPLETE   self-test   time ran out before"),
         "{text}"
     );
-    assert!(text.contains("partial-undo") && text.contains("--for 1ms --from 5"), "{text}");
+    assert!(text.contains(" injected bugs:") && text.contains("--for 1ms --from 5"), "{text}");
     let earlier = std::fs::read_dir(folder.path().join("out/nightly/earlier")).expect("it was moved");
     assert_eq!(earlier.count(), 1, "what the first night left is whole and apart");
     // Whoever reads the folder of a night that could not begin must not find the night before.
@@ -161,6 +161,7 @@ fn without_times(text: &str) -> String {
         "Real time</dt><dd>",
         "scenarios, in ",
         "scenarios passed, in ",
+        "reasons below, in ",
     ];
     before.iter().fold(text.to_owned(), |text, marker| {
         let mut parts = text.split(marker);

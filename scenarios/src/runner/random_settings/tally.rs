@@ -106,9 +106,10 @@ impl RandomTally {
         failures
     }
 
-    /// The phase's row in a nightly report, unless it did not run.
+    /// The phase's row in a nightly report, unless it did not run. Runs that neither passed nor failed, such as those with
+    /// contradictory settings, are not counted.
     pub fn part(&self) -> Option<Part> {
-        let of = self.runs + self.not_run;
+        let of = self.passed + self.failed_runs() + self.not_run;
         (of > 0).then(|| Part {
             what: super::PHASE,
             passed: self.passed,
@@ -157,6 +158,6 @@ mod tests {
             tally.record(seed, verdict);
         }
         let part = tally.part().expect("the phase ran");
-        assert_eq!((part.passed, part.of), (1, 5));
+        assert_eq!((part.passed, part.of), (1, 1));
     }
 }

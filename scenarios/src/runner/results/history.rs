@@ -84,12 +84,13 @@ impl Results<'_> {
             detected_after: more.detected_after.clone(),
             ..Night::default()
         };
+        let backlog = more.backlog.clone();
         drop(more);
         let mut night = night.of(scenarios, failures, exit(failures));
         // Keep failures from injected bugs separate from real ones.
         for bug in self.bugs {
             night.failures.iter_mut().for_each(|seen| seen.what += &format!(" with {}", bug.id()));
         }
-        Entry { night, run_id: self.share.as_ref().map(|share| share.run_id()) }
+        Entry { night, run_id: self.share.as_ref().map(|share| share.run_id()), backlog }
     }
 }

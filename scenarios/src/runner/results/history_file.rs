@@ -2,6 +2,7 @@
 //!
 //! Writers hold a lock and only append. An entry that a crash truncated stays in the file, and readers skip it.
 
+use crate::runner::backlog::Backlog;
 use crate::support::print::text;
 use crate::support::target::unusable;
 use groundhog_reports::Exit;
@@ -24,6 +25,9 @@ pub struct Entry {
     /// Shared by all attempts at the same nightly run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run_id: Option<String>,
+    /// What the run had no time for.
+    #[serde(default, skip_serializing_if = "Backlog::is_empty")]
+    pub backlog: Backlog,
 }
 
 impl Entry {
@@ -103,6 +107,11 @@ impl History {
         self.entries.iter().any(|entry| with_same_times(entry) == *night)
     }
 
+    /// What the last run had no time for.
+    pub fn backlog(&self) -> Backlog {
+        self.entries.last().map(|entry| entry.backlog.clone()).unwrap_or_default()
+    }
+
     /// The nightly runs, oldest first.
     pub fn into_nights(self) -> Vec<Night> {
         self.entries.into_iter().map(|entry| entry.night).collect()
@@ -176,7 +185,7 @@ mod tests {
             Night {
                 commit: Some("é\"\u{1}".into()), verdict: verdict.into(), next_seed, ..Night::default()
             };
-        Entry { night, run_id: Some("run".into()) }
+        Entry { night, run_id: Some("run".into()), backlog: Backlog::default() }
     }
 
     fn next_seeds(history: History) -> Vec<u64> {

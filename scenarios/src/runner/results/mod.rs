@@ -14,6 +14,7 @@ mod requirements;
 pub mod run_identity;
 pub mod saved;
 
+use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::{GiveUp, Monitor, Reason};
 use crate::runner::campaign::signals;
 use crate::runner::campaign::tally::Tally;
@@ -35,7 +36,7 @@ use groundhog_engine::bugs::Bug;
 use groundhog_reports::timeline::Timeline;
 use groundhog_reports::{
     Exit, Failure, Look, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Totals, Trace, exit, hex,
-    summary, terminal_about, write, write_files, write_with_timelines,
+    summary, terminal_about, terminal_nightly, write, write_files, write_with_timelines,
 };
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -118,6 +119,7 @@ pub struct More {
     /// Explanations of the runs that have no minimal case, by target, seed and invariant.
     explanations: BTreeMap<(usize, u64, &'static str), Explanation>,
     random: RandomTally,
+    backlog: Backlog,
     /// After how many seeds each injected bug was detected.
     detected_after: BTreeMap<String, u64>,
     /// The duration of all runs, excluding shrinking.
@@ -229,6 +231,11 @@ impl<'a> Results<'a> {
         self.write_so_far();
     }
 
+    /// Records what a phase with `total` items had no time for. See [`Backlog::set`].
+    pub fn set_skipped(&self, phase: &str, skipped: Vec<String>, total: usize) {
+        self.more().backlog.set(phase, skipped, total);
+    }
+
     /// An injected bug was detected after so many seeds.
     pub fn add_detection(&self, bug: &str, seeds: u64) {
         self.more().detected_after.insert(bug.to_owned(), seeds);
@@ -236,7 +243,8 @@ impl<'a> Results<'a> {
 
     pub fn add_corpus(&self, account: Account) {
         let why = if signals::is_interrupted() { "interrupted before" } else { "time ran out before" };
-        let left = (account.left > 0).then(|| corpus::left(account.left, why));
+        let left = (!account.left.is_empty()).then(|| corpus::left(account.left.len() as u64, why));
+        self.set_skipped(corpus::PART, account.left.clone(), account.part().of as usize);
         self.add_part(account.part(), account.failures.into_iter().chain(left).collect());
     }
 
@@ -364,10 +372,16 @@ impl<'a> Results<'a> {
             text::out(&summary(report));
         } else {
             let (width, colour) = (text::width() as u16, text::colour());
-            text::out(&self.more().random.table(text::width()));
-            let scenarios = self.targets.iter().filter_map(Target::drawn);
-            let about = scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
-            text::out(&terminal_about(report, Look { width, colour, verbose: self.shown.verbose }, &about));
+            let look = Look { width, colour, verbose: self.shown.verbose };
+            if self.share.is_some() && !look.verbose {
+                text::out(&terminal_nightly(report, look));
+            } else {
+                text::out(&self.more().random.table(text::width()));
+                let scenarios = self.targets.iter().filter_map(Target::drawn);
+                let about =
+                    scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
+                text::out(&terminal_about(report, look, &about));
+            }
             // A nightly run has no stable fingerprint, because its seeds depend on timing.
             if report.run.is_none() && self.share.is_none() {
                 text::out(&self.fingerprints());

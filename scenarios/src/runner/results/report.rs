@@ -8,7 +8,7 @@ use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::{Lane, Tally};
 use crate::runner::night::Shard;
 use crate::support::names;
-use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit};
+use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit, first_of};
 
 /// With fewer seeds, a missed coverage target may be chance.
 const SEEDS_FOR_COVERAGE: u64 = 200;
@@ -113,7 +113,7 @@ impl Results<'_> {
         let without = lanes.iter().enumerate().filter(is_left);
         let without: Vec<&str> = without.map(|(_, lane)| lane.totals.scenario.as_str()).collect();
         if runs > 0 && !without.is_empty() && matches!(state, State::Done) {
-            let saw = format!("time ran out before any seed of {}; increase --for", without.join(", "));
+            let saw = format!("time ran out before any seed of {}; increase --for", first_of(&without, 3));
             failures.push(Failure::new(Exit::Incomplete, "seeds", saw).repeat(&self.whole));
         }
         // Print this last, because it explains the other incomplete results.

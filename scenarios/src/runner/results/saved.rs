@@ -3,6 +3,7 @@
 use super::failures::Smallest;
 use super::run_identity::{SAME_RUN_WINDOW, Share};
 use super::{Results, State};
+use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::Lane;
 use crate::runner::explanation::Explanation;
@@ -40,6 +41,8 @@ pub struct Saved {
     detected_after: BTreeMap<String, u64>,
     #[serde(default)]
     random: RandomTally,
+    #[serde(default)]
+    pub backlog: Backlog,
 }
 
 impl Saved {
@@ -91,6 +94,7 @@ impl Results<'_> {
             smallest: more.smallest.clone(),
             detected_after: more.detected_after.clone(),
             random: more.random.clone(),
+            backlog: more.backlog.clone(),
         };
         drop((tally, more));
         let bytes = rmp_serde::to_vec_named(&saved).expect("all of it has a form");
@@ -128,6 +132,7 @@ impl Results<'_> {
         more.add_failures(saved.failures);
         more.detected_after.extend(saved.detected_after);
         more.random.merge(saved.random);
+        more.backlog.merge(saved.backlog);
         drop(more);
         if !saved.is_over {
             self.add_unfinished(saved.share.shards.iter().copied(), saved.share.of, "was killed");

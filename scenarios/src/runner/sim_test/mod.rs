@@ -168,7 +168,7 @@ impl SimTest {
         });
         warn_about_adjustments(&totals);
         result?;
-        if totals.dispatched == 0 {
+        if totals.exit() == groundhog_reports::Exit::NothingChecked {
             return Err(SimTestError::nothing_delivered(&totals));
         }
         Ok(totals)

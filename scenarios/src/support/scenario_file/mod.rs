@@ -12,7 +12,7 @@ mod values;
 pub use reader::{ScenarioError, Setting, nearest};
 
 use super::quantity::Unit;
-use groundhog_sim::latency::LADDER;
+use groundhog_reports::threshold_names;
 use groundhog_sim::plan::{Crypto, DiskProfile, MAX_NODES, Scenario};
 use groundhog_sim::protection::Protected;
 use groundhog_sim::{protection, traffic};
@@ -110,8 +110,8 @@ pub fn read_among(
     let keys: Vec<_> = protection.vocabulary().keys().collect();
     let deviations = &protection.vocabulary().deviations;
     let ceilings: Vec<String> = deviations.iter().map(|one| format!("deviations.{}", one.id)).collect();
-    let latencies = || LADDER.iter().map(|step| step.label).chain(["max"]);
-    let thresholds: Vec<String> = latencies().map(|label| format!("may_rise_percent.{label}")).collect();
+    let thresholds: Vec<String> =
+        threshold_names().map(|label| format!("may_rise_percent.{label}")).collect();
     let named = ceilings.iter().chain(&thresholds).map(String::as_str);
     let known = keys.iter().map(|key| key.path).chain(head().map(|(name, ..)| name)).chain(named);
     let mut reader = Reader::new(file, text, known.chain(question::KEYS).collect())?;
@@ -163,7 +163,7 @@ pub fn read_among(
             .read(key, |value| whole(0..=i64::MAX)(value).map_err(|(at, _)| (at, expected.to_owned())))?;
         scenario.deviations.extend(ceiling.map(|most| (deviation.id.to_owned(), most.cast_unsigned())));
     }
-    for (label, key) in latencies().zip(&thresholds) {
+    for (label, key) in threshold_names().zip(&thresholds) {
         let percent = reader.read(key, quantity(0..=1_000_000, Unit::PERCENT))?;
         scenario.may_rise_percent.extend(percent.map(|percent| (label.to_owned(), percent.cast_unsigned())));
     }

@@ -1,0 +1,74 @@
+//! Orders the scenarios of a phase by their estimated cost, and predicts whether a long one can finish.
+
+use crate::runner::backlog::Backlog;
+use std::time::Duration;
+
+/// A scenario's work in one phase.
+pub struct Item {
+    pub target: usize,
+    pub name: String,
+    /// The number of events in its baseline's runs, if it has one.
+    pub events: Option<u64>,
+}
+
+/// Work with fewer events takes a few seconds at most, so starting it never wastes much time.
+const LONG_EVENTS: u64 = 400_000;
+
+impl Item {
+    /// Whether the item could take the time of many others. Such an item runs last, even if it was skipped before.
+    pub fn is_long(&self) -> bool {
+        self.events.is_some_and(|events| events >= LONG_EVENTS)
+    }
+}
+
+/// Sorts the items that were skipped last time to the front, and the others by cost. Long items are sorted among themselves.
+pub fn order(items: &mut [Item], backlog: &Backlog, phase: &str) {
+    items.sort_by_key(|item| item.events.unwrap_or(u64::MAX));
+    backlog.prioritise(phase, items, |item| item.name.clone());
+    items.sort_by_key(Item::is_long);
+}
+
+/// The speed of this machine, measured on the first seeds.
+#[derive(Clone, Copy)]
+pub struct Pace {
+    pub time: Duration,
+    pub events: u64,
+}
+
+impl Pace {
+    /// Whether to start `item` with `left` to go. If it would be stopped halfway, other work uses the time better.
+    pub fn allows(self, item: &Item, left: Duration) -> bool {
+        let events = u128::from(item.events.unwrap_or(0));
+        let expected_ns = (events * self.time.as_nanos()).checked_div(self.events.into());
+        !item.is_long() || expected_ns.is_none_or(|expected_ns| expected_ns <= left.as_nanos())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn item(name: &str, events: Option<u64>) -> Item {
+        Item { target: 0, name: name.to_owned(), events }
+    }
+
+    #[test]
+    fn skipped_and_cheap_items_come_first_and_long_ones_last() {
+        let week = item("week", Some(7_000_000));
+        let mut items =
+            [week, item("file", None), item("dear", Some(90)), item("mid", Some(50)), item("cheap", Some(1))];
+        let mut backlog = Backlog::default();
+        backlog.set("seeds", vec!["week".to_owned(), "dear".to_owned()], items.len());
+        order(&mut items, &backlog, "seeds");
+        assert_eq!(items.map(|item| item.name), ["dear", "cheap", "mid", "file", "week"]);
+    }
+
+    #[test]
+    fn a_long_item_starts_only_if_it_can_finish() {
+        let pace = Pace { time: Duration::from_secs(10), events: 1_000_000 };
+        let week = item("week", Some(7_000_000));
+        assert!(pace.allows(&week, Duration::from_secs(70)));
+        assert!(!pace.allows(&week, Duration::from_secs(69)));
+        assert!(pace.allows(&item("cheap", Some(1_000)), Duration::ZERO));
+    }
+}

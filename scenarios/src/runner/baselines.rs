@@ -1,0 +1,57 @@
+//! Finds the baseline of a scenario: in the folder that the user named, or else among the built-in ones.
+
+use crate::support::Result;
+use crate::support::registration::BROUGHT;
+use crate::support::target::Target;
+use groundhog_reports::{Measured, measured};
+use std::path::Path;
+
+/// The file name and text of each built-in baseline.
+const BUILT_IN: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/baselines.rs"));
+
+/// The baselines that a command can use.
+pub struct Baselines {
+    /// `None` if the user named no folder.
+    named: Option<Vec<Measured>>,
+    built_in: Vec<Measured>,
+}
+
+impl Baselines {
+    /// # Errors
+    /// If `folder` is unreadable or holds something other than baselines.
+    pub fn load(folder: Option<&Path>) -> Result<Self> {
+        let named = folder.map(measured).transpose()?;
+        for baseline in named.iter().flatten() {
+            let recorded = baseline.fingerprints.len() as u64;
+            if recorded == 0 || baseline.number("seeds") != Some(recorded) {
+                let scenario = &baseline.scenario;
+                let why = "does not list all of its seeds, so they cannot be repeated; use 1 to 100 seeds";
+                return Err(format!("the baseline of {scenario} {why}").into());
+            }
+        }
+        let mut built_in = Vec::new();
+        if BROUGHT.get().is_none() {
+            for (file, text) in BUILT_IN {
+                built_in.push(serde_json::from_str(text).map_err(|error| format!("{file}: {error}"))?);
+            }
+        }
+        Ok(Self { named, built_in })
+    }
+
+    /// Whether the user named a folder, and so expects every scenario to be checked.
+    pub const fn is_named(&self) -> bool {
+        self.named.is_some()
+    }
+
+    /// A file that only shares the name of a catalogue scenario does not get that scenario's built-in baseline.
+    pub fn of(&self, target: &Target) -> Option<&Measured> {
+        let built_in = if target.pristine { &self.built_in[..] } else { &[] };
+        self.named.iter().flatten().chain(built_in).find(|baseline| baseline.scenario == target.scenario())
+    }
+
+    /// The mean number of events in one seed, as an estimate of its real time.
+    pub fn events_per_seed(&self, target: &Target) -> Option<u64> {
+        let baseline = self.of(target)?;
+        baseline.number("events")?.checked_div(baseline.number("seeds")?)
+    }
+}
