@@ -12,8 +12,8 @@ spec:
   completions: 4
   parallelism: 4
   completionMode: Indexed
-  # Ends the Job even if its pods never start. It leaves room for a shard of 6 hours to resume once.
-  activeDeadlineSeconds: 46800
+  # Ends the Job even if its pods never start.
+  activeDeadlineSeconds: @DEADLINE@
   ttlSecondsAfterFinished: 604800
   # A failing shard does not stop the others. An evicted or killed pod is replaced and resumes; a verdict is final.
   backoffLimitPerIndex: 2
@@ -39,6 +39,11 @@ spec:
             - sh
             - -c
             - exec groundhog nightly --for "@TIME@" --list runs/@RUN@/list.json --shard auto/4 --out "runs/@RUN@/shards/$JOB_COMPLETION_INDEX"
+          resources:
+            requests:
+              memory: "@MEMORY@"
+            limits:
+              memory: "@MEMORY@"
           volumeMounts:
             - name: night
               mountPath: /night

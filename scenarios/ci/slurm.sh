@@ -5,9 +5,11 @@
 #   slurm.sh runs/NAME 2,4   rerun or resume these tasks of that run
 #
 # The script submits itself as an array, waits, merges the shards into out/merged, and exits with the code of the merge.
-# Settings: TIME (6h), SHARDS (4), and SBATCH_TIMELIMIT (TIME plus 15 minutes).
+# Settings: TIME (6h), SHARDS (4), SCENARIOS (all), SBATCH_TIMELIMIT (TIME plus 15 minutes) and SBATCH_MEM_PER_NODE (6G, which
+# covers the default --max-memory and the processes of the determinism check).
 #SBATCH --job-name=groundhog
 #SBATCH --cpus-per-task=4
+#SBATCH --mem=6G
 #SBATCH --requeue
 #SBATCH --open-mode=append
 #SBATCH --signal=B:TERM@60
@@ -20,27 +22,24 @@ load_run() {
 }
 
 # The list gives every task the same seeds, whenever it starts. The copy gives it the same build, even after an upgrade.
+# shellcheck disable=SC2086
 create_run() {
   mkdir -p runs && mkdir "$run" "$run/bin" &&
     cp "$(command -v groundhog)" "$run/bin/groundhog" &&
     echo "${SHARDS:-4} ${TIME:-6h}" >"$run/settings" &&
     load_run &&
-    groundhog nightly --history history.jsonl --write-list "$run/list.json"
+    groundhog nightly --for "$duration" --history history.jsonl --write-list "$run/list.json" ${SCENARIOS:-}
 }
 
 # Without a limit of its own, a task gets the partition's default, which may be shorter than the run.
 limit_minutes() {
-  echo "$duration" | awk '{
-    for (rest = $0; match(rest, /[0-9.]+ *[a-z]+/); rest = substr(rest, RSTART + RLENGTH)) {
-      part = substr(rest, RSTART, RLENGTH)
-      minutes += part * (part ~ /h/ ? 60 : part ~ /m$|min/ ? 1 : part ~ /[0-9 ]s/ ? 1 / 60 : 0)
-    }
-    print int(minutes) + 15
-  }'
+  seconds=$(sed -n 's/^ *"time_limit_s": \([0-9]*\).*/\1/p' "$run/list.json")
+  echo $(((${seconds:?the list has no time limit, so set SBATCH_TIMELIMIT} + 59) / 60 + 15))
 }
 
 submit() {
-  sbatch --wait --array="$1" --time="${SBATCH_TIMELIMIT:-$(limit_minutes)}" --output="$run/shard-%a.log" "$0" "$run"
+  limit=${SBATCH_TIMELIMIT:-$(limit_minutes)} &&
+    sbatch --wait --array="$1" --time="$limit" --output="$run/shard-%a.log" "$0" "$run"
 }
 
 run=${1:-runs/$(date -u +%Y%m%d-%H%M%S)-$$}

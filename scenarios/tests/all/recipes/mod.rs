@@ -1,5 +1,6 @@
 //! Runs the recipes in `ci/` with the real command, against the mock schedulers in `mocks/`.
 
+mod bisect;
 mod github;
 
 use crate::common::{assert_exit, history_verdicts, out, saved_verdict};
@@ -64,10 +65,10 @@ fn slurm_reruns_one_task_with_the_original_settings_and_build() {
 fn slurm_requests_enough_time_and_resumes_a_task_that_hit_the_limit() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let variables = [ENDLESS, ("TIME", "1h30m"), ("SHARDS", "2"), ("MOCK_TIME_LIMIT", "1")];
+    let variables = [ENDLESS, ("TIME", "1d"), ("SHARDS", "2"), ("MOCK_TIME_LIMIT", "1")];
     let first = recipe(folder, &["slurm.sh"], &variables);
     assert_exit(&first, 3, "shard 2 of 2 was killed");
-    assert!(fs::read_to_string(folder.join("sbatch.arguments")).unwrap().contains(" --time=105 "));
+    assert!(fs::read_to_string(folder.join("sbatch.arguments")).unwrap().contains(" --time=1455 "));
 
     let run = run_folder(&first);
     assert_exit(&recipe(folder, &["slurm.sh", &run, "2"], &[("MOCK_TIME_LIMIT", "1")]), 3, "INCOMPLETE");
@@ -103,6 +104,17 @@ fn kubernetes_reports_a_lost_pod_and_a_failing_one() {
     assert_eq!(history_verdicts(folder.path()), ["INCOMPLETE", "FAILED"]);
     let job = read_yaml(&folder.path().join("job.yaml"));
     assert_eq!(job["spec"]["template"]["spec"]["containers"][0]["image"].as_str(), Some("a/b@sha256:0"));
+}
+
+#[test]
+fn kubernetes_derives_its_deadline_from_the_duration_and_requests_memory() {
+    let folder = tempfile::tempdir().unwrap();
+    let variables = [ENDLESS, ("IMAGE", "groundhog"), ("TIME", "1d"), ("MOCK_REJECT", "1")];
+    recipe(folder.path(), &["kubernetes.sh", "."], &variables);
+    let job = &read_yaml(&folder.path().join("job.yaml"))["spec"];
+    assert_eq!(job["activeDeadlineSeconds"].as_i64(), Some(2 * 86_400 + 3_600));
+    let resources = &job["template"]["spec"]["containers"][0]["resources"];
+    assert_eq!(resources["requests"]["memory"].as_str(), Some("6Gi"));
 }
 
 fn read_yaml(path: &Path) -> yaml_rust2::Yaml {
