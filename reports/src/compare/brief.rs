@@ -50,8 +50,9 @@ impl ScenarioPair<'_> {
     /// Bugs and violations come first, then the metrics that baselines keep, then the rest; each by relative change.
     fn rank(&self, pair: &Pair<'_>) -> (bool, bool, u128) {
         let key = pair.key();
-        // Sums over different seeds are not comparable.
-        let is_main = key.is_in_baselines() && (self.other_seeds.is_none() || key.percentile().is_some());
+        // Sums and maxima over different seeds are not comparable.
+        let is_main = key.is_in_baselines()
+            && (self.other_seeds.is_none() || key.percentile().is_some_and(|label| label != "max"));
         let number = |value: &Value| match value {
             Value::Null if key.is_omitted_when_zero() => Some(0),
             value => value.as_u64(),

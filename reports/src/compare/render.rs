@@ -3,7 +3,7 @@
 use super::key::MetricKey;
 use super::{Comparison, Pair, ScenarioPair};
 use crate::failure::Exit;
-use crate::format::{count, counted, duration, share};
+use crate::format::{count, counted, duration, first_of, share};
 use crate::text::{table, wrapped};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -47,7 +47,8 @@ impl Comparison<'_> {
             (1, 1) => None,
             _ => Some(format!("{} of {} differ.", count(differ), counted(all, "scenario"))),
         };
-        let alone = (!self.alone.is_empty()).then(|| format!("Only one side has {}.", self.alone.join(", ")));
+        let alone =
+            (!self.alone.is_empty()).then(|| format!("Only one side has {}.", first_of(&self.alone, 5)));
         let broken = self.scenarios.iter().flat_map(ScenarioPair::differences).filter_map(|pair| {
             let invariant = pair.key().violated_invariant()?;
             pair.before.is_null().then_some(invariant)

@@ -15,17 +15,16 @@ pub struct Item {
 const LONG_EVENTS: u64 = 400_000;
 
 impl Item {
-    /// Whether the item could take the time of many others. Such an item runs last, even if it was skipped before.
+    /// Whether the item could take the time of many others.
     pub fn is_long(&self) -> bool {
         self.events.is_some_and(|events| events >= LONG_EVENTS)
     }
 }
 
-/// Sorts the items that were skipped last time to the front, and the others by cost. Long items are sorted among themselves.
+/// Sorts the items that were skipped last time to the front, and the others by cost.
 pub fn order(items: &mut [Item], backlog: &Backlog, phase: &str) {
     items.sort_by_key(|item| item.events.unwrap_or(u64::MAX));
     backlog.prioritise(phase, items, |item| item.name.clone());
-    items.sort_by_key(Item::is_long);
 }
 
 /// The speed of this machine, measured on the first seeds.
@@ -53,14 +52,14 @@ mod tests {
     }
 
     #[test]
-    fn skipped_and_cheap_items_come_first_and_long_ones_last() {
+    fn skipped_items_come_first_and_then_cheap_ones() {
         let week = item("week", Some(7_000_000));
         let mut items =
             [week, item("file", None), item("dear", Some(90)), item("mid", Some(50)), item("cheap", Some(1))];
         let mut backlog = Backlog::default();
         backlog.set("seeds", vec!["week".to_owned(), "dear".to_owned()], items.len());
         order(&mut items, &backlog, "seeds");
-        assert_eq!(items.map(|item| item.name), ["dear", "cheap", "mid", "file", "week"]);
+        assert_eq!(items.map(|item| item.name), ["week", "dear", "cheap", "mid", "file"]);
     }
 
     #[test]

@@ -37,6 +37,8 @@ impl Worker<'_> {
         // Without a time limit nothing is skipped, and the order of the seed list keeps the output independent of earlier runs.
         if self.night.seeds.is_none() {
             costs::order(&mut items, &self.backlog, PHASE);
+            // Long scenarios wait until the others have shown how fast this machine is.
+            items.sort_by_key(Item::is_long);
         }
         items
     }
