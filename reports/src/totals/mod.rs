@@ -321,8 +321,16 @@ impl Totals {
         sum(&mut self.coverage, &more.coverage);
         sum(&mut self.losses, &more.losses);
         sum(&mut self.faults, &more.faults);
+        // A metric that only some seeds report goes after its predecessor, whichever seed comes first.
+        let mut next = 0;
         for (id, figure) in more.figures {
-            self.figures.entry(id).and_modify(|total| total.add(&figure)).or_insert(figure);
+            if let Some((index, _, total)) = self.figures.get_full_mut(id) {
+                total.add(&figure);
+                next = index + 1;
+            } else {
+                self.figures.shift_insert(next, id, figure);
+                next += 1;
+            }
         }
         // Only some seeds may report a setting, so their order would depend on which seed finished first.
         self.figures.sort_by_cached_key(|id, total| (total.figure.unit == SETTING).then_some(*id));
