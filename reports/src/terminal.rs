@@ -224,11 +224,7 @@ pub fn terminal_nightly(report: &Report<'_>, look: Look) -> String {
         let totals = &scenario.totals;
         lines.row(&format!("  {}", totals.scenario), scenario.exit(), &words(totals.passed, totals.seeds));
     }
-    let took = real(report.real);
-    let ending = match report.exit {
-        Exit::Passed => format!("every phase, in {took} of real time; -v prints each scenario"),
-        _ => format!("for the reasons below, in {took} of real time"),
-    };
+    let ending = format!("nightly run, in {} of real time; -v prints each scenario", real(report.real));
     let ending = wrapped(&ending, lines.width, report.exit.verdict().len() + 3);
     lines.text + &format!("{}   {ending}\n", report.exit.coloured(look.colour))
 }

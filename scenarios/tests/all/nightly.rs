@@ -161,7 +161,7 @@ fn without_times(text: &str) -> String {
         "Real time</dt><dd>",
         "scenarios, in ",
         "scenarios passed, in ",
-        "reasons below, in ",
+        "nightly run, in ",
     ];
     before.iter().fold(text.to_owned(), |text, marker| {
         let mut parts = text.split(marker);
