@@ -5,12 +5,14 @@ use crate::support::simulate::{Manner, gather_explained};
 use groundhog_reports::Failure;
 use groundhog_reports::timeline::{Diagram, Timeline, Until};
 use groundhog_sim::invariants::Explanation as FaultRecord;
+use groundhog_sim::ledger::event::Event;
+use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::SimTime;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The width of diagrams and text files. It is fixed so that files do not depend on the terminal.
 pub const TEXT_COLUMNS: usize = 80;
@@ -20,6 +22,9 @@ const MAX_SENTENCES: usize = 12;
 
 /// The number of faults that a cause names.
 const MAX_FAULTS: usize = 4;
+
+/// When each [`unplanned_fault`] first occurred.
+type UnplannedFaults = BTreeMap<String, SimTime>;
 
 /// The explanation of the first violation of one invariant in a plan.
 #[derive(Clone, Debug)]
@@ -38,8 +43,14 @@ impl Explanation {
     /// Runs `plan` again. Returns `None` if it does not violate `invariant` this time.
     pub fn of(plan: &Plan, invariant: &str, manner: &Manner) -> Result<Option<Self>, RunError> {
         let diagram = timeline::diagram(plan, Until::Invariant(invariant.to_owned()), BTreeSet::new());
-        let take = |diagram: &mut Diagram, line: &Line<'_>| diagram.take(line, true);
-        let ((outcome, records), diagram) = gather_explained(plan, manner, diagram, take)?;
+        let take = |(diagram, unplanned): &mut (Diagram, UnplannedFaults), line: &Line<'_>| {
+            diagram.take(line, true);
+            if let Some(label) = unplanned_fault(line.event) {
+                unplanned.entry(label).or_insert(line.at);
+            }
+        };
+        let ((outcome, records), (diagram, unplanned)) =
+            gather_explained(plan, manner, (diagram, BTreeMap::new()), take)?;
         let mut violations = outcome.violations.iter().zip(&records);
         let Some((violation, record)) = violations.find(|(violation, _)| violation.invariant == invariant)
         else {
@@ -49,7 +60,7 @@ impl Explanation {
         let describe = |violation: &Violation| saw(&names.violation(violation));
         let first = outcome.violations.first().filter(|first| first.invariant != invariant);
         let first_violation = first.map(|first| format!("{}: {}", first.invariant, describe(first)));
-        let cause = cause(record, faults_until(violation.at, plan, &outcome));
+        let cause = cause(record, faults_until(violation.at, plan, &outcome, unplanned));
         let cause = cause.iter().map(|sentence| names.sentence(violation.node, sentence)).collect();
         let saw = describe(violation);
         let timeline = diagram.timeline(&outcome, TEXT_COLUMNS);
@@ -122,12 +133,23 @@ fn cause(record: &FaultRecord, mut faults: Vec<String>) -> Vec<String> {
     }]
 }
 
+/// The label of a fault that has no entry among the plan's faults: it is a property of a link, or part of an action.
+fn unplanned_fault(event: &Event<'_>) -> Option<String> {
+    match *event {
+        Event::FrameDelivered { duplicate: true, .. } => Some("a link duplicated a frame".to_owned()),
+        Event::FrameLost { cause: LossCause::LINK_LOSS, .. } => Some("a link lost a frame".to_owned()),
+        Event::Died { node, fault: None, .. } => Some(format!("{node} was stopped")),
+        _ => None,
+    }
+}
+
 /// The distinct labels of the faults that had taken effect by `at`.
-fn faults_until(at: SimTime, plan: &Plan, outcome: &Outcome) -> Vec<String> {
+fn faults_until(at: SimTime, plan: &Plan, outcome: &Outcome, unplanned: UnplannedFaults) -> Vec<String> {
     let clocks = plan.initial_clock_faults().into_iter().map(|fault| fault.label());
     let spans = outcome.fault_spans.iter().filter(|span| span.from <= at).map(|span| span.label.clone());
+    let unplanned = unplanned.into_iter().filter(|(_, first)| *first <= at).map(|(label, _)| label);
     let mut seen = BTreeSet::new();
-    clocks.chain(spans).filter(|label| seen.insert(label.clone())).collect()
+    clocks.chain(spans).chain(unplanned).filter(|label| seen.insert(label.clone())).collect()
 }
 
 #[cfg(test)]

@@ -74,6 +74,12 @@ fn a_failure_without_a_fault_says_so_and_names_its_message_as_the_engine_rows_do
 }
 
 #[test]
+fn a_link_that_duplicates_a_frame_is_a_fault_although_the_plan_lists_none() {
+    let (_folder, text) = failing("run lost-receipts --bug duplicate-not-answered");
+    assert_in_order(&text, &["cause ", "a link duplicated a frame", " 0 faults"]);
+}
+
+#[test]
 fn one_bug_gives_one_block_in_a_campaign_and_in_a_sweep() {
     for arguments in [
         "run crash-mid-batch --bug memory-store-after-restart --seeds 12 --no-shrink",

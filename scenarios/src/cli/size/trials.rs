@@ -5,7 +5,7 @@ use super::experiment::{Experiment, Values, assignment};
 use crate::runner::campaign::Campaign;
 use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::campaign::tally::{Lane, Tally};
-use crate::runner::results::failures;
+use crate::runner::results::{causes, failures};
 use crate::support::external::with_program;
 use crate::support::invocation::{command, given, quote, this_call};
 use crate::support::print::progress::Progress;
@@ -160,9 +160,11 @@ impl<'a> Runner<'a> {
         let repeat = |seed| run_command(name, settings, &format!(" --seed {seed}"));
         let is_stopped = self.monitor.is_stopped();
         let mut found = failures::of_lane(lane, is_stopped, &repeat);
-        for (invariant, cause) in &lane.totals.causes {
-            let broken = &cause.broken[invariant];
-            found.push(failures::of_violation(&broken.first, repeat(broken.first_seed)));
+        for cause in causes::of(std::slice::from_ref(lane), None) {
+            found.push(failures::also_broke(
+                failures::of_violation(&cause.violation, repeat(cause.seed)),
+                &cause.also,
+            ));
         }
         if is_stopped {
             found.push(stopped(self.monitor, name));

@@ -9,7 +9,7 @@ pub use tally::{RandomTally, Verdict};
 
 use crate::runner::campaign::monitor::{GiveUp, Monitor};
 use crate::runner::campaign::pool;
-use crate::runner::explanation::saw;
+use crate::runner::explanation::{explained, saw};
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::{Manner, simulate};
 use crate::support::target::{self, Source, Target};
@@ -106,7 +106,9 @@ impl RandomRuns<'_> {
                 Err(error) => return incomplete("groundhog itself", &error.to_string()),
             };
         if let Some(first) = outcome.violations.first() {
-            return Verdict::Failed(Box::new(Failure::new(Exit::Broken, first.invariant, saw(first))));
+            let failure = Failure::new(Exit::Broken, first.invariant, saw(first));
+            let manner = Manner { max_polls: MAX_POLLS, ..Manner::stopped_by(&self.monitor.stop) };
+            return Verdict::Failed(Box::new(explained(failure, &plan, &manner)));
         }
         match outcome.cut {
             Some(Cut::Livelock { .. }) => {
