@@ -201,7 +201,12 @@ impl Diagram {
             let replayed = self.rows.replays.get(&(action.at_us, action.node));
             match (names.last_of(action.id), replayed.copied()) {
                 (Some(last), _) if last.ordinal > 0 => {
-                    format!(" ({} to {})", names.name(MessageId { ordinal: 0, ..last }), names.name(last))
+                    let first = MessageId { ordinal: 0, ..last };
+                    // A message that was never signed has another kind of name, which would not form a range.
+                    match (names.unique_name(first), names.unique_name(last)) {
+                        (Some(name), None) | (None, Some(name)) => format!(" (including {name})"),
+                        _ => format!(" ({} to {})", names.name(first), names.name(last)),
+                    }
                 }
                 (Some(only), _) | (None, Some(only)) => format!(" ({})", names.name(only)),
                 (None, None) => String::new(),

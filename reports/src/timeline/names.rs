@@ -95,7 +95,7 @@ impl MessageNames {
         sentences
     }
 
-    fn unique_name(&self, message: MessageId) -> Option<&str> {
+    pub(super) fn unique_name(&self, message: MessageId) -> Option<&str> {
         let name = self.preferred.get(&message)?;
         (self.holders[name].len() == 1).then_some(name)
     }

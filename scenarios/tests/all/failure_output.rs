@@ -29,12 +29,21 @@ fn assert_in_order(text: &str, phrases: &[&str]) {
 fn a_failure_tells_the_whole_story_before_the_statistics_and_so_does_its_repeat_command() {
     let (folder, text) = failing(LOST_RENAME);
     assert!(
-        text.starts_with("FAILED   streams/at-most-once   node 1 dispatched n0->n1/control#0 twice"),
+        text.starts_with("FAILED   streams/at-most-once   node 0 dispatched n1->n0/application#0 twice"),
         "{text}"
     );
-    let dispatch = "dispatches n0->n1/control#0";
-    let story = ["signs n0->n1/control#0", "rename .../", dispatch, "X power failure", dispatch];
-    assert_in_order(&text, &["plan - at ", "- power failure at node 1", "cause ", "signs ", "fingerprint"]);
+    let dispatch = "dispatches n1->n0/application#0";
+    let story = ["signs n1->n0/application#0", "rename .../", dispatch, "X power failure", dispatch];
+    assert_in_order(
+        &text,
+        &[
+            "plan - at ",
+            "- power failure at node 0",
+            "cause - the rename of receiver record n1->n0/application was not durable",
+            "signs ",
+            "fingerprint",
+        ],
+    );
     assert!(!text.contains("no fault was involved"), "{text}");
 
     let replayed = out(&pasted_in(folder.path(), repeat(&text)));
@@ -45,10 +54,13 @@ fn a_failure_tells_the_whole_story_before_the_statistics_and_so_does_its_repeat_
         assert!(!unwrapped(text).contains("#0 lost"), "{text}");
     }
     assert_in_order(&replayed, &["plan - at ", "cause "]);
-    assert_in_order(&file, &["power failure at node 1", "Cause: "]);
+    assert_in_order(&file, &["power failure at node 0", "Cause: "]);
 
     let listing = out(&pasted_in(folder.path(), &format!("{} --list", repeat(&text))));
-    assert_in_order(&listing, &["intend message n0->n1/control#0", "rename data/", "(already dispatched)"]);
+    assert_in_order(
+        &listing,
+        &["intend message n1->n0/application#0", "rename data/", "(already dispatched)"],
+    );
     assert!(!unwrapped(&listing).contains("message 0#0"), "{listing}");
 }
 

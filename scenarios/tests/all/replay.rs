@@ -136,16 +136,16 @@ fn it_goes_to_the_invariant_that_the_verdict_names_and_a_window_has_only_what_br
     let plan = Written::new("crash-mid-batch", &["--bug", "no-directory-flush", "--seed", "2"]);
     let shows = |more: &[&str], nodes: &[&str]| {
         let text = out(&plan.replay(more));
-        let verdict = "\nFAILED   streams/at-most-once   node 7 dispatched n21->n7/control";
-        assert!(text.contains(verdict) && text.contains("!!! streams/at-most-once: node 7 "), "{text}");
+        let verdict = "\nFAILED   streams/at-most-once   node 14 dispatched n13->n14/control";
+        assert!(text.contains(verdict) && text.contains("!!! streams/at-most-once: node 14 "), "{text}");
         let columns: Vec<&str> = text.lines().next().unwrap_or_default().split_whitespace().collect();
         assert!(nodes.iter().all(|node| columns.contains(node)), "{text}");
         text
     };
-    shows(&["--node", "7", "--last", "5"], &[]);
-    shows(&["--columns", "--node", "7"], &["n7"]);
-    shows(&["--columns", "--stream", "n21->n7/control"], &["n7", "n21"]);
-    let around = shows(&["--columns", "--around", "0.93"], &["n7", "n21"]);
+    shows(&["--node", "14", "--last", "5"], &[]);
+    shows(&["--columns", "--node", "14"], &["n14"]);
+    shows(&["--columns", "--stream", "n13->n14/control"], &["n13", "n14"]);
+    let around = shows(&["--columns", "--around", "0.4468", "--within", "0.0001"], &["n13", "n14"]);
     assert_eq!(around.matches("!!! streams/").count() + around.matches("!!! commit/").count(), 1, "{around}");
 }
 

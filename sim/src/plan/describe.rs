@@ -35,7 +35,7 @@ impl Told {
 }
 
 impl Plan {
-    /// Describes the plan: clock errors, then actions in order of time, then faults.
+    /// Describes the plan: clock errors, then actions and then faults in order of time. Faults without a time come last.
     pub fn sentences(&self) -> Vec<String> {
         self.sentences_with(|_| String::new())
     }
@@ -50,7 +50,9 @@ impl Plan {
             format!("at {} {what}{}", time(action.at_us), suffix(action))
         };
         let clocks = self.initial_clock_faults().into_iter().map(|fault| fault.what);
-        let faults = self.faults.iter().map(|fault| self.sentence(fault));
+        let mut faults: Vec<_> = self.faults.iter().collect();
+        faults.sort_by_key(|fault| if let When::Time { us } = fault.at { us } else { u64::MAX });
+        let faults = faults.into_iter().map(|fault| self.sentence(fault));
         clocks.chain(actions.iter().map(act)).chain(faults).collect()
     }
 

@@ -28,18 +28,19 @@ fn lines(watched: &Watched, kind: &str, word: &str) -> usize {
     watched.of(kind).filter(|told| told.node == Some(RECEIVER) && told.text.contains(word)).count()
 }
 
+/// The number of the receiver's operations of one kind whose line contains `error`.
+fn failed(watched: &Watched, operation: Op, error: &str) -> usize {
+    let operation = format!(" {} ", kebab(operation));
+    let at_receiver = watched.of("disk").filter(|told| told.node == Some(RECEIVER));
+    at_receiver.filter(|told| told.text.contains(&operation) && told.text.contains(error)).count()
+}
+
 #[test]
 fn an_operation_that_fails_fails_its_batch_and_no_later_one() {
     for operation in [Op::Create, Op::Write, Op::Rename] {
         let (struck, quiet) = with_and_without(&one_way_plan(), three_of(DiskFault::Error, &[operation]));
         assert_eq!(struck.injected(), 3, "{operation:?}");
-        assert_eq!(
-            lines(&struck, "disk", &format!("{} failed: io", kebab(operation))),
-            match operation {
-                Op::Write => 0,
-                _ => 3,
-            }
-        );
+        assert_eq!(failed(&struck, operation, "failed: io"), 3);
         assert!(failed_batches(&struck) > 0 && failed_batches(&quiet) == 0, "{operation:?}");
         assert_eq!(struck.outcome.losses["failed-batch"], failed_batches(&struck));
         let lost: u64 = struck.outcome.losses.values().sum();
@@ -63,7 +64,7 @@ fn a_failed_flush_of_a_file_or_a_directory_fails_its_batch() {
         [(DiskFault::FailedFlush, Op::Flush), (failed_directory_flush, Op::FlushDirectory)]
     {
         let (struck, _) = with_and_without(&one_way_plan(), three_of(kind, &[]));
-        assert_eq!(lines(&struck, "disk", &format!("{} failed", kebab(operation))), 3);
+        assert_eq!(failed(&struck, operation, "failed"), 3);
         assert_eq!(struck.injected(), 3);
         assert!(failed_batches(&struck) > 0);
     }
@@ -263,7 +264,7 @@ fn a_fault_of_an_operation_under_way_at_quiescence_does_not_strike() {
     let quiet = watch(&plan);
     // Quiescence falls into the first flush after 500 ms.
     let mut answered = quiet.of("disk").filter(|told| told.at.as_us() > 500_000);
-    let flush = answered.find(|told| told.text.ends_with(" flush") && told.node == Some(RECEIVER)).unwrap();
+    let flush = answered.find(|told| told.text.contains(" flush ") && told.node == Some(RECEIVER)).unwrap();
     plan.quiesce_us = flush.at.as_us() - 100;
     plan.actions.retain(|action| action.id.0 == 0);
     let kind = on_disk(DiskFault::FailedFlush, &[], 0, 0);
@@ -314,5 +315,5 @@ fn a_stale_temporary_that_cannot_be_removed_is_met_again() {
     let step = Step::TemporaryFlushed;
     let at = When::Step { node: RECEIVER, life: Life(0), step, table: None, count: 20 };
     let watched = opens_with(DiskFault::Error, Op::Remove, at);
-    assert!(lines(&watched, "disk", "remove failed: io") == 1);
+    assert!(failed(&watched, Op::Remove, "failed: io") == 1);
 }

@@ -29,7 +29,8 @@ fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Capti
             Caption::new(line, Mark::Plain, format!("reserves up to #{lease} in batch {}", staged?.0))
                 .with_record(record, record_of(line, "sender"))
         }
-        Unrestorable { .. } | LimitMet { .. } => Caption::verbatim(line, Mark::Wrong),
+        Unrestorable { .. } => Caption::new(line, Mark::Wrong, line.description().to_owned()),
+        LimitMet { .. } => Caption::verbatim(line, Mark::Wrong),
         Retired { .. } | CustodyStall { .. } | LinkLocal { .. } => Caption::verbatim(line, Mark::Plain),
         _ => return None,
     })

@@ -50,6 +50,10 @@ impl Results<'_> {
     /// The ceilings that would have tolerated the deviations behind a cause. Its minimal case has fewer occurrences.
     fn sufficient_ceilings(&self, cause: &Cause, tally: &Tally) -> Vec<String> {
         let mut ceilings = Vec::new();
+        // An exceeded ceiling belongs to no node. No ceiling would excuse any other violation.
+        if cause.violation.node.is_some() {
+            return ceilings;
+        }
         for deviation in &self.targets[cause.target].protection().vocabulary().deviations {
             if let Some(used) = tally.lanes[cause.target].totals.deviations.get(deviation.id)
                 && used.ceiling.is_some_and(|ceiling| used.most > ceiling)
