@@ -3,7 +3,7 @@
 use groundhog_engine::host::disk::{DiskError, DiskPath};
 use groundhog_sim::invariants::{Explanation, FileId};
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Scenario, generate};
+use groundhog_sim::plan::{Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
 use groundhog_sim::run::{RunOptions, run_explained};
@@ -84,7 +84,9 @@ fn run(store: Store, faults: Value) -> (Outcome, Vec<Explanation>) {
         { "id": 0, "at_us": 100_000, "node": 0, "do": "send", "to": 1, "count": 2, "every_us": 100_000, "bytes": 1 },
         { "id": 1, "at_us": 900_000, "node": 0, "do": "replay", "from": 0, "to": 1, "number": 1 },
     ]);
-    let mut plan = generate(&Scenario::new("store", protected(store), 2), 0);
+    let mut scenario = Scenario::new("store", protected(store), 2);
+    scenario.draws.insert("crashes.recent_replays", Draw::Fixed(0));
+    let mut plan = generate(&scenario, 0);
     plan.actions = serde_json::from_value(actions).expect("actions");
     plan.faults = serde_json::from_value(faults).expect("faults");
     plan.profile.disk = groundhog_sim::plan::DiskProfile::Strict;

@@ -7,12 +7,12 @@ use crate::units::NodeId;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// The fields that the actions of all protections share, if they send messages.
+/// The fields that the honest traffic of all protections shares. Floods do not count, because the amount of one kind of fault
+/// must not move the faults of another.
 #[derive(Deserialize)]
-struct Messages {
-    to: NodeId,
-    count: u64,
-    every_us: u64,
+#[serde(tag = "do", rename_all = "kebab-case")]
+enum Messages {
+    Send { to: NodeId, count: u64, every_us: u64 },
 }
 
 /// The start and the length of each burst, in order of start.
@@ -54,7 +54,7 @@ pub(super) fn sample(draft: &mut Draft) {
 fn work_by_node(draft: &Draft) -> BTreeMap<NodeId, Work> {
     let mut work: BTreeMap<NodeId, Work> = BTreeMap::new();
     for action in draft.actions.iter().filter(|action| action.at_us < draft.chaos_us) {
-        if let Ok(Messages { to, count, every_us }) = serde_json::from_str(&action.act.text) {
+        if let Ok(Messages::Send { to, count, every_us }) = serde_json::from_str(&action.act.text) {
             let length_us = count.saturating_sub(1).saturating_mul(every_us);
             let burst = (action.at_us, length_us.min(draft.chaos_us - action.at_us));
             work.entry(action.node).or_default().sent.push(burst);

@@ -2,6 +2,7 @@
 
 use super::{S, Step, Timing, step};
 use crate::program::prelude::*;
+use crate::words::counted;
 use crate::world::network::REPLAYED;
 use groundhog_engine::receipts::Counters;
 use groundhog_engine::receipts::events::ReceiptEvent;
@@ -23,6 +24,10 @@ struct Copies {
     begun: u32,
     /// Those of which nothing is left to do.
     over: u32,
+}
+
+fn copies_in_words(copies: u32) -> String {
+    if copies == 1 { "1 copy".to_owned() } else { format!("{copies} copies") }
 }
 
 impl Judge for Answered {
@@ -66,7 +71,10 @@ impl Judge for Answered {
         if wrong {
             let Copies { taken, answered, begun, .. } = copies;
             let did = format!(
-                "accepted {taken} copies of message {message}, sent {answered} receipts and started {begun} handlers"
+                "accepted {} of message {message}, sent {} and started {}",
+                copies_in_words(*taken),
+                counted((*answered).into(), "receipt"),
+                counted((*begun).into(), "handler"),
             );
             found.violated(ViolationSubject::message(node, message), did);
         }
@@ -76,8 +84,11 @@ impl Judge for Answered {
         for ((node, message), Copies { taken, answered, last_taken, over, .. }) in &self.messages {
             let due = if self.timing.is_receipt_after_handler() { over } else { taken };
             if answered < due && found.checked_if(last_taken.plus_ns(S) < found.at) {
-                let did =
-                    format!("accepted {taken} copies of message {message} but sent {answered} receipts");
+                let did = format!(
+                    "accepted {} of message {message} but sent {}",
+                    copies_in_words(*taken),
+                    counted((*answered).into(), "receipt")
+                );
                 found.violated(ViolationSubject::message(*node, *message), did);
             }
         }
