@@ -164,6 +164,23 @@ fn the_core_of_the_simulator_imports_no_built_in_protection() {
 }
 
 #[test]
+fn the_model_of_streams_imports_no_invariant() {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
+    let mut imports = Vec::new();
+    scan(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
+    imports.retain(|import| import.module.join("::").starts_with("protections::streams::model"));
+    assert!(!imports.is_empty());
+    for Import { module, item } in imports {
+        let item = item.join("::");
+        assert!(
+            !item.starts_with("protections::streams::invariants"),
+            "{} imports {item}",
+            module.join("::")
+        );
+    }
+}
+
+#[test]
 fn every_form_of_import_can_close_a_cycle() {
     let has_cycle = |code: &str| {
         let root = format!("pub use a::Exported; mod a {{ use crate::b::B; }} mod b {{ {code} }}");
