@@ -73,9 +73,13 @@ impl ScenarioPair<'_> {
         if self.other_seeds.is_some() {
             return Vec::new();
         }
-        let mut limits = BTreeMap::from(LATENCY_PERCENT);
-        limits.extend(COSTS.iter().map(|cost| (cost.threshold, COST_PERCENT)));
-        limits.insert(UNDELIVERED, UNDELIVERED_POINTS);
+        let mut limits = BTreeMap::new();
+        // Results without costs are from a release that had no defaults, and that generated other crashes from the same seeds.
+        if COSTS.iter().any(|cost| before.figures.contains_key(&cost.key())) {
+            limits.extend(LATENCY_PERCENT);
+            limits.extend(COSTS.iter().map(|cost| (cost.threshold, COST_PERCENT)));
+            limits.insert(UNDELIVERED, UNDELIVERED_POINTS);
+        }
         limits.extend(after.may_rise_percent.iter().map(|(name, percent)| (name.as_str(), *percent)));
 
         let mut slowdowns = Vec::new();
@@ -87,11 +91,14 @@ impl ScenarioPair<'_> {
         }
         for cost in &COSTS {
             let Some((then, now)) = per_message(before, after, &cost.key(), "dispatched") else { continue };
+            let Some(percent) = limits.get(cost.threshold) else { continue };
             let metric = format!("{} per message", cost.threshold.replace('_', " "));
-            slowdowns.extend(self.rise(&metric, then, now, limits[cost.threshold]));
+            slowdowns.extend(self.rise(&metric, then, now, *percent));
         }
-        if let Some((then, now)) = per_message(before, after, "dispatched", "intended") {
-            slowdowns.extend(self.fewer_delivered(then, now, limits[UNDELIVERED]));
+        if let Some((then, now)) = per_message(before, after, "dispatched", "intended")
+            && let Some(points) = limits.get(UNDELIVERED)
+        {
+            slowdowns.extend(self.fewer_delivered(then, now, *points));
         }
         slowdowns
     }

@@ -1,7 +1,7 @@
 //! Files of the first release, which are migrated when they are read.
 
 use super::{FIRST_RELEASE, Fixtures};
-use crate::common::{err, groundhog_in, json, out};
+use crate::common::{err, json, out};
 use groundhog_reports::measured;
 use groundhog_sim::plan::Plan;
 use serde_json::{Value, json};
@@ -116,8 +116,8 @@ fn summaries_load_under_the_current_metric_names() {
         assert_eq!(metrics.get(metric), Some(summary.pointer(old_path).expect(old_path)), "{metric}");
     }
     fixtures.run("run scenarios/custody-churn.toml --set nodes=3 --seeds 3 --out today", 0);
-    // These seeds now generate other crashes than they did, so the verdict on latency says nothing about the format.
-    let comparison = json(&groundhog_in(&fixtures.path("."), &["compare", "campaign", "today", "--json"]));
+    // These seeds now generate other crashes, and deliver too few messages for the scenario's latency threshold.
+    let comparison = json(&fixtures.run("compare campaign today --json", 3));
     assert_eq!(comparison["scenarios"][0]["same_seeds"], true);
     assert_eq!(comparison["scenarios"][0]["first_seed"], Value::Null, "format 1 has no fingerprints");
 }
