@@ -46,7 +46,7 @@ pub(crate) fn of_run(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     let mut all = plan.adjustments();
     let struck: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
     if outcome.cut.is_none() && struck.len() < plan.faults.len() {
-        let remedy = "the others found their node down or never reached their trigger";
+        let remedy = "the others found their node down, or met no trigger or disk operation";
         all.push(Adjustment::new("faults", plan.faults.len() as i64, Some(struck.len() as i64), remedy));
     }
     all

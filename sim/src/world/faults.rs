@@ -13,7 +13,7 @@ use super::timeline::Due;
 use crate::draw::Purpose;
 use crate::ledger::event::Event;
 use crate::plan::{Death, DiskFault, Fault, FaultKind, Phase, Plan, Table, When};
-use crate::units::{Life, NodeId, SimTime};
+use crate::units::{FaultId, Life, NodeId, SimTime};
 use groundhog_engine::host::observe::{Roles, Step};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -64,6 +64,8 @@ pub struct ActiveFaults {
     disks: Vec<Vec<DiskFaultOn>>,
     /// Which of the plan's faults are on.
     pub(super) on: Vec<bool>,
+    /// Disk faults that were armed but have not struck any operation.
+    pub(super) idle: BTreeSet<FaultId>,
     pub(super) crashes: WaitingCrashes,
 }
 
@@ -136,8 +138,9 @@ impl World {
                 on.skip -= 1;
                 continue;
             }
+            let id = self.plan.faults[on.index].id;
             if call.effect.fault.is_none() && *fault != DiskFault::WriteBack {
-                call.struck_by = Some(self.plan.faults[on.index].id);
+                call.struck_by = Some(id);
             }
             match *fault {
                 DiskFault::Slow { factor } => {
@@ -155,6 +158,7 @@ impl World {
                     call.effect.fault = Some(OpFault { kind, sector, place });
                 }
             }
+            self.faults.idle.remove(&id);
             if let Some(left) = &mut on.left {
                 *left -= 1;
                 // A stuck disk answers what it holds when its time is over, and never before.
@@ -227,6 +231,7 @@ impl World {
             FaultKind::Crash { .. } | FaultKind::Own(_) => {}
             FaultKind::Disk { node, skip, count, .. } => {
                 let left = (*count > 0).then_some(*count);
+                self.faults.idle.insert(fault.id);
                 self.faults.disks[node.index()].push(DiskFaultOn { index, skip: *skip, left });
             }
             FaultKind::Link { .. } => self.begin_link_fault(fault),

@@ -335,6 +335,7 @@ impl World {
             .with_record(&self.link_delays, &self.explanations);
         let whole = cut.is_none() && !self.drain.as_ref().is_some_and(Drain::is_abandoned);
         let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, whole) };
+        outcome.fault_spans.retain(|span| !self.faults.idle.contains(&span.fault));
         if whole && self.checks_readiness {
             self.check_readiness(&mut outcome);
         }

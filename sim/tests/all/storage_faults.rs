@@ -174,3 +174,18 @@ fn an_explanation_names_the_lost_change_of_its_own_record_only() {
     }
     assert!(explained > 0);
 }
+
+#[test]
+fn a_disk_fault_takes_effect_only_if_it_strikes() {
+    for (skip, spans) in [(0, 1), (1_000_000, 0)] {
+        let mut plan = traffic();
+        let fault = DiskFault::LyingFlush;
+        add_fault(
+            &mut plan,
+            0,
+            None,
+            FaultKind::Disk { node: RECEIVER, fault, operations: Vec::new(), skip, count: 1 },
+        );
+        assert_eq!(run(&plan, RunOptions::default()).unwrap().fault_spans.len(), spans);
+    }
+}
