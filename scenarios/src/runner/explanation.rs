@@ -12,6 +12,7 @@ use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::SimTime;
+use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The width of diagrams and text files. It is fixed so that files do not depend on the terminal.
@@ -33,6 +34,8 @@ pub struct Explanation {
     pub saw: String,
     /// The plan, one action or fault per sentence. Empty for a long plan that was not shrunk.
     pub plan: Vec<String>,
+    /// The settings of a minimal case that differ from the defaults. Shrinking keeps only those that the failure needs.
+    pub settings: Vec<String>,
     pub cause: Vec<String>,
     /// The run's first violation, if it is of another invariant.
     first_violation: Option<String>,
@@ -68,7 +71,8 @@ impl Explanation {
         if sentences.is_empty() && plan.shows.is_some() {
             sentences = plan.sentences();
         }
-        Ok(Some(Self { saw, plan: sentences, cause, first_violation, timeline }))
+        let settings = if plan.shows.is_some() { changed_settings(plan) } else { Vec::new() };
+        Ok(Some(Self { saw, plan: sentences, settings, cause, first_violation, timeline }))
     }
 
     /// Like [`of`](Self::of), for callers that report the violation even if it cannot be explained.
@@ -81,6 +85,9 @@ impl Explanation {
         let mut details = Vec::new();
         if !self.plan.is_empty() {
             details.push((Failure::PLAN, lines(&self.plan)));
+        }
+        if !self.settings.is_empty() {
+            details.push(("settings", self.settings.join(", ")));
         }
         details.push((Failure::CAUSE, lines(&self.cause)));
         details.extend(self.first_violation.clone().map(|first| ("first broke", first)));
@@ -105,6 +112,24 @@ pub fn saw(violation: &Violation) -> String {
     let time = Some(format!("t={}", violation.at)).filter(|time| !saw.contains(time));
     let more: Vec<String> = node.into_iter().chain(time).collect();
     if more.is_empty() { saw.clone() } else { format!("{saw} ({})", more.join(", ")) }
+}
+
+fn changed_settings(plan: &Plan) -> Vec<String> {
+    differences("", &plan.config.fields(), &plan.protection.vocabulary().config.fields())
+}
+
+/// Lists each field whose value differs from its default as `NAME VALUE`, with dots between the names of nested fields.
+fn differences(prefix: &str, fields: &Map<String, Value>, defaults: &Map<String, Value>) -> Vec<String> {
+    let mut found = Vec::new();
+    for (name, value) in fields.iter().filter(|(name, value)| defaults.get(*name) != Some(value)) {
+        if let Value::Object(nested) = value {
+            let defaults = defaults.get(name).and_then(Value::as_object).cloned().unwrap_or_default();
+            found.extend(differences(&format!("{prefix}{name}."), nested, &defaults));
+        } else if !value.is_null() {
+            found.push(format!("{prefix}{name} {value}"));
+        }
+    }
+    found
 }
 
 fn lines(sentences: &[String]) -> String {
@@ -155,6 +180,16 @@ fn faults_until(at: SimTime, plan: &Plan, outcome: &Outcome, unplanned: Unplanne
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_settings_that_differ_from_the_defaults_are_listed() {
+        let object = |value: Value| value.as_object().cloned().unwrap();
+        let defaults = object(serde_json::json!({ "same": 1, "size": 8, "limits": { "a": 1, "b": 2 } }));
+        let fields = object(
+            serde_json::json!({ "same": 1, "size": 2, "limits": { "a": 1, "b": 0 }, "new": { "c": 5 } }),
+        );
+        assert_eq!(differences("", &fields, &defaults), ["size 2", "limits.b 0", "new.c 5"]);
+    }
 
     #[test]
     fn a_cause_denies_faults_only_if_there_was_none() {

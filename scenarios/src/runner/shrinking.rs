@@ -144,9 +144,13 @@ impl Small {
             bugs => format!(", injected bug {}", bugs.join(", ")),
         };
         let (saw, sentences, ending) = match explanation {
-            Some(Explanation { saw, plan, cause, timeline, .. }) => {
+            Some(Explanation { saw, plan, settings, cause, timeline, .. }) => {
+                let mut plan = plan.clone();
+                if !settings.is_empty() {
+                    plan.push(format!("settings: {}", settings.join(", ")));
+                }
                 let picture = picture(timeline.story(), TEXT_COLUMNS);
-                (saw.clone(), indented(plan), format!("Cause:\n\n{}\n{picture}", indented(cause)))
+                (saw.clone(), indented(&plan), format!("Cause:\n\n{}\n{picture}", indented(cause)))
             }
             None => (
                 saw(violation),

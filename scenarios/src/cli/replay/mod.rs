@@ -137,6 +137,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         for failure in failures.iter_mut().filter(|failure| failure.exit == Exit::Broken) {
             failure.details.extend(diagnosis::details(&plan, &failure.what, None));
             *failure = explained(failure.clone(), &plan, &manner);
+            if !plan.bugs.is_empty() {
+                failure.details.push(("injected bugs", plan.bugs.join(", ")));
+            }
         }
         Result::<_>::Ok(failures)
     });
@@ -196,7 +199,11 @@ fn said(outcome: &Outcome, (wanted, shown): (u64, u64), words: &str, until: &Unt
 }
 
 fn ending(outcome: &Outcome) -> String {
-    format!("{}\nfingerprint {}\n", counted(outcome.events, "event"), hex(&outcome.fingerprint))
+    let mut lines = vec![counted(outcome.events, "event")];
+    for (deviation, times) in outcome.deviations.iter().filter(|(_, times)| **times > 0) {
+        lines.push(format!("excused {} as {deviation}", counted(*times, "violation")));
+    }
+    format!("{}\nfingerprint {}\n", lines.join("\n"), hex(&outcome.fingerprint))
 }
 
 fn last_object(outcome: &Outcome) -> String {
