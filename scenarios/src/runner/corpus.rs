@@ -141,7 +141,7 @@ pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<Path
 pub struct Account {
     of: u64,
     failed: u64,
-    /// The names of those that were not examined, because the command was told to stop.
+    /// The names of those that were not examined, because the command had to stop.
     pub left: Vec<String>,
     pub runs: u64,
     pub failures: Vec<Failure>,

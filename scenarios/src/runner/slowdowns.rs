@@ -31,7 +31,7 @@ pub struct Measurements {
     pub failures: Vec<Failure>,
 }
 
-/// Runs `work` in order, without swarm testing or injected bugs, until `manner` is told to stop.
+/// Runs `work` in order, without swarm testing or injected bugs, until the stop flag of `manner` is set.
 pub fn measure(
     targets: &[Target],
     work: &[FixedSeeds],

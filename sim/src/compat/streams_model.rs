@@ -1,4 +1,4 @@
-//! Methods through which released code told the models of streams about an operator's acts. The simulator's own models now
+//! Methods through which released code passed an operator's acts to the models of streams. The simulator's own models now
 //! restart from what each open has read.
 
 use crate::protections::streams::event::{Event, World};

@@ -85,7 +85,7 @@ pub enum EffectCause {
 
 impl EffectCause {
     /// Whether even a correct program loses data to this fault. Such a program loses nothing that it relies on to a power
-    /// failure or to an error that it was told about, so those effects can explain a violation but never excuse one.
+    /// failure or to an error that the disk reported, so those effects can explain a violation but never excuse one.
     pub const fn is_unavoidable(self) -> bool {
         !matches!(self, Self::PowerFailure | Self::FailedFlush | Self::WriteError)
     }

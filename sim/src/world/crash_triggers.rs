@@ -122,7 +122,7 @@ impl World {
         self.crash(index, survival);
     }
 
-    /// A node has become ready, and its protection has been told.
+    /// A node has become ready, and its protection has been notified.
     pub(super) fn resume_crashes(&mut self, node: NodeId) {
         let crashes = &mut self.faults.crashes;
         crashes.recovering.remove(&node);

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const KEPT_PER_MILLE: [u16; 8] = [0, 0, 100, 500, 500, 500, 900, 1_000];
 
 impl World {
-    /// The answers to what a death of the plan at this node asks.
+    /// Prepares the decisions for the crash at `index` in the plan.
     pub(super) fn survival(&self, index: usize, node: NodeId) -> Survival {
         let Fault { id, kind, .. } = &self.plan.faults[index];
         let survivors = if let FaultKind::Crash { survivors, .. } = kind { survivors.clone() } else { None };
@@ -21,7 +21,7 @@ impl World {
     }
 }
 
-/// The answers to what one death asks.
+/// Decides which changes survive one crash.
 #[derive(Clone, Debug)]
 pub(crate) struct Survival {
     seed: u64,
@@ -29,27 +29,27 @@ pub(crate) struct Survival {
     sector_versions: bool,
     pub(super) node: NodeId,
     pub(super) life: Life,
-    /// The fault that kills, where one does.
+    /// The fault that caused the crash, if any.
     pub(super) fault: Option<FaultId>,
-    /// The answers that the plan gives, where it decides the death.
+    /// The surviving changes, if the plan lists them.
     survivors: Option<Survivors>,
-    /// How many questions were put so far.
+    /// The number of changes decided so far.
     asked: usize,
 }
 
 impl Survival {
-    /// Of a death that no fault brings.
+    /// For a crash that no fault caused.
     pub(super) fn drawn(plan: &Plan, node: NodeId, life: Life) -> Self {
         let sector_versions = plan.crash_model().sector_versions;
         Self { seed: plan.seed, sector_versions, node, life, fault: None, survivors: None, asked: 0 }
     }
 
-    /// Changes that the plan decided so far; `None` where it decides none.
+    /// The number of changes decided so far, if the plan lists the survivors.
     pub(super) fn asked(&self) -> Option<usize> {
         self.survivors.as_ref().map(|_| self.asked)
     }
 
-    /// Puts a list of questions; the returned answers know each of them by its name.
+    /// Returns a function that decides each of `choices`.
     fn ask(&mut self, purpose: Purpose, choices: Vec<Choice>) -> impl FnMut(Choice) -> bool + use<'_> {
         let first = self.asked;
         self.asked += choices.len();
@@ -63,12 +63,12 @@ impl Survival {
         }
     }
 
-    /// The operation that the death strikes in its middle.
+    /// Applies part of the operation that the crash interrupts.
     pub(super) fn cut_short(&mut self, disk: &mut Disk, request: &Request) {
         disk.interrupt(request, &mut self.ask(Purpose::DiskPartly, disk.interruption_choices(request)));
     }
 
-    /// Another operation, under way when the life ends. Nobody is left to be answered.
+    /// Applies none, part or all of another operation that is in flight at the crash.
     pub(super) fn under_way(&mut self, disk: &mut Disk, call: &DiskCallMeta) {
         if self.survivors.is_some() {
             return self.cut_short(disk, &call.request);
@@ -80,7 +80,6 @@ impl Survival {
         }
     }
 
-    /// Power fails.
     pub(super) fn power_failure(&mut self, disk: &mut Disk) -> PowerLossReport {
         // Files that only open handles lead to are gone, and nothing is asked about them.
         disk.process_crash();
@@ -102,8 +101,8 @@ pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, ch
     };
     let place = u64::from(node.0) << 40 | u64::from(life.0) << 8;
     let draws = Draws::new(seed);
-    // A fair coin alone would leave a long chain of ordered changes almost always short: some deaths take little, some
-    // nearly everything.
+    // A fair coin alone would leave a long chain of ordered changes almost always short: some crashes must lose
+    // little, and some nearly everything.
     let kept_per_mille = [500, 500, 900, 100][draws.draw(purpose, [place]).below(4) as usize];
     let draw = draws.draw(purpose, [place | kind, operation, inode, u64::from(sector)]);
     draw.chance_per_mille(kept_per_mille)

@@ -77,7 +77,7 @@ impl Worker<'_> {
         self.results.began + time * per_mille / 1_000
     }
 
-    /// Does `work`, and sets `stop` when the time is over or everything is told to stop.
+    /// Does `work`, and sets `stop` when the time is over or the whole run must stop.
     pub fn until<T>(&self, time: Instant, stop: &AtomicBool, work: impl FnOnce() -> T) -> T {
         self.monitor.until(time, stop, &|| self.results.give_up(self.monitor), work)
     }

@@ -79,7 +79,7 @@ impl Worker<'_> {
             check_every: Some(CHECKED_EVERY),
         };
         self.until(end, &campaign.manner.stop, || {
-            // What was cut short is told by the monitor's reason.
+            // The monitor reports why a run was cut short.
             campaign.run(runs, &results.tally, self.monitor, || {
                 progress.step(|| results.tally().failed());
                 results.write_so_far();

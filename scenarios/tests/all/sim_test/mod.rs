@@ -31,7 +31,7 @@ fn a_violation_is_shrunk_saved_and_reported_as_in_the_tutorial() {
     assert!(TUTORIAL.contains(include_str!("tutorial.rs")), "{error}");
     let report = error.to_string();
     assert!(TUTORIAL.contains(report.split("\n\n").next().unwrap()), "{report}");
-    assert!(report.contains("nonces: loaded"), "{report}");
+    assert!(report.contains("log INFO all::sim_test::tutorial: loaded"), "{report}");
 }
 
 #[test]

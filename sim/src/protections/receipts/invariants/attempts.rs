@@ -2,6 +2,7 @@
 
 use super::{MAX_JITTER, RETRY_DELAYS, Step, Timing, is_early, is_overdue, note, step};
 use crate::program::prelude::*;
+use crate::words::counted;
 use rustc_hash::FxHashMap;
 
 /// The coverage point.
@@ -104,8 +105,11 @@ impl Judge for EachAttemptOnce {
                 found.checked();
                 runs.begun += 1;
                 if runs.begun > runs.due {
-                    let Runs { begun, due, .. } = runs;
-                    let did = format!("handled message {message} {begun} times for {due} attempts");
+                    let attempts = counted(u64::from(runs.due), "attempt");
+                    let did = format!(
+                        "handled message {message} {} for {attempts}",
+                        counted(u64::from(runs.begun), "time")
+                    );
                     found.violated(ViolationSubject::message(node, message), did);
                 } else if runs.forgotten > 0 && runs.begun > runs.due - runs.forgotten {
                     found.tolerated("forgotten-attempt");

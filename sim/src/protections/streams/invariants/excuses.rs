@@ -1,6 +1,6 @@
 //! The one rule for excusing a violation: a fault must really have damaged the record that the violation is about.
 //!
-//! Each function returns the tolerated deviation that the violation counts as, or `None` if it stands.
+//! Each function returns the tolerated deviation that the violation counts as, or `None` if nothing excuses it.
 
 use super::deviations::{
     CHANGED_EXTERNALLY, CLEARED_RECEIVER, CLEARED_SENDER, DAMAGED_RECORD, ROLLED_BACK, STORE_REMOVED,

@@ -9,6 +9,7 @@ use super::available::CAPACITY;
 use super::prelude::*;
 use crate::protections::streams::model::fair_claim::{floor_of, sum_of_shares};
 use crate::protections::streams::model::reference_slots::ReferenceSlots;
+use crate::words::counted;
 
 /// The tolerated deviation that stands for connections that were refused for what others had charged to their slots.
 pub const NEWCOMER: &str = "newcomer-in-a-charged-slot";
@@ -31,9 +32,8 @@ fn beyond(slots: &ReferenceSlots, limits: &SlotLimits, capacity: u64) -> Option<
         ("the node itself", of(Introducer::Own), self_share.into()),
     ];
     let (what, charged, limit) = limits.into_iter().find(|(_, charged, limit)| charged > limit)?;
-    Some(format!(
-        "admitted a new stream, but {what} now has {charged} unexpired streams; the limit is {limit}"
-    ))
+    let streams = counted(charged, "unexpired stream");
+    Some(format!("admitted a new stream, but {what} now has {streams}; the limit is {limit}"))
 }
 
 impl Monitor for Slots {

@@ -50,7 +50,7 @@ fn open(
     let intact = store.open.restored.len();
     if restored as usize != intact {
         return Err(format!(
-            "restored {}, but its open read {intact} intact",
+            "restored {}, but its store has {intact} that it read intact",
             counted(restored.into(), "record")
         ));
     }

@@ -133,7 +133,7 @@ fn an_open_must_restore_exactly_what_it_has_read() {
     for (image, restored, is_reported_bad, mistake) in [
         (intact(), 1, false, None),
         (Image::Torn, 0, true, None),
-        (intact(), 0, false, Some("restored 0 records, but its open read 1 intact")),
+        (intact(), 0, false, Some("restored 0 records, but its store has 1 that it read intact")),
         (intact(), 0, true, Some("as bad, but it was read intact")),
         (Image::Torn, 0, false, Some("as bad, but it is incomplete")),
     ] {
