@@ -32,7 +32,9 @@ pub type AtMostOnce = Each<TransactionNumber, Dispatches>;
 fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>) -> excuses::Excuse {
     let Subject { node, record, since } = subject;
     let word = DigestKey::word(&transaction.digest);
-    let holds = |image: &RecordImage| refuses(image, transaction.sequence.0, word);
+    // A version that is spent is retired before the admission, so it refuses nothing.
+    let is_live = |image: &RecordImage| matches!(read_record(image), Some(Stored::Receiver { spent, .. }) if !now.lifespans.is_past(node, spent));
+    let holds = |image: &RecordImage| is_live(image) && refuses(image, transaction.sequence.0, word);
     if life == since
         || now.bad_record(node, record).is_some()
         || holds(&now.view.loaded_record(node, record).image)

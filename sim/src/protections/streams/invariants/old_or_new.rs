@@ -8,6 +8,7 @@
 
 use super::excuses;
 use super::prelude::*;
+use crate::invariants::{Effect, EffectKind, FileId};
 use crate::protections::streams::model::stored_records::refuses;
 
 /// The tolerated deviation that is counted where the invariant would be broken otherwise.
@@ -69,7 +70,12 @@ impl Told {
     }
 }
 
-/// See the module.
+/// Whether a fault that no engine can avoid has put an earlier version of a record in its place.
+const fn is_rollback(effect: &Effect) -> bool {
+    effect.cause.is_unavoidable() && matches!(effect.kind, EffectKind::RolledBack | EffectKind::Undone(_))
+}
+
+/// Compares each record at a boot with what its node had answered and sent before.
 #[derive(Default)]
 pub struct OldOrNew {
     told: PerNode<IndexMap<RecordNumber, (StreamNumber, Told), FxBuildHasher>>,
@@ -103,6 +109,7 @@ impl OldOrNew {
     /// What is lost is told once; from then on the record is what the disk holds.
     fn look(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         let latest = now.lifespans.latest(node);
+        let previous_life = Life(now.life(node).0 - 1);
         self.told.at(node).retain(|record, (stream, told)| {
             let name = now.numbers.name(*record);
             let image = now.view.visible_image(node, name);
@@ -120,7 +127,10 @@ impl OldOrNew {
                 let landed = window.taken().filter(|(_, word)| self.failed.remove(word));
                 landed.for_each(|_| found.tolerated(FAILED_BATCH_LANDED));
             }
+            // An older version can pass for the lost one, for example by refusing its transactions as forks.
+            let effects = now.view.effects_on(node, FileId::Record(name), previous_life);
             wrong.is_none()
+                && !effects.iter().any(|effect| effect.life >= previous_life && is_rollback(effect))
         });
     }
 }
