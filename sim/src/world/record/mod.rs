@@ -118,6 +118,11 @@ impl World {
     /// Gives a node that is down a copy of another node's durable data, including its damage.
     pub fn copy_durable_data(&mut self, from: NodeId, to: NodeId) {
         *self.disk_mut(to) = self.disk(from).clone();
+        // The copy inherits the causes too, because an invalid value outlives the file that a fault wrote it to.
+        let inherited: Vec<Effect> = self.nodes[from.index()].record.effects(Life(0)).cloned().collect();
+        for effect in inherited {
+            self.nodes[to.index()].record.add(effect, Life(0));
+        }
         self.with_effects(to, self.stamp(to, None), |disk| {
             disk.record_power_failure(|disk| disk.power_failure(&mut |_| false));
             disk.heal();
