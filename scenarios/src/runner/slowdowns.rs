@@ -97,7 +97,7 @@ pub fn work(
     if !without_costs.is_empty() {
         let names = first_of(&without_costs, MOST_NAMED);
         text::err(format_args!(
-            "note: flushes, writes and bytes are not in the baseline of {names}; update it\n"
+            "note: no default threshold applies to {names}, whose baseline lacks flushes, writes and bytes; update it\n"
         ));
     }
     known.sort_by_key(|(_, baseline)| baseline.number("events"));
