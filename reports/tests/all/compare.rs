@@ -79,8 +79,12 @@ fn the_first_line_says_whether_messages_take_longer_and_how_much_differs() {
 
 #[test]
 fn a_latency_that_rises_further_than_its_scenario_allows_fails() {
-    let before = campaign(&[("a", &[held(0)])]);
-    let after = campaign(&[("a", &[slower(held(0), "storage", 900, 4_000_000_000)])]);
+    let mut before = campaign(&[("a", &[held(0)])]);
+    let mut after = campaign(&[("a", &[slower(held(0), "storage", 900, 4_000_000_000)])]);
+    assert_eq!(judged(&before, &after).1.len(), 1, "results without costs have no default thresholds");
+    for measured in [&mut before, &mut after] {
+        measured[0].figures.insert("disk-operations flushes".to_owned(), 1_u64.into());
+    }
     let (exit, failures) = judged(&before, &after);
     assert_eq!(exit, Exit::Slow);
     for (percentile, limit) in [("p99", "the limit is 5 %"), ("p90", "the limit is 25 %")] {

@@ -99,6 +99,7 @@ fn summaries() -> [String; 2] {
         Failure::new(Exit::Broken, "streams/at-most-once", "twice").detail("smallest case", "1 action");
     let failure = failure
         .detail(Failure::PLAN, "a message\na crash")
+        .detail("settings", "nodes 2")
         .detail(Failure::CAUSE, "a lost rename")
         .detail("first broke", "commit/release");
     let pasted = |text: &str| Some(text.to_owned());
