@@ -15,6 +15,7 @@ use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::units::{MessageId, NodeId, SimTime};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::panic::AssertUnwindSafe;
 
 /// The height of a diagram, excluding violations and notes.
 const MAX_LINES: usize = 72;
@@ -50,8 +51,8 @@ impl Until {
 /// Builds a sequence diagram from the events of a run.
 #[derive(Default)]
 pub struct Diagram {
-    /// The plan, if it is short enough to list.
-    plan: Option<Plan>,
+    /// The plan, if it is short enough to list. It is only read, so the diagram stays unwind safe.
+    plan: AssertUnwindSafe<Option<Plan>>,
     rows: Rows,
     until: Until,
     /// If not empty, only these nodes have a column.
@@ -73,7 +74,8 @@ impl Diagram {
     pub fn new(plan: &Plan, until: Until, wanted: BTreeSet<NodeId>, describer: Option<Describer>) -> Self {
         let is_short = plan.actions.len() + plan.faults.len() <= MAX_PLANNED;
         let rows = Rows::new(plan, describer);
-        Self { plan: is_short.then(|| plan.clone()), rows, until, wanted, ..Self::default() }
+        let plan = AssertUnwindSafe(is_short.then(|| plan.clone()));
+        Self { plan, rows, until, wanted, ..Self::default() }
     }
 
     /// Removes the limit on the height. Repeated rows still collapse.
