@@ -222,6 +222,10 @@ impl Peer {
     }
 
     /// Declares the name that this node's engine uses for a message. `name` is called only for a timeline.
+    #[cfg_attr(
+        not(any(feature = "guard", feature = "registry", feature = "receipts")),
+        expect(dead_code, reason = "only the built-in programs declare names")
+    )]
     pub(crate) fn alias(&self, message: MessageId, kind: AliasKind, name: impl FnOnce(Whose<'_>) -> String) {
         self.0.alive(|world| world.alias(|whose| Alias::new(self.id(), message, name(whose), kind)));
     }
