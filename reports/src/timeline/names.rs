@@ -1,7 +1,7 @@
 //! Gives each message one name in events and violations.
 //!
 //! The workload, the engine and the checkers may each have their own name for a message. The run declares these as
-//! aliases. An alias that stands for several messages is left as it is.
+//! aliases. An alias that refers to several messages is not replaced.
 
 use super::listing::abbreviated;
 use crate::format::first_of;
@@ -77,7 +77,7 @@ impl MessageNames {
         self.last.get(&action).copied()
     }
 
-    /// A sentence for each id on the wire that `is_visible` and that stands for several messages at one node.
+    /// A sentence for each wire id that satisfies `is_visible` and refers to several messages at one node.
     pub(super) fn shared_ids(&self, is_visible: impl Fn(NodeId, &str) -> bool) -> Vec<String> {
         let mut sentences = Vec::new();
         for (node, aliases) in &self.local {

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Output;
 
-/// Stands in for cargo. The file `state` says whether the commit builds. A good commit is one that tolerates the case's fault.
+/// A mock of cargo. The file `state` specifies whether the commit builds. A good commit is one that tolerates the case's fault.
 const CARGO: &str = r#"#!/bin/sh
 read -r state <state
 [ "$state" != broken ] || exit 101
