@@ -15,6 +15,13 @@ pub(crate) const READY: About = About {
              read data that a fault corrupted, may refuse to start.",
 };
 
+/// The world checks this invariant for the protections that list it.
+pub(crate) const RESOURCES: About = About {
+    id: "engine/resources",
+    kind: InvariantKind::Mechanism,
+    states: "An idle node has no file open except its directory locks, and its engine has no more tasks than when it became ready.",
+};
+
 /// The recovery of one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct NodeRecovery {

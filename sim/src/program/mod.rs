@@ -59,7 +59,7 @@ use crate::plan::scenario::{Scenario, merged};
 use crate::plan::traffic::{self, Traffic};
 use crate::plan::{Draft, FaultKind, Key, PlanError, draw};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
-use crate::recovery::READY;
+use crate::recovery::{READY, RESOURCES};
 use crate::world::network::Frame;
 use crate::world::{DATA_DIRECTORY, Node, World};
 use attacks::Attack;
@@ -98,6 +98,10 @@ pub trait Program: Send + Sync + 'static {
     /// Reasons for which a healthy node may refuse every new message of a sender, such as a full table or a quarantine.
     /// `recovery/delivers` skips these refusals, so the program's own invariants should check them. See also [`WITHHELD`].
     const EXPECTED_REFUSALS: &'static [&'static str] = &[];
+
+    /// Whether an idle node keeps no file open, and no task that it has spawned through its host since it became ready.
+    /// If so, `engine/resources` checks that.
+    const RELEASES_RESOURCES: bool = false;
 
     /// The storage key of the record without which a node withholds its messages, if it uses the engine's store.
     #[doc(hidden)]
@@ -191,7 +195,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
     let invariants: Vec<About> = invariants(&program, Guarantee::default())
         .iter()
         .map(|invariant| *invariant.about())
-        .chain([READY])
+        .chain(if P::RELEASES_RESOURCES { &[RESOURCES, READY][..] } else { &[READY] }.iter().copied())
         .collect();
     let guarantee_keys = guarantee::section_for(&invariants, &sections);
     if !guarantee_keys.keys.is_empty() {

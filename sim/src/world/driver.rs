@@ -108,7 +108,10 @@ impl World {
             Due::FaultEnd(index) => self.end_fault(index as usize),
             Due::Boot(node) => self.boot(node),
             Due::CorrectClock(node) => self.change_clock(node, Clock::correct),
-            Due::Quiesce => self.quiesce(),
+            Due::Quiesce => {
+                self.audit_resources();
+                self.quiesce();
+            }
             Due::End => self.end_or_drain(),
         }
     }

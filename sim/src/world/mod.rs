@@ -27,6 +27,7 @@ pub mod processor;
 mod readiness;
 pub(crate) mod recently_accepted;
 mod record;
+mod resources;
 pub(crate) mod slab;
 mod survival;
 mod tasks;
@@ -56,6 +57,7 @@ use self::pacer::Pacer;
 use self::plants::Planted;
 use self::probe::{Probe, Prober};
 use self::record::LinkDelays;
+use self::resources::ResourceAudit;
 use self::tasks::ReadyTasks;
 use self::timeline::{Due, Timeline};
 use self::timers::Timer;
@@ -69,7 +71,7 @@ use crate::metrics::{Gauge, Meter};
 use crate::outcome::{Cut, Outcome};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::{Protected, Setup};
-use crate::recovery::{READY, Recovery};
+use crate::recovery::{READY, RESOURCES, Recovery};
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskPath};
 use groundhog_engine::store::frame;
@@ -146,6 +148,7 @@ pub struct World {
     link_delays: LinkDelays,
     explanations: Explanations,
     checks_readiness: bool,
+    resource_audit: Option<ResourceAudit>,
     /// Present once the run has passed its planned end with work in progress.
     drain: Option<Drain>,
     /// The latest arrival time of any frame sent so far.
@@ -180,6 +183,8 @@ impl World {
         let instrument = plan.protection.instrument(&plan);
         let pacer = if instrument.is_some() { Pacer::new(&plan) } else { Pacer::default() };
         let meter = instrument.map(|instrument| Meter::new(instrument, &plan, pacer.window.clone()));
+        let audits_resources = plan.protection.vocabulary().invariants.contains(&RESOURCES)
+            && invariants.takes(RESOURCES.id, RESOURCES.kind);
         let world = Arc::new_cyclic(|shared| {
             Mutex::new(Some(Box::new(World {
                 kept,
@@ -205,6 +210,7 @@ impl World {
                 link_delays: LinkDelays::default(),
                 explanations: Explanations::default(),
                 checks_readiness: invariants.takes(READY.id, READY.kind),
+                resource_audit: audits_resources.then(ResourceAudit::default),
                 drain: None,
                 last_arrival_due: SimTime(0),
                 ended: false,
@@ -339,6 +345,10 @@ impl World {
         if whole && self.checks_readiness {
             self.check_readiness(&mut outcome);
         }
+        if whole {
+            self.audit_resources();
+        }
+        self.report_resources(&mut outcome);
         if let Some(drain) = &self.drain {
             drain.report(&mut outcome);
         }

@@ -106,6 +106,7 @@ pub struct LifeState {
     dead: AtomicBool,
     polls: AtomicU64,
     strike_at_poll: AtomicU64,
+    engine_tasks: AtomicU64,
 }
 
 impl LifeState {
@@ -127,6 +128,11 @@ impl LifeState {
     /// The number of the next poll.
     pub fn polls(&self) -> u64 {
         self.polls.load(Ordering::Relaxed)
+    }
+
+    /// The number of tasks that the engine has spawned and that have not finished.
+    pub(super) fn engine_tasks(&self) -> u64 {
+        self.engine_tasks.load(Ordering::Relaxed)
     }
 
     /// The next strike falls at this poll; `u64::MAX` for none.
@@ -174,6 +180,9 @@ impl Polled {
         let (shared, state) = (machine.shared.clone(), Arc::clone(&machine.state));
         let ready = Arc::clone(&machine.ready);
         ready.enter();
+        if let Task::Engine(_) = task {
+            state.engine_tasks.fetch_add(1, Ordering::Relaxed);
+        }
         let wake = Arc::new(TaskWake { queued: AtomicBool::new(true), ready, executor: AtomicWaker::new() });
         let waker = Waker::from(Arc::clone(&wake));
         Self { inner: Some(inner), shared, node: machine.node, life: machine.life, task, state, wake, waker }
@@ -230,6 +239,9 @@ impl Future for Polled {
         let poll = self.run();
         if poll.is_ready() {
             self.inner = None;
+            if let Task::Engine(_) = self.task {
+                self.state.engine_tasks.fetch_sub(1, Ordering::Relaxed);
+            }
         }
         if let Some(due) = due {
             self.shared.with(|world| world.doer = due);

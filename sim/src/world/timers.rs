@@ -10,9 +10,15 @@ use std::time::Duration;
 /// One wait.
 #[derive(Debug)]
 pub struct Timer {
-    node: NodeId,
+    pub(super) node: NodeId,
     life: Life,
     kind: TimerKind,
+}
+
+impl Timer {
+    pub(super) const fn is_sleep(&self) -> bool {
+        matches!(self.kind, TimerKind::Sleep(_))
+    }
 }
 
 #[derive(Debug)]

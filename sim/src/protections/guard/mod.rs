@@ -107,6 +107,7 @@ impl Program for Guard {
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
     const OPTIONAL_SECTIONS: &'static [Section] = &[limits::LimitKeys::SECTION, InputKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
+    const RELEASES_RESOURCES: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
     // `guard/true-refusal` and `guard/verdict` check each of these.

@@ -101,6 +101,7 @@ impl Program for Receipts {
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
     const OPTIONAL_SECTIONS: &'static [Section] = &[timing::TimingKeys::SECTION, faults::FaultKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
+    const RELEASES_RESOURCES: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
     // These follow from a limit or from a failed introduction, not from a fault.

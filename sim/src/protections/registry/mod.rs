@@ -123,6 +123,7 @@ impl Program for Registry {
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
     const OPTIONAL_SECTIONS: &'static [Section] = &[FaultKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
+    const RELEASES_RESOURCES: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
     // `registry/true-refusal` checks each of these.

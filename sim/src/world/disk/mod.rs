@@ -52,7 +52,7 @@ use groundhog_engine::host::disk::{DiskPath, FileHandle};
 use history::History;
 use indexmap::IndexMap;
 use names::{Entry, NameChange};
-use operations::OpenFile;
+use operations::{OpenFile, Purpose};
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 
@@ -180,6 +180,11 @@ impl Disk {
     #[cfg(feature = "streams")]
     pub(crate) fn open_handles(&self) -> usize {
         self.handles.len()
+    }
+
+    /// The paths under which the open files were opened. Directory locks are not included.
+    pub(crate) fn open_files(&self) -> impl Iterator<Item = &DiskPath> {
+        self.handles.values().filter(|open| open.purpose != Purpose::Lock).map(|open| &open.path)
     }
 
     /// A new life begins: handles and locks of the old one are dead, and a file system that had turned read-only is
