@@ -26,6 +26,37 @@ fn each_kind_of_defect_is_refused_without_a_violation() {
     }
 }
 
+/// Asserts that the first seeds of a scenario pass, and that each of the space-separated `texts` is in their timelines.
+fn assert_shows(scenario: &str, texts: &str) {
+    let timeline = |seed| {
+        let plan = out(&groundhog(&["plan", scenario, "--seed", seed]));
+        assert_exit(&replay(&plan), 0, "dispatch")
+    };
+    let timelines = ["0", "1"].map(timeline).concat();
+    for text in texts.split(' ') {
+        assert!(timelines.contains(text), "{text} never occurred in {scenario}");
+    }
+}
+
+#[test]
+fn each_altered_field_is_rejected_without_a_violation() {
+    assert_shows(
+        "altered-fields",
+        "undecodable bad-signature delegation-forged delegation-expired delegation-not-yet from-the-future \
+         lifetime-too-long other-destination other-transaction holder-signature holder-delegation",
+    );
+}
+
+#[test]
+fn edge_sequences_get_every_verdict() {
+    assert_shows("edge-sequences", "first advance late replay fork stale #18446744073709551615");
+}
+
+#[test]
+fn a_node_without_a_store_refuses_its_calls() {
+    assert_shows("no-store", "storage-unavailable");
+}
+
 #[test]
 fn invalid_hostile_actions_are_rejected() {
     let plan = plan("0");

@@ -17,6 +17,7 @@ use super::invariants::verdict::Verdict;
 use super::metrics::{self, Collector};
 use super::model::Known;
 use super::model::deliveries::Ending;
+use super::model::reference_quota::DueCharge;
 use super::model::store_budget::OpenedWithBudget;
 use crate::cases::{CHECKED, CaseCounts};
 use crate::invariants::checker::{Checker, CheckerCounts, Checkers};
@@ -183,6 +184,8 @@ impl ledger::Monitor for Book {
     fn observation(&mut self, _: SimTime, node: NodeId, value: &dyn Any, _: &dyn View) {
         if let Some(budget) = value.downcast_ref::<OpenedWithBudget>() {
             self.known.budget.opened(node, budget);
+        } else if let Some(charge) = value.downcast_ref::<DueCharge>() {
+            *self.known.due_charges.at(node) = Some(*charge);
         }
     }
 

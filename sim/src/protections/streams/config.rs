@@ -1,5 +1,6 @@
 //! The limits of the engines in a plan.
 
+use super::model::specified;
 use super::workload::acts::is_zero;
 use super::workload::draft::prelude::*;
 use super::workload::{link_features, mail};
@@ -9,8 +10,9 @@ use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::plan::{Entry, PlanError};
 use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
-use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
+use groundhog_engine::streams::slots::SlotLimits;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::num::NonZero;
 
 /// The protection's limits, all inlined so that a change of a default moves no old plan.
@@ -48,10 +50,10 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             network_id: 1,
-            stream_capacity: 16_384,
-            store_budget_bytes: 40 << 20,
+            stream_capacity: specified::STREAM_CAPACITY,
+            store_budget_bytes: specified::STORE_BUDGET_BYTES,
             delegation_lifetime_ms: 30 * 86_400_000,
-            transaction_lifetime_ms: 600_000,
+            transaction_lifetime_ms: specified::DEFAULT_LIFETIME_MS,
             clock_tolerance_ms: 3_000,
             quota: None,
             slots: None,
@@ -64,7 +66,7 @@ impl Default for Config {
 impl Config {
     /// The limits of every node's slots: production values unless the plan overrides them.
     pub fn slot_limits(&self) -> SlotLimits {
-        self.slots.unwrap_or(SlotLimits::for_successors(DEFAULT_SUCCESSORS))
+        self.slots.unwrap_or(specified::SLOTS)
     }
 }
 
@@ -137,6 +139,8 @@ section! {
         lease_length = 64, 1..=1_000_000;
         /// Mails that a node keeps in custody until its application takes them. One stream has at most 64 of them.
         custody_entries = 64, 1..=4_096;
+        /// Nodes that run without a store, and therefore refuse to send or admit anything.
+        nodes_without_store = 0, COUNT;
     }
 }
 
@@ -157,32 +161,77 @@ pub(super) fn draw(draft: &plan::Draft) -> Config {
     }
 }
 
-/// The `config` of a plan. The tuning is written only if it is not the default.
+/// The settings that a plan stores under `config.options`.
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Options {
+    lease_length: NonZero<u64>,
+    custody_entries: NonZero<usize>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    nodes_without_store: BTreeSet<NodeId>,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        let Tuning { lease_length, custody_entries, .. } = specified::tuning();
+        Self { lease_length, custody_entries, nodes_without_store: BTreeSet::new() }
+    }
+}
+
+impl Options {
+    fn of(plan: &plan::Plan) -> Result<Self, PlanError> {
+        let options = plan.config.options().map_err(|error| PlanError::wrong("config.options", error))?;
+        Ok(options.unwrap_or_default())
+    }
+}
+
+/// The `config` of a plan. The options are written only if they are not the defaults.
 pub(super) fn entry(draft: &plan::Draft, config: &Config) -> Entry {
     let mut dice = draft.dice("tuning", 0);
-    let mut tuning = Tuning::default();
-    tuning.lease_length =
-        NonZero::new(draft.roll(&CONFIG.lease_length, &mut dice)).expect("its range excludes 0");
-    tuning.custody_entries =
-        NonZero::new(draft.roll(&CONFIG.custody_entries, &mut dice)).expect("its range excludes 0");
+    let options = Options {
+        lease_length: NonZero::new(draft.roll(&CONFIG.lease_length, &mut dice))
+            .expect("its range excludes 0"),
+        custody_entries: NonZero::new(draft.roll(&CONFIG.custody_entries, &mut dice))
+            .expect("its range excludes 0"),
+        nodes_without_store: pick_nodes_without_store(draft),
+    };
     let entry = Entry::of(config);
-    if tuning == Tuning::default() { entry } else { entry.with_options(&tuning) }
+    if options == Options::default() { entry } else { entry.with_options(&options) }
+}
+
+fn pick_nodes_without_store(draft: &plan::Draft) -> BTreeSet<NodeId> {
+    let key = &CONFIG.nodes_without_store;
+    let mut dice = draft.dice(key.path, 0);
+    let requested = draft.roll(key, &mut dice);
+    if requested == 0 {
+        return BTreeSet::new();
+    }
+    let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
+    dice.shuffle(&mut nodes);
+    let count = draft.at_most(key, requested, nodes.len() as u64, MORE_NODES);
+    nodes.into_iter().take(count as usize).collect()
 }
 
 /// Reads and validates the tuning of a plan.
 pub(super) fn tuning_of(plan: &plan::Plan) -> Result<Tuning, PlanError> {
-    let options = plan.config.options().map_err(|error| PlanError::wrong("config.options", error))?;
-    let tuning: Tuning = options.unwrap_or_default();
+    let Options { lease_length, custody_entries, .. } = Options::of(plan)?;
     let check = |key: &Key, value| within(key.path, value, 1, key.range.end().unsigned_abs());
-    check(&CONFIG.lease_length, tuning.lease_length.get())?;
-    check(&CONFIG.custody_entries, tuning.custody_entries.get() as u64)?;
+    check(&CONFIG.lease_length, lease_length.get())?;
+    check(&CONFIG.custody_entries, custody_entries.get() as u64)?;
+    let mut tuning = Tuning::default();
+    tuning.lease_length = lease_length;
+    tuning.custody_entries = custody_entries;
     Ok(tuning)
+}
+
+pub(super) fn nodes_without_store(plan: &plan::Plan) -> Result<BTreeSet<NodeId>, PlanError> {
+    Ok(Options::of(plan)?.nodes_without_store)
 }
 
 /// `None` if every limit has its production value.
 fn slots(draft: &plan::Draft) -> Option<SlotLimits> {
     let mut dice = draft.dice("slots", 0);
-    let of_successors = SlotLimits::for_successors(draft.roll(&CONFIG.successors, &mut dice));
+    let of_successors = specified::slots(draft.roll(&CONFIG.successors, &mut dice));
     let slots = draft.roll(&CONFIG.slots, &mut dice);
     if slots > 0 {
         draft.unused(&[CONFIG.successors.path], "set config.slots to 0");
@@ -194,7 +243,7 @@ fn slots(draft: &plan::Draft) -> Option<SlotLimits> {
         inbox: draft.roll(&CONFIG.inbox_share, &mut dice),
         self_share: draft.roll(&CONFIG.self_share, &mut dice),
     };
-    (drawn != SlotLimits::for_successors(DEFAULT_SUCCESSORS)).then_some(drawn)
+    (drawn != specified::SLOTS).then_some(drawn)
 }
 
 fn quota(draft: &plan::Draft) -> Option<Quota> {

@@ -35,11 +35,11 @@ use crate::plan::fault::unknown_fault;
 use crate::plan::scenario::merged;
 use crate::plan::{Entry, Fault, FaultKind, PlanError, draw};
 use crate::protection::Vocabulary;
-use crate::recovery::READY;
+use crate::recovery::{READY, RESOURCES};
 use crate::units::{ActionId, FaultId, NodeId};
 use groundhog_engine::streams::Tuning;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
@@ -74,13 +74,13 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     instants: &["taken_us"],
     usual: &[("count", 1), ("copies", 1), ("mails", 1), ("stopped_us", 1)],
     config: Entry::of(&Config::default()),
-    settings: vec!["lease_length", "custody_entries"],
+    settings: vec!["lease_length", "custody_entries", "nodes_without_store"],
     bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
     detected_by: Some(invariants::catalogue::detected_by),
     invariants: invariants::catalogue::INVARIANTS
         .iter()
         .map(|invariant| invariant.about)
-        .chain([READY])
+        .chain([RESOURCES, READY])
         .collect(),
     deviations: invariants::deviations::DEVIATIONS.iter().map(|(_, deviation)| *deviation).collect(),
     coverage: coverage::COVERAGE_POINTS.to_vec(),
@@ -111,6 +111,7 @@ pub struct Plan {
     own_faults: BTreeMap<FaultId, OwnFault>,
     hostilities: BTreeMap<ActionId, workload::hostile::Hostility>,
     tuning: Tuning,
+    nodes_without_store: BTreeSet<NodeId>,
 }
 
 impl Deref for Plan {
@@ -147,6 +148,7 @@ impl Plan {
             actions,
             own_faults: own_faults.collect::<Result<_, _>>()?,
             tuning: config::tuning_of(plan)?,
+            nodes_without_store: config::nodes_without_store(plan)?,
             plan: Arc::clone(plan),
         })
     }

@@ -21,16 +21,26 @@ pub enum Component {
     Framing,
     Namespace,
     RelayInbox,
+    Verification,
+    Evidence,
+    Pipeline,
+    MailDrain,
+    Defaults,
 }
 
 /// In the order of [`Component`].
-const INVARIANTS: [&str; 6] = [
+const INVARIANTS: [&str; 11] = [
     audited::Scheduler::ID,
     audited::References::ID,
     audited::Reassembly::ID,
     audited::Framing::ID,
     audited::Namespace::ID,
     audited::RelayInbox::ID,
+    audited::Verification::ID,
+    audited::Evidence::ID,
+    audited::Pipeline::ID,
+    audited::MailDrain::ID,
+    audited::Defaults::ID,
 ];
 
 #[derive(Debug)]
@@ -94,6 +104,11 @@ pub struct Auditor {
 }
 
 impl Auditor {
+    /// Whether the run checks this component. Expensive predictions can be left out otherwise.
+    pub fn is_selected(&self) -> bool {
+        self.tally().is_selected
+    }
+
     /// Compares the engine's value of `subject` with the model's.
     #[inline]
     pub fn compare<T: PartialEq + Debug>(&self, subject: &str, actual: T, expected: T) {

@@ -5,10 +5,13 @@
 
 mod audit;
 pub mod carrier;
+pub mod defaults;
+pub mod drain;
 pub mod framing;
 pub mod namespace;
 pub mod reassembly;
 pub mod references;
 pub mod scheduler;
+pub mod verification;
 
 pub use audit::{Audit, Auditor, Component};

@@ -15,4 +15,4 @@ macro_rules! audited {
     )*};
 }
 
-audited!(Scheduler References Reassembly Framing Namespace RelayInbox);
+audited!(Scheduler References Reassembly Framing Namespace RelayInbox Verification Evidence Pipeline MailDrain Defaults);

@@ -115,6 +115,8 @@ invariants! {
         detects BadRecordFailsTheStore LostRecordBeginsAnew UndecodableRecordDiscarded MisfiledRecordServed VanishedRootRecreated;
     authentic::Authentic, Outcome, "streams/authentic",
         "A transaction never reaches admission if the signature of its origin, its last hop or its delegation is forged.";
+    store_required::StoreRequired, Outcome, "streams/store-required",
+        "A node without a store refuses every reservation and admission. No other node refuses for lack of a store.";
     universal::OfAll<NoPanic>;
     universal::OfAll<NoThread>;
     link_local::LinkLocal, Outcome, "streams/link-local",
@@ -185,6 +187,27 @@ invariants! {
         "Quotas work as exact token buckets: a refused message uses nothing, a failed batch gives back what it used, and the clock \
          never goes back.",
         detects QuotaNotUndone;
+    quota_charges::QuotaCharges, Mechanism, "streams/quota-charges",
+        "Exactly the admitted transactions are charged: to their origin and class, for the length of their data, by the node's \
+         monotonic clock. Only a declared namespace on its origin's own connection skips the message limit.";
+    audited::Verification, Mechanism, "streams/verification",
+        "A frame or mail is admitted, forwarded or rejected exactly as its signed fields and the node's clock require. Mail is \
+         judged as of its hold time. A relay changes only the hop's signature.";
+    audited::Evidence, Mechanism, "streams/fork-evidence",
+        "Every fork comes with evidence that the node has signed and that names both transactions. A third party can verify it, \
+         and rejects it if it was altered.";
+    audited::Pipeline, Mechanism, "links/pipeline",
+        "A lane takes its next frame without waiting for the disk, so that admissions share a batch. Each admission is attributed \
+         to the connection that delivered it. An idle node has released every frame.";
+    audited::MailDrain, Mechanism, "streams/mail-drain",
+        "A pass over the relay inbox tries every waiting mail, unless custody is full or the mail is held ahead of the clock. It \
+         deletes exactly the mail that can never be delivered. An idle node has finished every pass and every take.";
+    audited::Defaults, Mechanism, "streams/defaults",
+        "The engine's default configuration and its fixed limits have their documented values.";
+    cost::Cost, Mechanism, "commit/cost",
+        "A batch writes only changed records, each with one write and one flush, up to 32 at a time, and flushes the directory \
+         once. It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
+         nothing. A call is refused as overloaded exactly when its batch has 65,536 entries.";
 }
 
 /// The invariant of this id.

@@ -17,6 +17,7 @@ pub mod reference_quota;
 pub mod reference_slots;
 pub(super) mod refusals;
 mod signers;
+pub(super) mod specified;
 pub(super) mod stalls;
 pub mod store_acts;
 pub(super) mod store_budget;
@@ -31,7 +32,7 @@ use interning::Numbers;
 use lifespan::Lifespans;
 use prelude::*;
 use reference_custody::CustodyBook;
-use reference_quota::ReferenceQuota;
+use reference_quota::{DueCharge, ReferenceQuota};
 use reference_slots::ReferenceSlots;
 use signers::Signers;
 use stalls::Stall;
@@ -78,6 +79,8 @@ pub struct Known {
     pub limits: SlotLimits,
     /// Who is charged with what at each node, the event included.
     pub slots: PerNode<ReferenceSlots>,
+    /// What each node's current admission must be charged, according to the wire.
+    pub(super) due_charges: PerNode<Option<DueCharge>>,
     pub(super) budget: StoreBudget,
     pub(super) signers: Signers,
     stores: PerNode<Store>,
@@ -104,6 +107,7 @@ impl Known {
             quotas: PerNode::default(),
             limits: plan.config.slot_limits(),
             slots: PerNode::default(),
+            due_charges: PerNode::default(),
             budget: StoreBudget::default(),
             signers: Signers::default(),
             stores: PerNode::default(),

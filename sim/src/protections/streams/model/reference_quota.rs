@@ -14,6 +14,14 @@ const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 /// Parts of a token, which a rate of one a second gains in a nanosecond each.
 const PARTS: u128 = 1_000_000_000;
 
+/// The inputs of the quota for one admission. A node shows this to the checkers before the admission.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DueCharge {
+    pub payer: StreamKey,
+    pub data_bytes: u64,
+    pub is_delegated: bool,
+}
+
 /// Buckets as they were at one instant, in parts of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Buckets {

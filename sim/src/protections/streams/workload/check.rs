@@ -40,6 +40,9 @@ impl Plan {
         let quota = config.quota.map(|quota| quota.config()).transpose();
         quota.map_err(|zero| PlanError::wrong("config", zero))?;
         config.mail.map_or(Ok(()), |mail| mail.check())?;
+        for node in &self.nodes_without_store {
+            self.node_exists(*node, format_args!("config.options.nodes_without_store"))?;
+        }
         let references = config.links.references.map(|ReferencesPlan { sent, received }| [sent, received]);
         for entries in references.into_iter().flatten() {
             let what = format_args!("{entries} delegations, but 1 to {MAX_REFERENCES} are allowed");

@@ -24,6 +24,14 @@ section! {
         hostile_mail = 0, COUNT;
         /// Bursts of false acknowledgements, excess credit, empty transfers and false answers about delegations.
         hostile_signals = 0, COUNT;
+        /// Bursts of frames with a field that was altered after signing, a wrong marker, or a time at the edge of validity.
+        hostile_fields = 0, COUNT;
+        /// Bursts of mail with the same defects, in the payload or in the holder's proof.
+        hostile_mail_fields = 0, COUNT;
+        /// Bursts of valid transactions, replays and forks at the edges of the window and of integer widths.
+        hostile_sequences = 0, COUNT;
+        /// Bursts of chunked messages whose ids nearly collide, or whose envelopes differ from the message in one field.
+        hostile_envelopes = 0, COUNT;
         /// Messages per hostile burst.
         hostile_messages = 50, 1..=1_000_000;
         /// Interval between the messages of a hostile burst, in microseconds.
@@ -41,6 +49,10 @@ pub(crate) enum Hostility {
     Payloads,
     Mail,
     Signals,
+    Fields,
+    MailFields,
+    Sequences,
+    Envelopes,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -52,6 +64,9 @@ struct FloodOptions {
 /// Large enough for three chunks of the minimum size.
 const CHUNKED_BYTES: u32 = 2_000;
 
+/// The longest of the messages whose length varies. It needs a second byte to encode.
+const VARIED_BYTES: u32 = 200;
+
 /// Generates the hostile bursts.
 pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
     let mut actions = Vec::new();
@@ -62,6 +77,10 @@ pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
         (&HOSTILE.hostile_payloads, Hostility::Payloads),
         (&HOSTILE.hostile_mail, Hostility::Mail),
         (&HOSTILE.hostile_signals, Hostility::Signals),
+        (&HOSTILE.hostile_fields, Hostility::Fields),
+        (&HOSTILE.hostile_mail_fields, Hostility::MailFields),
+        (&HOSTILE.hostile_sequences, Hostility::Sequences),
+        (&HOSTILE.hostile_envelopes, Hostility::Envelopes),
     ] {
         if !hostile.applies_to(&draft.config) {
             continue;
@@ -71,8 +90,12 @@ pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
             let mut flood = Flood::one(to, Class::Application, actions.len() as u32);
             flood.count = draft.roll(&HOSTILE.hostile_messages, &mut dice);
             flood.every_us = draft.roll(&HOSTILE.hostile_every_us, &mut dice);
-            if hostile == Hostility::Chunks {
-                flood.bytes = CHUNKED_BYTES;
+            match hostile {
+                Hostility::Chunks | Hostility::Envelopes => flood.bytes = CHUNKED_BYTES,
+                Hostility::Fields | Hostility::MailFields | Hostility::Sequences => {
+                    flood.bytes = VARIED_BYTES
+                }
+                _ => {}
             }
             let act = Entry::from(Act::Flood(flood)).with_options(&FloodOptions { hostile });
             actions.push(plan::Action {
@@ -128,6 +151,10 @@ pub(crate) fn describe(node: NodeId, act: &Entry) -> Option<String> {
         Hostility::Payloads => "namespace payload",
         Hostility::Mail => "invalid mail",
         Hostility::Signals => "false signal",
+        Hostility::Fields => "altered frame",
+        Hostility::MailFields => "altered mail",
+        Hostility::Sequences => "edge-case sequence number",
+        Hostility::Envelopes => "mismatched chunk",
     };
     Some(format!(
         "a hostile peer at {node} sends {} to {to}{}",

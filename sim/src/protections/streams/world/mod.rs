@@ -32,8 +32,8 @@ use self::ring::Member;
 use self::traffic::{ConnectionChange, Sending};
 use self::workload::{Job, SignedMessage};
 use super::checkers::Book;
-use super::conformance::Audit;
 use super::conformance::carrier::CheckedCarrier;
+use super::conformance::{Audit, defaults};
 use super::event::subjects::Subjects;
 use super::event::{LANES, kinds};
 use super::invariants::{Names, catalogue};
@@ -140,6 +140,8 @@ pub struct RunState {
     minted_delegatees: BTreeMap<u32, KeyPair>,
     hostile_peers: BTreeMap<ActionId, HostilePeer>,
     audit: Arc<Audit>,
+    /// The sequence and the start of the digest of each transaction that reached an admission, to check fork evidence.
+    submitted: FxHashSet<(u64, u64)>,
 }
 
 /// The state of one node. All fields except `life` survive a crash.
@@ -190,6 +192,8 @@ struct VolatileState {
     untaken: Queue<(SimTime, Letter)>,
     /// One entry for each invalid mail that a hostile action has to offer.
     hostile_mail: Queue<ActionId>,
+    /// The drain passes and takes that the engine has not finished.
+    mail_calls: u32,
     /// Signals a ring member to drain its inbox.
     drain: Queue<()>,
     /// Whether mail was waiting at the previous maintenance pass.
@@ -263,6 +267,7 @@ impl Protection for Streams {
             bugs,
         };
         let audit = Audit::new(selection);
+        defaults::check(&audit.auditor(Component::Defaults, NodeId(0)));
         let is_outside = |node| plan.ring.as_ref().is_some_and(|ring| ring.outside.contains(&node));
         let nodes = plan.nodes.iter().map(|node| NodeState {
             identity: Identity::new(&plan, owners.of(node.id)),
@@ -307,6 +312,7 @@ impl Protection for Streams {
             minted_delegatees: BTreeMap::new(),
             hostile_peers: BTreeMap::new(),
             audit,
+            submitted: FxHashSet::default(),
             plan,
         };
         Ok(Setup { kept: Box::new(kept), store_root: node::store_root(), gives_out: GIVES_OUT, readers })
@@ -441,6 +447,7 @@ impl Protection for Streams {
         let mut world = StreamsWorld(world);
         world.record_stored_mail();
         world.free_reference_tables();
+        world.check_idle_nodes();
     }
 }
 
@@ -486,6 +493,19 @@ impl StreamsWorld<'_> {
 
     fn auditor(&self, component: Component, node: NodeId) -> Auditor {
         self.streams().audit.auditor(component, node)
+    }
+
+    /// Checks that no node is stuck with work that nothing will wake it for.
+    fn check_idle_nodes(&mut self) {
+        for node in self.idle_nodes() {
+            let life = self.volatile(node);
+            let mail_calls = life.mail_calls;
+            let frames = life.unreleased_frames.len();
+            let subject = "the number of unfinished drain passes and takes of an idle node";
+            self.auditor(Component::MailDrain, node).compare(subject, mail_calls, 0);
+            let subject = "the number of unreleased frames of an idle node";
+            self.auditor(Component::Pipeline, node).compare(subject, frames, 0);
+        }
     }
 
     /// The account of a node.

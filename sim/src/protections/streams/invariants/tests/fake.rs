@@ -360,6 +360,11 @@ impl Ledger {
         self.answered(node, transaction, passage, Answer::Verdict(verdict));
     }
 
+    /// Shows a value to the checkers without an event.
+    pub fn observe(&mut self, node: u16, value: &dyn std::any::Any) {
+        crate::ledger::Monitor::observation(&mut self.book, self.at, NodeId(node), value, &self.view);
+    }
+
     /// An engine reports.
     pub fn engine(&mut self, node: u16, event: Report<'_>) {
         let life = self.life(node);

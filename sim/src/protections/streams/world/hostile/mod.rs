@@ -1,18 +1,24 @@
 //! Peers that violate the link protocol. Each labels what it sends, so the receiver's verdict can be checked.
 
+mod author;
 mod chunks;
+mod envelopes;
+mod fields;
 mod frames;
 mod mail;
+mod sequences;
 mod signals;
 
 pub(super) use mail::MailVerdict;
 
 use self::chunks::ChunkedMessage;
+use self::sequences::EdgeStream;
 use super::prelude::*;
 use super::traffic::Queued;
 use crate::plan::Dice;
 use crate::protections::streams::Flood;
 use crate::protections::streams::conformance::framing::Form;
+use crate::protections::streams::conformance::verification::wire::WirePayload;
 use crate::protections::streams::workload::hostile::Hostility;
 use groundhog_engine::identity::signing::{Crypto, KeyPair, sha256};
 use groundhog_engine::streams::message::MessageKind;
@@ -44,6 +50,11 @@ pub(super) struct HostilePeer {
     chunked: VecDeque<ChunkedMessage>,
     /// The frames of the next batch.
     batch: Vec<Queued>,
+    /// The latest payload that was sent without a defect. Later ones may be altered copies of it.
+    latest_valid: Option<WirePayload>,
+    edge_stream: Option<EdgeStream>,
+    /// The chunks that it has not sent yet.
+    envelopes: Vec<Bytes>,
 }
 
 impl HostilePeer {
@@ -66,6 +77,9 @@ impl HostilePeer {
             next_sequence: 0,
             chunked: VecDeque::new(),
             batch: Vec::new(),
+            latest_valid: None,
+            edge_stream: None,
+            envelopes: Vec::new(),
         }
     }
 
@@ -137,7 +151,16 @@ impl StreamsWorld<'_> {
             Hostility::Payloads => {
                 framing.call(|| (peer.namespace_payload(now, nodes[to.index()].epoch), Form::WellFormed))
             }
-            Hostility::Mail => return nodes[to.index()].life.hostile_mail.push(action.id),
+            Hostility::Fields => Some(peer.frame_with_odd_field(now)),
+            Hostility::Sequences => Some(peer.frame_with_odd_sequence(now)),
+            Hostility::Envelopes => {
+                // It carries no label: the verdict depends on the chunks that came before it.
+                let bytes = peer.frame_with_odd_envelope(now);
+                return self.send_as_adversary(action, (to, class), tag, Some(bytes));
+            }
+            Hostility::Mail | Hostility::MailFields => {
+                return nodes[to.index()].life.hostile_mail.push(action.id);
+            }
             Hostility::Signals => {
                 if let Some(sending) = sending.get_mut(&Direction { from: to, to: node }) {
                     peer.signal(sending, nodes[to.index()].identity.signer.delegation(), monotonic_now);

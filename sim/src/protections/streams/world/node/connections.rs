@@ -8,20 +8,28 @@ use crate::protections::streams::event::Freed;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::traffic::ConnectionChange;
 use groundhog_engine::streams::node::{Connection, Source};
+use groundhog_engine::streams::slots::SlotIndex;
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 
 #[derive(Debug, Default)]
 pub struct Connections {
-    open: BTreeMap<NodeId, Connection>,
+    open: BTreeMap<NodeId, (LinkGeneration, Connection)>,
     /// Includes closed connections, whose frames may still be queued.
-    sources: BTreeMap<(NodeId, LinkGeneration), Source>,
+    sources: BTreeMap<(NodeId, LinkGeneration), (SlotIndex, Source)>,
 }
 
 impl Process {
     pub(super) fn connection_source(&self, peer: NodeId, generation: LinkGeneration) -> Source {
         let source = self.connections().sources.get(&(peer, generation)).cloned();
-        source.expect("a connection is registered before it delivers")
+        source.expect("a connection is registered before it delivers").1
+    }
+
+    /// The slot that a connection was given, and whether the connection is still open.
+    pub(super) fn connection_state(&self, peer: NodeId, generation: LinkGeneration) -> (SlotIndex, bool) {
+        let connections = self.connections();
+        let is_open = connections.open.get(&peer).is_some_and(|(open, _)| *open == generation);
+        (connections.sources[&(peer, generation)].0, is_open)
     }
 
     pub(super) fn apply_connection_changes(&self) {
@@ -37,7 +45,7 @@ impl Process {
         let ConnectionChange { peer, generation, retired } = change;
         let mut connections = self.connections();
         if let Some(under_way) = retired {
-            if let Some(connection) = connections.open.remove(&peer) {
+            if let Some((_, connection)) = connections.open.remove(&peer) {
                 let freed = Freed { slot: connection.slot(), under_way };
                 self.record(&Seen::ConnectionRetired { node, life, peer, freed });
             }
@@ -47,8 +55,8 @@ impl Process {
         let connection =
             self.engine.connect(account).expect("no node is connected to more peers than it has slots");
         self.record(&Seen::ConnectionAdmitted { node, life, peer, slot: connection.slot() });
-        connections.sources.insert((peer, generation), connection.source());
-        connections.open.insert(peer, connection);
+        connections.sources.insert((peer, generation), (connection.slot(), connection.source()));
+        connections.open.insert(peer, (generation, connection));
     }
 
     fn connections(&self) -> MutexGuard<'_, Connections> {

@@ -2,6 +2,8 @@
 
 use super::Process;
 use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
+use crate::protections::streams::model::names::DigestKey;
+use crate::protections::streams::model::reference_quota::DueCharge;
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::store::name::record_name;
@@ -9,6 +11,7 @@ use groundhog_engine::streams::chunks::Reassembled;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::node::Step;
 use groundhog_engine::streams::record::storage_key;
+use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::streams::{AdmitError, Refusal};
 
@@ -18,26 +21,67 @@ pub(super) struct Admission {
     pub message: Option<MessageId>,
     pub transaction: Transaction,
     pub passage: Passage,
+    /// Whether it is of the declared namespace and came over its origin's open connection.
+    pub is_link_local: bool,
 }
 
 impl Process {
     /// Records the start or the end of an admission.
     pub(super) fn record_admission(&self, admission: Admission, step: Step<'_>) {
         let Self { node, life, .. } = *self;
-        let Admission { message, transaction, passage } = admission;
+        let Admission { message, transaction, passage, is_link_local } = admission;
         match step {
-            Step::Admitting { introducer, .. } => self.with_world(|world| {
+            Step::Admitting { message: verified, introducer, .. } => self.with_world(|world| {
+                if self.evidence.is_selected() {
+                    world
+                        .streams_mut()
+                        .submitted
+                        .insert((transaction.sequence.0, DigestKey::word(&transaction.digest)));
+                }
+                if self.plan.config.quota.is_some() {
+                    let namespace = self.plan.config.links.namespace;
+                    let charge = DueCharge {
+                        payer: StreamKey { destination: self.config.account, ..transaction.stream },
+                        // `streams/verification` compares this length with the wire.
+                        data_bytes: verified.transaction().data().len() as u64,
+                        is_delegated: is_link_local
+                            && namespace.is_some_and(|namespace| namespace.delegates_message_limit),
+                    };
+                    world.observe(node, &charge);
+                }
                 let wall = world.wall_now(node);
                 world.see(&Seen::Arrived { message, node, life, wall, transaction, passage, introducer });
             }),
             Step::Answered { message: verified, record, result, .. } => {
                 let record =
                     record.unwrap_or_else(|| record_name(&storage_key(Table::Receiver, verified.stream())));
+                if let Err(error) = result {
+                    self.check_refusal(verified, error);
+                }
                 let answer = answer_of(result);
                 self.record(&Seen::Answered { message, node, life, transaction, record, passage, answer });
             }
             Step::TimedOut => self.record(&Seen::AdmissionAbandoned { message, node, life, transaction }),
             other => unreachable!("{other:?} is not part of an admission"),
+        }
+    }
+
+    fn check_refusal(&self, refused: &Verified, error: &AdmitError) {
+        let is_misrouted =
+            matches!(error, AdmitError::NotDestination { .. } | AdmitError::ChunkEnvelope { .. });
+        self.pipeline.compare("refusal of a whole message that ends here as misrouted", is_misrouted, false);
+        if let AdmitError::Fork { evidence, .. } = error
+            && self.evidence.is_selected()
+        {
+            self.oracle().check_evidence(evidence, refused, &self.evidence);
+            let accepted = (refused.transaction().sequence.0, DigestKey::word(evidence.accepted()));
+            let is_rival = evidence.accepted() != refused.digest()
+                && self.with_world(|world| world.streams().submitted.contains(&accepted));
+            self.evidence.compare(
+                "an earlier arrival of the digest that fork evidence calls accepted",
+                is_rival,
+                true,
+            );
         }
     }
 

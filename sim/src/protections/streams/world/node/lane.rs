@@ -2,21 +2,30 @@
 
 use super::Process;
 use super::events::{Admission, answer_of};
+use crate::protections::streams::conformance::verification::frames::Expected;
 use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
 use crate::protections::streams::world::mail::Letter;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::workload::is_every_nth;
 use crate::world::Wait;
 use groundhog_engine::streams::node::{Application, Frame, ReceiveError, Route, Source, Step, Transport};
+use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// Runs the engine's receive pipeline for one peer and class until the node crashes.
 pub(super) async fn run(process: Arc<Process>, peer: NodeId, class: Class) {
     let account = process.with_world(|world| world.did(peer));
-    let lane = SimLane { process: &process, peer, class, owes_release: AtomicBool::new(false) };
+    let lane = SimLane {
+        process: &process,
+        peer,
+        class,
+        owes_release: AtomicBool::new(false),
+        owes_receive: AtomicBool::new(false),
+    };
     process.engine.run_lane(account, &lane, &lane).await;
 }
 
@@ -26,12 +35,18 @@ struct SimLane<'a> {
     class: Class,
     /// Whether the engine has rejected a frame and released none since.
     owes_release: AtomicBool,
+    /// Whether the engine has submitted a frame and not asked for the next one.
+    owes_receive: AtomicBool,
 }
 
 /// What the simulator knows about a frame while the engine processes it.
 struct TrackedFrame {
     inbound: Box<Inbound>,
     admission: Option<Admission>,
+    /// `None` if the run does not check `streams/verification`.
+    expected: Option<Expected>,
+    /// The payload that the engine passed on.
+    forwarded: OnceLock<Bytes>,
 }
 
 impl TrackedFrame {
@@ -50,6 +65,7 @@ impl Transport for SimLane<'_> {
     async fn receive(&self) -> Option<Frame<TrackedFrame>> {
         let node = self.process.node;
         let lane = (self.peer, self.class);
+        self.owes_receive.store(false, Ordering::Relaxed);
         let mut inbound = self.process.wait_for(|world, waker| world.take_inbound(node, lane, waker)).await;
         let route = if inbound.is_mail {
             Route::Hold
@@ -59,7 +75,12 @@ impl Transport for SimLane<'_> {
             Route::Forward
         };
         let bytes = std::mem::take(&mut inbound.payload);
-        Some(Frame::new(bytes, route, TrackedFrame { inbound, admission: None }))
+        let expected = self.process.verification.is_selected().then(|| {
+            let now = self.process.with_world(|world| world.wall_now(node));
+            self.process.oracle().predict_frame(&bytes, route, now)
+        });
+        let frame = TrackedFrame { inbound, admission: None, expected, forwarded: OnceLock::new() };
+        Some(Frame::new(bytes, route, frame))
     }
 
     fn source(&self, frame: &TrackedFrame) -> Source {
@@ -76,11 +97,19 @@ impl Transport for SimLane<'_> {
 
     fn release(&self, frame: TrackedFrame) {
         self.owes_release.store(false, Ordering::Relaxed);
+        if let Some(mut expected) = frame.expected {
+            if let Some(forwarded) = frame.forwarded.get() {
+                self.process.oracle().check_forwarded(&mut expected, forwarded, &self.process.verification);
+            }
+            expected.check_released(&self.process.verification);
+        }
         self.process.if_alive(|world| world.finish_inbound(self.process.node, &frame.inbound));
     }
 
     fn forward(&self, frame: &TrackedFrame, payload: Payload) {
         let Process { node, life, .. } = *self.process;
+        let is_first = frame.forwarded.set(payload.encoded().clone()).is_ok();
+        self.process.pipeline.compare("repeated forwarding of a frame", !is_first, false);
         self.process.if_alive(|world| {
             world.see(&Seen::Relayed { message: frame.inbound.message, node, life });
             world.relay_on(node, &frame.inbound, payload.encoded().clone());
@@ -129,6 +158,10 @@ impl Application<TrackedFrame> for SimLane<'_> {
         if let Some(form) = frame.inbound.tag.form {
             form.check(&step, &process.framing);
         }
+        if let Some(expected) = &mut frame.expected {
+            process.oracle().check_step(expected, &step, &process.verification);
+        }
+        self.check_pipeline(&frame.inbound, &step);
         match step {
             Step::Rejected(error) => {
                 self.check_rejection(&frame.inbound, error);
@@ -164,6 +197,29 @@ impl Application<TrackedFrame> for SimLane<'_> {
 }
 
 impl SimLane<'_> {
+    fn check_pipeline(&self, inbound: &Inbound, step: &Step<'_>) {
+        let auditor = &self.process.pipeline;
+        match *step {
+            Step::Admitting { introducer, connected, .. } => {
+                self.owes_receive.store(true, Ordering::Relaxed);
+                let expected = match inbound.path {
+                    None if inbound.is_mail => (Introducer::Slotless, false),
+                    Some(path) if !inbound.tag.out_of_band => {
+                        let (slot, is_open) = self.process.connection_state(self.peer, path.generation);
+                        (Introducer::Slot(slot), is_open)
+                    }
+                    _ => (Introducer::Own, false),
+                };
+                auditor.compare("the source of a frame", (introducer, connected), expected);
+            }
+            Step::Answered { .. } => {
+                let has_waited = self.owes_receive.load(Ordering::Relaxed);
+                auditor.compare("waiting for a verdict before taking the next frame", has_waited, false);
+            }
+            _ => {}
+        }
+    }
+
     fn check_rejection(&self, inbound: &Inbound, error: &ReceiveError) {
         let framing = &self.process.framing;
         let owed_release = self.owes_release.swap(true, Ordering::Relaxed);
@@ -199,14 +255,13 @@ impl SimLane<'_> {
             self.process.namespace.as_ref().is_some_and(|namespace| namespace.owns(signed.data()));
         // An adversary's frames name its node as their origin, but are signed by other accounts.
         let is_signed_by_peer = || origin == self.process.with_world(|world| world.did(self.peer));
+        let is_link_local = in_namespace && connected && is_signed_by_peer();
         let link = match inbound.path {
-            Some(path) if in_namespace && is_from_origin && connected && is_signed_by_peer() => {
-                Some(path.generation.0)
-            }
+            Some(path) if is_link_local && is_from_origin => Some(path.generation.0),
             _ => None,
         };
         let honest = is_from_origin && tag.in_order && tag.replay.is_none() && !duplicate;
-        Admission { message, transaction, passage: Passage { honest, copy, link } }
+        Admission { message, transaction, passage: Passage { honest, copy, link }, is_link_local }
     }
 
     /// Waits for any stall of this class's handler to end, then occupies the processor.

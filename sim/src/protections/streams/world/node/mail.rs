@@ -6,7 +6,8 @@ use crate::protections::streams::event::transaction::{MailStep, Passage, Transac
 use crate::protections::streams::metrics::NO_LATENCY;
 use crate::protections::streams::world::mail::Letter;
 use crate::protections::streams::world::prelude::*;
-use groundhog_engine::streams::node::{Application, Mail, Step};
+use groundhog_engine::streams::node::{Application, Step};
+use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
 use std::sync::atomic::{AtomicI32, Ordering};
@@ -25,14 +26,12 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         }
         let letters = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
         let has_mail = !letters.is_empty();
-        let inbox = letters
-            .into_iter()
-            .map(|(letter, bytes)| Mail::new(letter.transaction.digest, bytes, letter))
-            .collect();
-        let discard = |letter: Letter| {
+        let inbox =
+            letters.into_iter().map(|(letter, bytes)| (letter.transaction.digest, bytes, letter)).collect();
+        let discard = |letter: &Letter| {
             process.if_alive(|world| world.delete_mail(node, &letter.transaction.digest));
         };
-        process.engine.drain_inbox(inbox, &application, discard).await;
+        process.drain_checked(inbox, &application, discard).await;
         if has_mail {
             let undispatched = application.undispatched.load(Ordering::Relaxed);
             application.auditor.compare("the number of mails admitted but not dispatched", undispatched, 0);
@@ -72,7 +71,12 @@ impl Application<Letter> for MailApplication<'_> {
     fn observe(&self, letter: &mut Letter, step: Step<'_>) {
         let Process { node, life, .. } = *self.process;
         let Letter { message, transaction } = *letter;
-        if let Step::Admitting { .. } = step {
+        if let Step::Admitting { introducer, connected, .. } = step {
+            self.process.pipeline.compare(
+                "the source of a mail",
+                (introducer, connected),
+                (Introducer::Inbox, false),
+            );
             self.process.if_alive(|world| {
                 let untaken = &world.volatile(node).untaken.waiting;
                 let is_untaken =
@@ -88,8 +92,9 @@ impl Application<Letter> for MailApplication<'_> {
             self.process.record(&Seen::Unverified { message, node, life, reason });
             self.process.if_alive(|world| world.record_mail(node, *letter, MailStep::NotTaken { reason }));
         } else {
-            self.process
-                .record_admission(Admission { message, transaction, passage: Passage::FROM_INBOX }, step);
+            let admission =
+                Admission { message, transaction, passage: Passage::FROM_INBOX, is_link_local: false };
+            self.process.record_admission(admission, step);
         }
     }
 }
@@ -107,7 +112,10 @@ pub(super) async fn take(process: Arc<Process>) {
         };
         process.if_alive(|world| world.record_mail(node, letter, MailStep::Taking));
         let Transaction { stream, sequence, digest, .. } = letter.transaction;
+        process.if_alive(|world| world.volatile(node).mail_calls += 1);
         let result = process.engine.take_mail(&stream, sequence, &digest).await;
+        process.if_alive(|world| world.volatile(node).mail_calls -= 1);
+        process.untaken_mail().remove(&digest);
         process.if_alive(|world| match result {
             Ok(()) => {
                 world.record_mail(node, letter, MailStep::Taken);

@@ -2,10 +2,12 @@
 //!
 //! The engine decides what is verified, admitted and dispatched. The code here feeds it and records what it does.
 
+mod configuration;
 mod connections;
 mod events;
 mod hostile_mail;
 mod identity;
+mod inbox;
 mod lane;
 mod mail;
 mod namespace;
@@ -17,17 +19,20 @@ use self::connections::Connections;
 use self::namespace::NamespaceApplication;
 use crate::ledger::actor::Task;
 use crate::protections::streams::conformance::reassembly::ReassemblyModel;
-use crate::protections::streams::model::store_budget::OpenedWithBudget;
+use crate::protections::streams::conformance::verification::Oracle;
+use crate::protections::streams::conformance::verification::claims::Domain;
+use crate::protections::streams::model::specified;
 use crate::protections::streams::workload::hostile::Hostility;
 use crate::protections::streams::world::prelude::*;
 use crate::world::plants::Planted;
 use crate::world::{self, Asked, DATA_DIRECTORY};
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::streams::chunks::ReassemblyLimits;
 use groundhog_engine::streams::node::Node;
-use groundhog_engine::streams::{OpenError, Storage, Streams, StreamsConfig};
+use groundhog_engine::streams::window::Digest;
+use groundhog_engine::streams::{OpenError, Streams, StreamsConfig};
+use std::collections::BTreeSet;
 use std::future::poll_fn;
-use std::sync::Mutex;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The store's directory. Its parent does not exist before the first boot, so the engine must flush its ancestors.
 pub fn store_root() -> DiskPath {
@@ -46,7 +51,14 @@ struct Process {
     planted: Option<Arc<Planted>>,
     namespace: Option<NamespaceApplication>,
     reassembly: Mutex<ReassemblyModel>,
+    oracle: Mutex<Oracle>,
+    /// The mail that was dispatched, until its take has returned.
+    untaken_mail: Mutex<BTreeSet<Digest>>,
     framing: Auditor,
+    verification: Auditor,
+    evidence: Auditor,
+    pipeline: Auditor,
+    mail_drain: Auditor,
 }
 
 impl Process {
@@ -58,7 +70,12 @@ impl Process {
         let plan = shared.with(|world| Arc::clone(&StreamsWorld(world).streams().plan));
         let config = shared.with(|world| StreamsWorld(world).configure_boot(node));
         let planted = shared.with(|world| world.planted().cloned());
-        let mut streams = match Streams::open_tuned(host, store_root(), config, plan.tuning).await {
+        let opened = if plan.tuning == specified::tuning() {
+            Streams::open(host, store_root(), config).await
+        } else {
+            Streams::open_tuned(host, store_root(), config, plan.tuning).await
+        };
+        let mut streams = match opened {
             Ok(streams) => streams,
             Err(OpenError::Unscheduled(_)) => return Err("unscheduled"),
             Err(OpenError::Store(error)) => return Err(error.id()),
@@ -74,18 +91,12 @@ impl Process {
             namespace = Some(application);
         }
         let mut engine = Node::new(streams, move || shared.with(|world| StreamsWorld(world).signer(node)));
-        let mut limits = ReassemblyLimits::SEED;
+        let limits = configuration::reassembly_limits(&plan);
         if let Some(chunks) = plan.config.links.chunks {
-            limits = ReassemblyLimits {
-                pending_messages: chunks.pending_messages as usize,
-                cost_bytes: chunks.cost_bytes as usize,
-                peer_cost_bytes: chunks.peer_cost_bytes as usize,
-                tombstones: chunks.tombstones as usize,
-                ..limits
-            };
             engine = engine.with_chunk_bytes(chunks.chunk_bytes as usize).with_reassembly_limits(limits);
         }
         let life = machine.life();
+        let domain = Domain { network_id: NetworkId(plan.config.network_id), crypto: plan.crypto };
         Ok(Self {
             machine,
             node,
@@ -97,8 +108,22 @@ impl Process {
             planted,
             namespace,
             reassembly: Mutex::new(ReassemblyModel::new(limits, audit.auditor(Component::Reassembly, node))),
+            oracle: Mutex::new(Oracle::new(domain, config.account)),
+            untaken_mail: Mutex::default(),
             framing: audit.auditor(Component::Framing, node),
+            verification: audit.auditor(Component::Verification, node),
+            evidence: audit.auditor(Component::Evidence, node),
+            pipeline: audit.auditor(Component::Pipeline, node),
+            mail_drain: audit.auditor(Component::MailDrain, node),
         })
+    }
+
+    fn oracle(&self) -> MutexGuard<'_, Oracle> {
+        self.oracle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn untaken_mail(&self) -> MutexGuard<'_, BTreeSet<Digest>> {
+        self.untaken_mail.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Accesses the world, even if this incarnation has crashed during the current poll.
@@ -122,29 +147,6 @@ impl Process {
     }
 }
 
-impl StreamsWorld<'_> {
-    /// Returns the configuration of a booting node, and notes whether a fault has lowered its store budget.
-    fn configure_boot(&mut self, node: NodeId) -> StreamsConfig {
-        let RunState { plan, nodes, bugs, .. } = self.streams_mut();
-        let config = &plan.config;
-        let state = &mut nodes[node.index()];
-        state.has_low_budget = state.budget_bytes.is_some();
-        let capacity_bytes = state.budget_bytes.unwrap_or(config.store_budget_bytes);
-        let streams_config = StreamsConfig {
-            network_id: NetworkId(config.network_id),
-            account: state.identity.did,
-            crypto: plan.crypto,
-            storage: Storage::Authoritative { capacity_bytes },
-            capacity: config.stream_capacity as usize,
-            quota: config.quota.map(|quota| quota.config().expect("a checked plan has no limit of zero")),
-            slots: config.slot_limits(),
-            bugs: *bugs,
-        };
-        self.observe(node, &OpenedWithBudget(capacity_bytes));
-        streams_config
-    }
-}
-
 /// Runs one incarnation, from boot to crash.
 pub async fn live(machine: world::Node) {
     let process = match Process::open(machine.clone()).await {
@@ -159,7 +161,12 @@ pub async fn live(machine: world::Node) {
         start("drain", "mail", Box::pin(mail::drain(Arc::clone(&process), mail.drain_every_us)));
         start("taker", "mail", Box::pin(mail::take(Arc::clone(&process))));
     }
-    if process.plan.hostilities.values().any(|hostility| *hostility == Hostility::Mail) {
+    if process
+        .plan
+        .hostilities
+        .values()
+        .any(|hostility| matches!(hostility, Hostility::Mail | Hostility::MailFields))
+    {
         start("drain", "hostile mail", Box::pin(hostile_mail::drain(Arc::clone(&process))));
     }
     if process.plan.ring.is_some() {

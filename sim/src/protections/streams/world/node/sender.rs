@@ -7,7 +7,7 @@ use crate::protections::streams::world::workload::{Job, SignedMessage};
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::streams::link_local::Epoch;
 use groundhog_engine::streams::message::MessageKind;
-use groundhog_engine::streams::transaction::{Draft, TransactionId};
+use groundhog_engine::streams::transaction::{Draft, Transaction as SignedTransaction, TransactionId};
 use groundhog_engine::streams::{Refusal, ReserveError, Reserving, StreamsConfig};
 use groundhog_engine::units::Sequence;
 use std::collections::VecDeque;
@@ -117,6 +117,9 @@ async fn sign_and_send(process: &Process, job: &Job, sequence: Sequence) {
     let signed = process.engine.sign(&draft).await.expect("a checked plan's messages are within the limits");
     let StreamsConfig { network_id, account: origin, .. } = process.config;
     let class = burst_of(&process.plan, message).class;
+    if process.verification.is_selected() {
+        check_signed(&draft, signed.transaction(), &process.verification);
+    }
     let transaction = Transaction {
         stream: StreamKey { network_id, origin, destination, class },
         sequence,
@@ -130,6 +133,16 @@ async fn sign_and_send(process: &Process, job: &Job, sequence: Sequence) {
         world.volatile(node).unsent_messages.remove(&message);
         world.send_signed(message, signed);
     });
+}
+
+/// Checks that the engine has signed what it was asked to. The receiver's oracle checks the encoding.
+fn check_signed(draft: &Draft<'_>, signed: &SignedTransaction, auditor: &Auditor) {
+    let fields =
+        (signed.destination, signed.id, signed.sequence, signed.reply_via, signed.issued, signed.lifetime_ms);
+    let drafted =
+        (draft.destination, draft.id, draft.sequence, draft.reply_via, draft.issued, draft.lifetime_ms);
+    auditor.compare("the header of a signed transaction", fields, drafted);
+    auditor.compare("the integrity of signed data", *signed.data() == draft.data, true);
 }
 
 /// The message's kind, its id and zero padding, wrapped in a namespace payload if its burst asks for that.

@@ -1,0 +1,78 @@
+//! `streams/defaults`: the engine's defaults and fixed limits are the documented ones.
+//!
+//! Scenarios reach most of these limits. This comparison also covers those that are too large to reach cheaply.
+
+use super::Auditor;
+use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
+use crate::protections::streams::model::specified;
+use groundhog_engine::bugs::Bugs;
+use groundhog_engine::identity::signing::Crypto;
+use groundhog_engine::identity::{Did, NetworkId, delegation};
+use groundhog_engine::store::{self, StoreConfig};
+use groundhog_engine::streams::chunks::{self, ReassemblyLimits};
+use groundhog_engine::streams::slots::SlotLimits;
+use groundhog_engine::streams::{
+    self, Storage, StreamsConfig, Tuning, inbox, lanes, references, transaction,
+};
+
+pub fn check(auditor: &Auditor) {
+    check_configuration(&StreamsConfig::new(NetworkId(1), Did([0; 20])), Tuning::default(), auditor);
+    auditor.compare("the default reassembly limit", ReassemblyLimits::SEED, specified::REASSEMBLY);
+    for successors in [0, 15, u8::MAX] {
+        let slots = SlotLimits::for_successors(successors);
+        auditor.compare("the slot limit for a successor list", slots, specified::slots(successors));
+    }
+    for (subject, actual, expected) in [
+        ("the default store budget", StoreConfig::default().capacity_bytes, specified::STORE_BUDGET_BYTES),
+        ("the default lifetime", transaction::DEFAULT_LIFETIME_MS, specified::DEFAULT_LIFETIME_MS),
+        ("the longest lifetime", transaction::LIFETIME_MAX_MS, specified::MAX_LIFETIME_MS),
+        ("the clock tolerance", delegation::CLOCK_TOLERANCE_MS, CLOCK_TOLERANCE_MS),
+        ("the longest stay in a relay inbox", streams::RELAY_INBOX_MAX_MS, RELAY_INBOX_MAX_MS),
+        ("the delivery timeout", references::DELIVERY_BOUND_MS, 25_000),
+    ] {
+        auditor.compare(subject, actual, expected);
+    }
+    for (subject, actual, expected) in [
+        ("the size limit of a transaction's data", transaction::DATA_MAX_BYTES, specified::MAX_MESSAGE_BYTES),
+        ("the size limit of a chunked message", chunks::MESSAGE_MAX_BYTES, specified::MAX_MESSAGE_BYTES),
+        ("the smallest chunk", chunks::CHUNK_DATA_MIN_BYTES, 1_024),
+        ("the largest frame", lanes::FRAME_MAX_BYTES, 65_536),
+        ("the size of a sender's reference table", references::SENT_MAX, 64),
+        ("the size of a receiver's reference table", references::RECEIVED_MAX, 128),
+        ("the number of carriers per mail", inbox::copies(Bugs::NONE), 3),
+        ("the size of the delegation cache", delegation::VERIFIED_DELEGATIONS_MAX, 1_024),
+        ("the batch limit", groundhog_engine::commit::BATCH_LIMIT, specified::BATCH_LIMIT as usize),
+        ("the number of concurrent files", store::CONCURRENT_FILES, specified::CONCURRENT_FILES as usize),
+    ] {
+        auditor.compare(subject, actual, expected);
+    }
+}
+
+fn check_configuration(config: &StreamsConfig, tuning: Tuning, auditor: &Auditor) {
+    let storage = Storage::Authoritative { capacity_bytes: specified::STORE_BUDGET_BYTES };
+    auditor.compare("the default storage", config.storage, storage);
+    auditor.compare("the default signature scheme", [config.crypto, Crypto::default()], [Crypto::Ed25519; 2]);
+    auditor.compare("the default table capacity", config.capacity, specified::STREAM_CAPACITY as usize);
+    auditor.compare("the default quota", config.quota, specified::QUOTA.config().ok());
+    auditor.compare("the default slot limit", config.slots, specified::SLOTS);
+    auditor.compare("the default tuning", tuning, specified::tuning());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::conformance::Component;
+    use crate::protections::streams::conformance::audit::violated_by;
+    use std::num::NonZero;
+
+    #[test]
+    fn a_changed_default_is_a_violation() {
+        assert_eq!(violated_by(Component::Defaults, |auditor| check(&auditor)), Vec::<&str>::new());
+        let config = StreamsConfig::new(NetworkId(1), Did([0; 20]));
+        let mut tuning = Tuning::default();
+        tuning.custody_entries = NonZero::new(32).unwrap();
+        let violated =
+            violated_by(Component::Defaults, |auditor| check_configuration(&config, tuning, &auditor));
+        assert_eq!(violated, ["streams/defaults"]);
+    }
+}

@@ -1,0 +1,64 @@
+//! `streams/fork-evidence`: the evidence that comes with a fork is true, and a third party can verify it.
+
+use super::claims::Claim;
+use super::wire::WireEvidence;
+use super::{Auditor, Oracle, lifetime_defects};
+use bytes::Bytes;
+use groundhog_engine::streams::evidence::ForkEvidence;
+use groundhog_engine::streams::verify::Verified;
+
+impl Oracle {
+    /// Checks the evidence that this node returned when it refused `incoming`.
+    pub fn check_evidence(&mut self, evidence: &ForkEvidence, incoming: &Verified, auditor: &Auditor) {
+        let Some(bytes) = auditor.call(|| evidence.encode()) else { return };
+        let decoded = WireEvidence::decode(&bytes);
+        auditor.compare("the decoding of fork evidence", decoded.is_some(), true);
+        let Some(wire) = decoded else { return };
+        auditor.compare("the incoming digest in fork evidence", &wire.incoming_digest(), incoming.digest());
+        auditor.compare("the accepted digest in fork evidence", &wire.accepted, evidence.accepted());
+        auditor.compare("the time in fork evidence", wire.witnessed, incoming.at().0);
+        let witness = &wire.witness;
+        let is_signed = self.domain.verifies(
+            &witness.delegation.delegatee,
+            &Claim::of_witness(&wire),
+            &witness.signature,
+        );
+        auditor.compare("the validity of the signature on fork evidence", is_signed, true);
+        auditor.compare("the witness of a fork", self.delegator(&witness.delegation), Some(self.account));
+
+        let alterations: [fn(&mut WireEvidence); 5] = [
+            |_| {},
+            |evidence| evidence.accepted[31] ^= 1,
+            |evidence| evidence.witnessed ^= 1,
+            |evidence| evidence.incoming.id[15] ^= 1,
+            |evidence| evidence.witness.delegation.expires.0 ^= 1,
+        ];
+        for alter in alterations {
+            let mut altered = wire.clone();
+            alter(&mut altered);
+            self.check_third_party(&altered, auditor);
+        }
+        let completed = evidence.complete(incoming.transaction(), self.domain.network_id, self.domain.crypto);
+        auditor.compare("completion of fork evidence by the refused transaction", completed.is_ok(), false);
+    }
+
+    /// Compares the engine's verification of evidence with the specification's.
+    fn check_third_party(&mut self, evidence: &WireEvidence, auditor: &Auditor) {
+        let WireEvidence { incoming, witness, witnessed, .. } = evidence;
+        let is_valid = lifetime_defects(incoming, *witnessed).is_empty()
+            && self.seal_defects(&incoming.seal, &Claim::of_origin(incoming), *witnessed).is_empty()
+            && self.seal_defects(witness, &Claim::of_witness(evidence), *witnessed).is_empty()
+            && self.delegator(&witness.delegation) == Some(incoming.destination)
+            && evidence.accepted != evidence.incoming_digest();
+        let expected = is_valid.then(|| {
+            let origin = self.delegator(&incoming.seal.delegation);
+            (origin, incoming.sequence, evidence.accepted, evidence.incoming_digest())
+        });
+        let decoded = ForkEvidence::decode(&Bytes::from(evidence.encode())).ok();
+        let fork =
+            decoded.and_then(|decoded| decoded.verify(self.domain.network_id, self.domain.crypto).ok());
+        let actual =
+            fork.map(|fork| (Some(fork.stream.origin), fork.sequence.0, fork.accepted, fork.incoming));
+        auditor.compare("the fork that a third party verifies", actual, expected);
+    }
+}

@@ -1,0 +1,141 @@
+//! Follows one frame through a lane, and compares each step with the prediction.
+
+use super::wire::{CHUNK, LOOKUPS, WirePayload, WireTransaction};
+use super::{ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, closest, failed};
+use bytes::Bytes;
+use groundhog_engine::streams::chunks::Reassembled;
+use groundhog_engine::streams::node::{ReceiveError, Route, Step};
+use groundhog_engine::units::WallMs;
+
+const VERDICT: &str = "the verdict on a frame";
+const FORWARDED: &str = "forwarded";
+const REASSEMBLED: &str = "passed to reassembly";
+const RELEASED: &str = "released";
+
+/// What the engine must do next with a frame.
+#[derive(Debug, Default)]
+pub enum Expected {
+    Reject(Defects),
+    /// Holds the encoded transaction.
+    Forward(Bytes),
+    /// Holds the chunk's envelope.
+    Reassemble(Box<WireTransaction>, Route),
+    Admit(Facts),
+    #[default]
+    Release,
+}
+
+impl Oracle {
+    /// Predicts the fate of a frame that a lane takes at `now`.
+    pub fn predict_frame(&mut self, bytes: &Bytes, route: Route, now: WallMs) -> Expected {
+        let Some((payload, encoded)) = WirePayload::decode(bytes) else {
+            return Expected::Reject(vec![UNDECODABLE]);
+        };
+        let mut defects = self.payload_defects(&payload, now.0);
+        let transaction = payload.transaction;
+        let ends_here = match route {
+            Route::Hold => true,
+            _ if LOOKUPS.contains(&transaction.kind()) => route == Route::Local,
+            _ => transaction.destination == self.account,
+        };
+        defects.extend(failed([(ends_here || route == Route::Forward, "other-destination")]));
+        if !defects.is_empty() {
+            Expected::Reject(defects)
+        } else if !ends_here {
+            Expected::Forward(encoded)
+        } else if transaction.kind() == CHUNK {
+            Expected::Reassemble(Box::new(transaction), route)
+        } else {
+            Expected::Admit(self.facts(&transaction, &encoded, now.0))
+        }
+    }
+
+    fn predict_reassembled(
+        &mut self,
+        bytes: &Bytes,
+        envelope: &WireTransaction,
+        route: Route,
+        now: WallMs,
+    ) -> Expected {
+        let Some((payload, encoded)) = WirePayload::decode(bytes) else {
+            return Expected::Reject(vec![UNDECODABLE]);
+        };
+        let transaction = &payload.transaction;
+        let mut defects = failed([
+            (transaction.kind() != CHUNK, "nested-chunk"),
+            (transaction.envelope_fields() == envelope.envelope_fields(), "other-transaction"),
+            (transaction.destination == self.account, "other-destination"),
+        ]);
+        defects.extend(self.payload_defects(&payload, now.0));
+        if !defects.is_empty() {
+            Expected::Reject(defects)
+        } else if route == Route::Forward && LOOKUPS.contains(&transaction.kind()) {
+            Expected::Forward(encoded)
+        } else {
+            Expected::Admit(self.facts(transaction, &encoded, now.0))
+        }
+    }
+
+    /// Checks a step that the engine reports, and predicts the next one.
+    pub fn check_step(&mut self, expected: &mut Expected, step: &Step<'_>, auditor: &Auditor) {
+        match *step {
+            // `links/framing` checks the content of envelopes.
+            Step::Rejected(ReceiveError::Envelope(_)) => _ = expected.settle(REASSEMBLED, auditor),
+            Step::Rejected(error) => _ = expected.settle(error.id(), auditor),
+            Step::Admitting { message, .. } => {
+                if let Expected::Admit(facts) = expected.settle(ADMITTED, auditor) {
+                    facts.check(message, auditor);
+                }
+            }
+            Step::Chunk { result, now, envelope: reported, .. } => {
+                let Expected::Reassemble(envelope, route) = expected.settle(REASSEMBLED, auditor) else {
+                    return;
+                };
+                let origin = self.delegator(&envelope.seal.delegation);
+                let fields = (reported.id.0, reported.sequence.0, reported.issued.0, reported.lifetime_ms);
+                auditor.compare("a chunk's origin", Some(reported.origin), origin);
+                auditor.compare("a chunk's envelope", fields, envelope.envelope_fields());
+                *expected = match result {
+                    Ok(Reassembled::Complete(bytes)) => {
+                        self.predict_reassembled(bytes, &envelope, route, now)
+                    }
+                    Ok(_) => Expected::Release,
+                    Err(rejected) => Expected::Reject(vec![rejected.id()]),
+                };
+            }
+            _ => {}
+        }
+    }
+
+    /// Checks that a relay passes on the same transaction, signed by itself as the new hop.
+    pub fn check_forwarded(&mut self, expected: &mut Expected, bytes: &Bytes, auditor: &Auditor) {
+        let Expected::Forward(received) = expected.settle(FORWARDED, auditor) else { return };
+        let sent = WirePayload::decode(bytes);
+        let is_unchanged = sent.as_ref().is_some_and(|(_, encoded)| *encoded == received);
+        auditor.compare("the integrity of a forwarded transaction", is_unchanged, true);
+        let hop = sent.and_then(|(payload, _)| self.delegator(&payload.hop.delegation));
+        auditor.compare("the hop that signed a forwarded frame", hop, Some(self.account));
+    }
+}
+
+impl Expected {
+    /// Checks that the engine does not drop a frame silently.
+    pub fn check_released(mut self, auditor: &Auditor) {
+        if !matches!(self, Self::Release) {
+            self.settle(RELEASED, auditor);
+        }
+    }
+
+    /// Compares the engine's verdict with the prediction, and returns the prediction.
+    fn settle(&mut self, verdict: &'static str, auditor: &Auditor) -> Self {
+        let expected = match self {
+            Self::Reject(defects) => closest(defects, verdict),
+            Self::Forward(_) => FORWARDED,
+            Self::Reassemble(..) => REASSEMBLED,
+            Self::Admit(_) => ADMITTED,
+            Self::Release => RELEASED,
+        };
+        auditor.compare(VERDICT, verdict, expected);
+        std::mem::take(self)
+    }
+}

@@ -1,0 +1,61 @@
+//! Predicts the verdict on held mail. All three proofs count as of the hold time, whenever the mail is fetched.
+
+use super::claims::Claim;
+use super::wire::{CUSTOM, WireMail, WirePayload};
+use super::{ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, closest, failed, is_ahead};
+use bytes::Bytes;
+use groundhog_engine::streams::verify::Verified;
+use groundhog_engine::units::WallMs;
+
+/// The reason for leaving a mail whose holder's clock is too far ahead.
+const HELD_AHEAD: &str = "held-ahead";
+
+/// Whether a mail must wait, because its hold time is too far after `now`.
+pub fn is_held_ahead(bytes: &Bytes, now: WallMs) -> bool {
+    WireMail::decode(bytes).is_some_and(|mail| is_ahead(mail.held, now.0))
+}
+
+impl Oracle {
+    /// Whether the mail can be delivered now or later.
+    pub fn is_valid_mail(&mut self, bytes: &Bytes) -> bool {
+        self.predict_mail(bytes).is_ok()
+    }
+
+    /// Checks the engine's verdict on a mail: what it verified, or the id of its error. `now` is the latest that
+    /// the node's clock can have shown, or `None` if that is unknown.
+    pub fn check_mail(
+        &mut self,
+        bytes: &Bytes,
+        verdict: Result<&Verified, &'static str>,
+        now: Option<WallMs>,
+        auditor: &Auditor,
+    ) {
+        let mut prediction = self.predict_mail(bytes);
+        if now.is_some_and(|now| is_held_ahead(bytes, now)) {
+            let mut defects = prediction.err().unwrap_or_default();
+            defects.push(HELD_AHEAD);
+            prediction = Err(defects);
+        }
+        let actual = verdict.err().unwrap_or(ADMITTED);
+        let expected = prediction.as_ref().map_or_else(|defects| closest(defects, actual), |_| ADMITTED);
+        auditor.compare("the verdict on a mail", actual, expected);
+        if let (Ok(facts), Ok(verified)) = (prediction, verdict) {
+            facts.check(verified, auditor);
+        }
+    }
+
+    fn predict_mail(&mut self, bytes: &Bytes) -> Result<Facts, Defects> {
+        let mail = WireMail::decode(bytes).ok_or_else(|| vec![UNDECODABLE])?;
+        let (payload, encoded) = WirePayload::decode(&mail.payload).ok_or_else(|| vec![UNDECODABLE])?;
+        let transaction = &payload.transaction;
+        let mut defects = failed([
+            (transaction.kind() == CUSTOM, "not-mail"),
+            (transaction.destination == self.account, "not-destination"),
+        ]);
+        for defect in self.seal_defects(&mail.holder, &Claim::of_holder(&mail), mail.held) {
+            defects.push(if defect == "bad-signature" { "holder-signature" } else { "holder-delegation" });
+        }
+        defects.extend(self.payload_defects(&payload, mail.held));
+        if defects.is_empty() { Ok(self.facts(transaction, &encoded, mail.held)) } else { Err(defects) }
+    }
+}

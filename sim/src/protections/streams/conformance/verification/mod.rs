@@ -1,0 +1,151 @@
+//! `streams/verification`: predicts from bytes and a clock whether a frame or a mail is valid.
+//!
+//! The specification does not order the checks, so input with several defects may be rejected for any of them.
+
+pub mod claims;
+pub mod evidence;
+pub mod frames;
+pub mod mail;
+#[cfg(test)]
+mod tests;
+pub mod wire;
+
+use super::Auditor;
+use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
+use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
+use bytes::Bytes;
+use claims::{Claim, Domain};
+use groundhog_engine::identity::Did;
+use groundhog_engine::identity::delegation::Delegation;
+use groundhog_engine::streams::key::Class;
+use groundhog_engine::streams::transaction::Seal;
+use groundhog_engine::streams::verify::Verified;
+use rustc_hash::FxHashMap;
+use wire::{WirePayload, WireTransaction, account_of, class_of, sha256};
+
+/// Bounds the cache of delegations under a flood of new accounts.
+const MAX_CACHED_DELEGATIONS: usize = 1_024;
+
+const ADMITTED: &str = "admitted";
+const UNDECODABLE: &str = "undecodable";
+
+/// The ids of the errors that apply to an input. Empty if it is valid.
+type Defects = Vec<&'static str>;
+
+/// What admission must be told about a valid transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Facts {
+    origin: Did,
+    destination: Did,
+    class: Class,
+    sequence: u64,
+    expires: u64,
+    data_bytes: usize,
+    digest: [u8; 32],
+    verified_at: u64,
+}
+
+impl Facts {
+    fn reported(verified: &Verified) -> Self {
+        let transaction = verified.transaction();
+        Self {
+            origin: verified.stream().origin,
+            destination: verified.stream().destination,
+            class: verified.stream().class,
+            sequence: transaction.sequence.0,
+            expires: transaction.expires().0,
+            data_bytes: transaction.data().len(),
+            digest: *verified.digest(),
+            verified_at: verified.at().0,
+        }
+    }
+
+    fn check(self, verified: &Verified, auditor: &Auditor) {
+        auditor.compare("the verified transaction", Self::reported(verified), self);
+    }
+}
+
+/// Verifies input on behalf of one node.
+pub struct Oracle {
+    domain: Domain,
+    account: Did,
+    /// The delegator of each delegation whose signature is valid.
+    delegators: FxHashMap<Delegation, Did>,
+}
+
+impl Oracle {
+    pub fn new(domain: Domain, account: Did) -> Self {
+        Self { domain, account, delegators: FxHashMap::default() }
+    }
+
+    /// Returns `None` if the delegation is forged.
+    fn delegator(&mut self, delegation: &Delegation) -> Option<Did> {
+        if let Some(delegator) = self.delegators.get(delegation) {
+            return Some(*delegator);
+        }
+        let claim = Claim::of_delegator(delegation);
+        if !self.domain.verifies(&delegation.delegator, &claim, &delegation.signature) {
+            return None;
+        }
+        if self.delegators.len() == MAX_CACHED_DELEGATIONS {
+            self.delegators.clear();
+        }
+        let delegator = account_of(&delegation.delegator);
+        self.delegators.insert(*delegation, delegator);
+        Some(delegator)
+    }
+
+    fn seal_defects(&mut self, seal: &Seal, claim: &Claim, now: u64) -> Defects {
+        let delegation = &seal.delegation;
+        failed([
+            (now <= delegation.expires.0, "delegation-expired"),
+            (!is_ahead(delegation.issued.0, now), "delegation-not-yet"),
+            (self.delegator(delegation).is_some(), "delegation-forged"),
+            (self.domain.verifies(&delegation.delegatee, claim, &seal.signature), "bad-signature"),
+        ])
+    }
+
+    fn payload_defects(&mut self, payload: &WirePayload, now: u64) -> Defects {
+        let transaction = &payload.transaction;
+        let claim = Claim::of_origin(transaction);
+        let mut defects = lifetime_defects(transaction, now);
+        defects.extend(self.seal_defects(&transaction.seal, &claim, now));
+        defects.extend(self.seal_defects(&payload.hop, &claim.by_hop(), now));
+        defects
+    }
+
+    fn facts(&mut self, transaction: &WireTransaction, encoded: &Bytes, verified_at: u64) -> Facts {
+        Facts {
+            origin: self.delegator(&transaction.seal.delegation).expect("the transaction is valid"),
+            destination: transaction.destination,
+            class: class_of(transaction.kind()).expect("the transaction was decoded"),
+            sequence: transaction.sequence,
+            expires: transaction.expires(),
+            data_bytes: transaction.data.len(),
+            digest: sha256(&[encoded]),
+            verified_at,
+        }
+    }
+}
+
+/// The tolerance applies to the start of a lifetime, never to its end.
+const fn is_ahead(instant: u64, now: u64) -> bool {
+    instant > now.saturating_add(CLOCK_TOLERANCE_MS)
+}
+
+fn lifetime_defects(transaction: &WireTransaction, now: u64) -> Defects {
+    failed([
+        (transaction.lifetime_ms <= MAX_LIFETIME_MS, "lifetime-too-long"),
+        (!is_ahead(transaction.issued, now), "from-the-future"),
+        (now <= transaction.expires(), "expired"),
+    ])
+}
+
+fn failed<const N: usize>(conditions: [(bool, &'static str); N]) -> Defects {
+    conditions.into_iter().filter(|(holds, _)| !holds).map(|(_, defect)| defect).collect()
+}
+
+/// The defect to compare a verdict with: the verdict itself if it names one.
+fn closest(defects: &Defects, verdict: &'static str) -> &'static str {
+    if defects.contains(&verdict) { verdict } else { defects[0] }
+}

@@ -1,0 +1,284 @@
+//! The wire format of streams, implemented without the engine's encoder and decoder so that they can be checked.
+//!
+//! | Part | Encoding |
+//! |---|---|
+//! | Number | Unsigned LEB128 in the fewest bytes |
+//! | Seal | Delegator, delegatee, start, end, the delegator's signature, the delegatee's signature |
+//! | Transaction | Destination, id, sequence, optional reply path, length and data, time of issue, lifetime, seal |
+//! | Payload | Marker, transaction, the hop's seal |
+//! | Mail | Marker, length and payload, hold time, the holder's seal |
+//! | Fork evidence | Marker, accepted digest, incoming transaction, time, the witness's seal |
+
+use bytes::Bytes;
+use groundhog_engine::identity::Did;
+use groundhog_engine::identity::delegation::Delegation;
+use groundhog_engine::identity::signing::{PublicKey, Signature};
+use groundhog_engine::streams::key::Class;
+use groundhog_engine::streams::transaction::Seal;
+use groundhog_engine::units::WallMs;
+use sha2::{Digest, Sha256};
+
+pub const PAYLOAD_MARKER: &[u8] = b"GROUNDHOG-PAYLOAD";
+pub const MAIL_MARKER: &[u8] = b"GROUNDHOG-HELD-MAIL";
+pub const EVIDENCE_MARKER: &[u8] = b"GROUNDHOG-FORK";
+
+/// The only kind of message that can be held as mail.
+pub const CUSTOM: u8 = 12;
+pub const CHUNK: u8 = 18;
+/// The kinds that are signed for their first hop and end wherever their route does.
+pub const LOOKUPS: [u8; 2] = [2, 7];
+
+/// The class of a message whose first byte is `kind`, or `None` if the kind is unknown.
+pub const fn class_of(kind: u8) -> Option<Class> {
+    match kind {
+        0..=6 | 16 | 17 | 19 => Some(Class::Control),
+        7..=11 => Some(Class::Storage),
+        13..=15 => Some(Class::E2e),
+        CUSTOM | CHUNK => Some(Class::Application),
+        _ => None,
+    }
+}
+
+pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
+    let mut hash = Sha256::new();
+    for part in parts {
+        hash.update(part);
+    }
+    hash.finalize().into()
+}
+
+pub fn account_of(key: &PublicKey) -> Did {
+    Did(*sha256(&[&key.0]).last_chunk().expect("a hash has 32 bytes"))
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WireTransaction {
+    pub destination: Did,
+    pub id: [u8; 16],
+    pub sequence: u64,
+    pub reply_via: Option<Did>,
+    pub data: Bytes,
+    pub issued: u64,
+    pub lifetime_ms: u64,
+    pub seal: Seal,
+}
+
+impl WireTransaction {
+    /// Only a transaction that was not decoded can have no data.
+    pub fn kind(&self) -> u8 {
+        self.data[0]
+    }
+
+    pub const fn expires(&self) -> u64 {
+        self.issued.saturating_add(self.lifetime_ms)
+    }
+
+    /// The fields that each chunk's envelope must repeat.
+    pub const fn envelope_fields(&self) -> ([u8; 16], u64, u64, u64) {
+        (self.id, self.sequence, self.issued, self.lifetime_ms)
+    }
+
+    /// The hash that the origin and each hop sign.
+    pub fn signed_hash(&self) -> [u8; 32] {
+        let reply_via = self.reply_via.as_ref().map_or(&[][..], |via| &via.0);
+        let has_reply_via = [u8::from(self.reply_via.is_some())];
+        let sequence = self.sequence.to_be_bytes();
+        sha256(&[&self.destination.0, &self.id, &sequence, &has_reply_via, reply_via, &self.data])
+    }
+
+    fn write(&self, out: &mut Vec<u8>) {
+        out.extend(self.destination.0);
+        out.extend(self.id);
+        write_number(self.sequence, out);
+        out.push(self.reply_via.is_some().into());
+        if let Some(via) = self.reply_via {
+            out.extend(via.0);
+        }
+        write_bytes(&self.data, out);
+        write_number(self.issued, out);
+        write_number(self.lifetime_ms, out);
+        write_seal(&self.seal, out);
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WirePayload {
+    pub transaction: WireTransaction,
+    pub hop: Seal,
+}
+
+impl WirePayload {
+    /// Also returns the encoding of the transaction, which its digest covers.
+    pub fn decode(bytes: &Bytes) -> Option<(Self, Bytes)> {
+        let mut reader = Reader::after(PAYLOAD_MARKER, bytes)?;
+        let (transaction, encoded) = reader.transaction()?;
+        let hop = reader.seal()?;
+        reader.rest.is_empty().then_some((Self { transaction, hop }, encoded))
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = PAYLOAD_MARKER.to_vec();
+        self.transaction.write(&mut out);
+        write_seal(&self.hop, &mut out);
+        out
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct WireMail {
+    /// An encoded [`WirePayload`].
+    pub payload: Bytes,
+    pub held: u64,
+    pub holder: Seal,
+}
+
+impl WireMail {
+    pub fn decode(bytes: &Bytes) -> Option<Self> {
+        let mut reader = Reader::after(MAIL_MARKER, bytes)?;
+        let mail = Self { payload: reader.bytes()?, held: reader.number()?, holder: reader.seal()? };
+        reader.rest.is_empty().then_some(mail)
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = MAIL_MARKER.to_vec();
+        write_bytes(&self.payload, &mut out);
+        write_number(self.held, &mut out);
+        write_seal(&self.holder, &mut out);
+        out
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct WireEvidence {
+    pub accepted: [u8; 32],
+    pub incoming: WireTransaction,
+    pub witnessed: u64,
+    pub witness: Seal,
+}
+
+impl WireEvidence {
+    pub fn decode(bytes: &Bytes) -> Option<Self> {
+        let mut reader = Reader::after(EVIDENCE_MARKER, bytes)?;
+        let evidence = Self {
+            accepted: reader.array()?,
+            incoming: reader.transaction()?.0,
+            witnessed: reader.number()?,
+            witness: reader.seal()?,
+        };
+        reader.rest.is_empty().then_some(evidence)
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = EVIDENCE_MARKER.to_vec();
+        out.extend(self.accepted);
+        self.incoming.write(&mut out);
+        write_number(self.witnessed, &mut out);
+        write_seal(&self.witness, &mut out);
+        out
+    }
+
+    pub fn incoming_digest(&self) -> [u8; 32] {
+        let mut encoded = Vec::new();
+        self.incoming.write(&mut encoded);
+        sha256(&[&encoded])
+    }
+}
+
+/// The data of the envelope that carries one chunk.
+pub fn encode_chunk(position: u64, total: u64, data: &[u8]) -> Vec<u8> {
+    let mut out = vec![CHUNK];
+    write_number(position, &mut out);
+    write_number(total, &mut out);
+    write_bytes(data, &mut out);
+    out
+}
+
+fn write_number(mut number: u64, out: &mut Vec<u8>) {
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
+}
+
+fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    write_number(bytes.len() as u64, out);
+    out.extend_from_slice(bytes);
+}
+
+fn write_seal(Seal { delegation, signature }: &Seal, out: &mut Vec<u8>) {
+    out.extend(delegation.delegator.0);
+    out.extend(delegation.delegatee.0);
+    write_number(delegation.issued.0, out);
+    write_number(delegation.expires.0, out);
+    out.extend(delegation.signature.0);
+    out.extend(signature.0);
+}
+
+struct Reader<'a> {
+    whole: &'a Bytes,
+    rest: &'a [u8],
+}
+
+impl<'a> Reader<'a> {
+    fn after(marker: &[u8], whole: &'a Bytes) -> Option<Self> {
+        Some(Self { whole, rest: whole.strip_prefix(marker)? })
+    }
+
+    fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
+        let (array, rest) = self.rest.split_first_chunk()?;
+        self.rest = rest;
+        Some(*array)
+    }
+
+    fn number(&mut self) -> Option<u64> {
+        let mut number = 0_u128;
+        for shift in (0..u64::BITS).step_by(7) {
+            let [byte] = self.array()?;
+            number |= u128::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                let is_padded = byte == 0 && shift > 0;
+                return if is_padded { None } else { number.try_into().ok() };
+            }
+        }
+        None
+    }
+
+    fn bytes(&mut self) -> Option<Bytes> {
+        let length = self.number()?.try_into().ok()?;
+        let (bytes, rest) = self.rest.split_at_checked(length)?;
+        self.rest = rest;
+        Some(self.whole.slice_ref(bytes))
+    }
+
+    fn seal(&mut self) -> Option<Seal> {
+        let delegation = Delegation {
+            delegator: PublicKey(self.array()?),
+            delegatee: PublicKey(self.array()?),
+            issued: WallMs(self.number()?),
+            expires: WallMs(self.number()?),
+            signature: Signature(self.array()?),
+        };
+        Some(Seal { delegation, signature: Signature(self.array()?) })
+    }
+
+    fn transaction(&mut self) -> Option<(WireTransaction, Bytes)> {
+        let start = self.rest;
+        let transaction = WireTransaction {
+            destination: Did(self.array()?),
+            id: self.array()?,
+            sequence: self.number()?,
+            reply_via: match self.array()? {
+                [0] => None,
+                [1] => Some(Did(self.array()?)),
+                _ => return None,
+            },
+            data: self.bytes()?,
+            issued: self.number()?,
+            lifetime_ms: self.number()?,
+            seal: self.seal()?,
+        };
+        class_of(*transaction.data.first()?)?;
+        Some((transaction, self.whole.slice_ref(&start[..start.len() - self.rest.len()])))
+    }
+}

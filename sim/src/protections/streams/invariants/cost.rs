@@ -1,0 +1,302 @@
+//! `commit/cost`: a node does only the disk work that its batches need, and does it without delay.
+
+use super::prelude::*;
+use crate::plan::DiskOperation;
+use crate::protections::streams::model::specified::{BATCH_LIMIT, CONCURRENT_FILES, MAX_RECORD_BYTES};
+use crate::words::kebab;
+use groundhog_engine::streams::events::{CustodyChange, Decision};
+
+const OVERLOADED: &str = "overloaded";
+
+/// The disk operations that the latest batch may still use.
+#[derive(Default)]
+struct Allowance {
+    creates: u64,
+    writes: u64,
+    flushes: u64,
+    renames: u64,
+    removes: u64,
+    directory_flushes: u64,
+}
+
+/// The batch that is gathering.
+#[derive(Default)]
+struct Gathering {
+    /// When it got its first record.
+    since: Option<SimTime>,
+    records: FxHashSet<RecordName>,
+    /// Includes transitions that wait only for the batch in flight.
+    transitions: u32,
+}
+
+#[derive(Default)]
+pub struct NodeCost {
+    is_ready: bool,
+    /// After a disk error, cleaning up and repairing markers may create, rename and remove more files.
+    has_met_error: bool,
+    /// Whether each record that this incarnation has written or removed exists now.
+    exists: FxHashMap<RecordName, bool>,
+    gathering: Gathering,
+    /// The records of the batch in flight and of failed batches. After a failure, the next batch may write them again.
+    unsettled: FxHashSet<RecordName>,
+    allowance: Allowance,
+    /// Whether the batch in flight has flushed the directory, which is all that its results wait for.
+    is_flushed: bool,
+    next_operation: u64,
+    /// The operations below this number are those that the latest batch must start together.
+    concurrent_until: u64,
+    last_answer: SimTime,
+    was_full: bool,
+}
+
+pub type Cost = PerNode<NodeCost>;
+
+impl NodeCost {
+    fn stage(&mut self, record: RecordName, at: SimTime) {
+        self.gathering.since.get_or_insert(at);
+        self.gathering.records.insert(record);
+    }
+
+    fn check_engine(&mut self, event: &EngineEvent, at: SimTime) -> Result<(), String> {
+        match *event {
+            EngineEvent::Retired { record, .. } => self.stage(record, at),
+            EngineEvent::Custody { stream, change: CustodyChange::Expired { .. }, .. } => {
+                self.stage(record_name_of(Table::Receiver, &stream), at);
+            }
+            EngineEvent::Transition { record, staged, decision, .. } => {
+                self.gathering.transitions += 1;
+                if staged.is_some() {
+                    self.stage(record, at);
+                    if changes_nothing(decision) {
+                        return Err(format!("wrote a record for a call that changed nothing:{decision}"));
+                    }
+                }
+            }
+            EngineEvent::LinkLocal { .. } => self.gathering.transitions += 1,
+            _ => {}
+        }
+        let size = self.gathering.records.len() + self.unsettled.len();
+        self.was_full |= self.gathering.transitions >= BATCH_LIMIT || size >= BATCH_LIMIT as usize;
+        Ok(())
+    }
+
+    fn check_closed(
+        &mut self,
+        node: NodeId,
+        records: &[(RecordName, Option<u32>)],
+        transitions: u32,
+        now: &Now<'_>,
+    ) -> Result<(), String> {
+        let mut gathering = std::mem::take(&mut self.gathering);
+        let mut unchanged = None;
+        let mut allowance = Allowance { directory_flushes: 1, ..Allowance::default() };
+        for &(record, bytes) in records {
+            if !gathering.records.remove(&record) && !self.unsettled.contains(&record) {
+                unchanged = Some(record);
+            }
+            let was_restored =
+                || now.store(node).is_some_and(|store| store.open.restored.contains_key(&record));
+            let existed = self.exists.insert(record, bytes.is_some()).unwrap_or_else(was_restored);
+            if bytes.is_some() {
+                // A new record also gets a marker.
+                allowance.creates += if existed { 1 } else { 2 };
+                allowance.writes += 1;
+            } else {
+                allowance.removes += 2;
+            }
+        }
+        allowance.flushes = allowance.writes;
+        allowance.renames = allowance.writes;
+        self.concurrent_until = self.next_operation + allowance.writes.min(CONCURRENT_FILES);
+        self.allowance = allowance;
+        self.unsettled.extend(records.iter().map(|(record, _)| *record));
+
+        if let Some(record) = unchanged {
+            return Err(format!("wrote {}, which no call had changed", now.record_title(node, record)));
+        }
+        if let Some(bytes) =
+            records.iter().filter_map(|(_, bytes)| *bytes).find(|bytes| *bytes > MAX_RECORD_BYTES)
+        {
+            return Err(format!("wrote a record of {bytes} bytes, but the limit is {MAX_RECORD_BYTES}"));
+        }
+        if transitions > BATCH_LIMIT {
+            return Err(format!("put {transitions} calls into one batch, but the limit is {BATCH_LIMIT}"));
+        }
+        match gathering.since.map(|since| since.max(self.last_answer)) {
+            Some(due) if due < now.at => {
+                Err(format!("left its disk idle from {due} while a batch was waiting"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_operation(&mut self, number: u64, operation: DiskOperation) -> Result<(), String> {
+        if number < self.concurrent_until && operation != DiskOperation::Create && !self.has_met_error {
+            return Err("did not start the files of a batch concurrently".to_owned());
+        }
+        if self.is_flushed {
+            return Err("used its disk between a batch's directory flush and the batch's results".to_owned());
+        }
+        let allowance = &mut self.allowance;
+        let remaining = match operation {
+            DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove if self.has_met_error => {
+                return Ok(());
+            }
+            DiskOperation::Create => &mut allowance.creates,
+            DiskOperation::Write => &mut allowance.writes,
+            DiskOperation::Flush => &mut allowance.flushes,
+            DiskOperation::Rename => &mut allowance.renames,
+            DiskOperation::Remove => &mut allowance.removes,
+            DiskOperation::FlushDirectory => &mut allowance.directory_flushes,
+            _ => &mut 0,
+        };
+        let excess = || format!("did one more {} operation than its latest batch needs", kebab(operation));
+        *remaining = remaining.checked_sub(1).ok_or_else(excess)?;
+        Ok(())
+    }
+
+    fn check(
+        &mut self,
+        node: NodeId,
+        event: &Event<'_>,
+        now: &Now<'_>,
+        found: &mut Found,
+    ) -> Result<(), String> {
+        match *event {
+            Event::World(World::Booted { .. }) => *self = Self::default(),
+            Event::World(World::Ready { .. }) => self.is_ready = true,
+            Event::World(World::DiskAnswered { number, operation, error, .. }) => {
+                self.next_operation = self.next_operation.max(number + 1);
+                self.last_answer = now.at;
+                self.has_met_error |= error.is_some();
+                if self.is_ready {
+                    found.checked();
+                    self.check_operation(number, operation)?;
+                    self.is_flushed = operation == DiskOperation::FlushDirectory && error.is_none();
+                }
+            }
+            Event::Engine { event: Report::Own(event), .. } => self.check_engine(&event, now.at)?,
+            Event::Engine { event: Report::Commit(event), .. } => match event {
+                CommitEvent::BatchClosed { records, transitions, .. } => {
+                    found.checked();
+                    self.check_closed(node, records, transitions, now)?;
+                }
+                CommitEvent::BatchDurable { .. } => {
+                    self.unsettled.clear();
+                    if std::mem::take(&mut self.is_flushed) && self.last_answer < now.at {
+                        return Err(format!(
+                            "delayed the results of a batch that was durable at {}",
+                            self.last_answer
+                        ));
+                    }
+                }
+                CommitEvent::BatchFailed { .. } => {
+                    self.gathering = Gathering::default();
+                    self.is_flushed = false;
+                    // The failed batch did not create or remove these records after all.
+                    self.exists.extend(self.unsettled.iter().map(|record| (*record, false)));
+                }
+                _ => {}
+            },
+            Event::Seen(
+                Seen::Answered { answer: Answer::Refused(OVERLOADED), .. }
+                | Seen::ReserveAnswered { refusal: Some(OVERLOADED), .. },
+            ) => {
+                found.checked();
+                if !self.was_full {
+                    return Err(format!(
+                        "refused a call as overloaded before a batch had {BATCH_LIMIT} entries"
+                    ));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+const fn changes_nothing(decision: Decision) -> bool {
+    match decision {
+        Decision::Refused { .. } => true,
+        Decision::Verdict { verdict, .. } => !verdict.admits(),
+        Decision::Reserved { .. } | Decision::Taken { .. } => false,
+    }
+}
+
+impl Monitor for Cost {
+    reads!(
+        World { Booted Ready DiskAnswered }
+        Seen { Answered ReserveAnswered }
+        Engine { Transition LinkLocal Retired Custody }
+        Commit { BatchClosed BatchDurable BatchFailed }
+    );
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+        let (Event::World(
+            World::Booted { node, .. } | World::Ready { node, .. } | World::DiskAnswered { node, .. },
+        )
+        | Event::Seen(Seen::Answered { node, .. } | Seen::ReserveAnswered { node, .. })
+        | Event::Engine { node, .. }) = *event
+        else {
+            return;
+        };
+        if let Err(mistake) = self.at(node).check(node, event, now, found) {
+            found.broken(node, format!("{node} {mistake}"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::invariants::fake::{
+        COPY, Ledger, admission, receiver_record, transaction,
+    };
+    use DiskOperation::{Create, Flush, FlushDirectory, Read, Rename, Write};
+
+    /// The violations of one batch with a new record, which starts after `delay_us`.
+    fn batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<String> {
+        let node = NodeId(3);
+        let life = Life(0);
+        let mut ledger = Ledger::over(Cost::ID, Ledger::plan());
+        ledger.event(&Event::World(World::Ready { node, life }));
+        ledger.engine(3, admission(0, 5, 1, 1));
+        ledger.wait_us(delay_us);
+        let records = &[(receiver_record(1, 3), Some(100))];
+        ledger.engine(
+            3,
+            Report::Commit(CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records }),
+        );
+        for (number, &operation) in (0..).zip(operations) {
+            let answer =
+                World::DiskAnswered { node, life, number, operation, bytes: 0, error: None, injected: false };
+            ledger.event(&Event::World(answer));
+            if operation == FlushDirectory {
+                ledger.durable(3, 1);
+            }
+        }
+        ledger.finish()
+    }
+
+    #[test]
+    fn a_batch_may_not_use_more_operations_than_it_needs() {
+        let needed = [Create, Write, Flush, Rename, FlushDirectory, Create];
+        assert_eq!(batch(0, &needed), Vec::<String>::new());
+        for extra in [Create, Write, Flush, Rename, FlushDirectory, Read] {
+            let violations = batch(0, &[&needed[..], &[extra]].concat());
+            assert!(violations.len() == 1 && violations[0].contains("did one more"), "{violations:?}");
+        }
+    }
+
+    #[test]
+    fn a_batch_may_not_wait_while_the_disk_is_idle() {
+        assert!(batch(1, &[])[0].contains("left its disk idle"));
+    }
+
+    #[test]
+    fn only_a_full_batch_justifies_an_overloaded_refusal() {
+        let mut ledger = Ledger::over(Cost::ID, Ledger::plan());
+        ledger.answered(3, &transaction(1, 3, 0, 1), COPY, Answer::Refused(OVERLOADED));
+        assert_eq!(ledger.finish(), ["node 3 refused a call as overloaded before a batch had 65536 entries"]);
+    }
+}

@@ -1,0 +1,54 @@
+//! The documented production limits. Checkers use these instead of the engine's constants, which they are checking.
+
+use crate::protections::streams::Quota;
+use groundhog_engine::streams::Tuning;
+use groundhog_engine::streams::chunks::ReassemblyLimits;
+use groundhog_engine::streams::slots::SlotLimits;
+use std::num::NonZero;
+
+pub const STREAM_CAPACITY: u32 = 16_384;
+pub const STORE_BUDGET_BYTES: u64 = 40 << 20;
+pub const DEFAULT_LIFETIME_MS: u64 = 600_000;
+pub const MAX_LIFETIME_MS: u64 = 6_000_000;
+pub const MAX_MESSAGE_BYTES: usize = 60_000_000;
+pub const MAX_RECORD_BYTES: u32 = 5_089;
+
+/// The most transitions or records that one batch takes.
+pub const BATCH_LIMIT: u32 = 65_536;
+
+/// The number of files that a batch writes concurrently.
+pub const CONCURRENT_FILES: u64 = 32;
+
+pub const SLOTS: SlotLimits = slots(3);
+
+pub const QUOTA: Quota = Quota {
+    messages_per_s: 8,
+    message_burst: 32,
+    bytes_per_s: 4 << 20,
+    byte_burst: 64 << 20,
+    records: 1_024,
+};
+
+pub const REASSEMBLY: ReassemblyLimits = ReassemblyLimits {
+    pending_messages: 512,
+    message_bytes: MAX_MESSAGE_BYTES,
+    chunks: 58_594,
+    chunk_bytes: 64_512,
+    cost_bytes: 240_000_000,
+    peer_cost_bytes: 67_500_032,
+    slot_cost_bytes: 128,
+    tombstones: 1_024,
+};
+
+/// Two slots for each finger, each successor and the predecessor.
+pub const fn slots(successors: u8) -> SlotLimits {
+    let slots = 2 * (160 + successors as u16 + 1);
+    SlotLimits { slots, floor: 32, pool: 3_328, inbox: 768, self_share: 1_024 }
+}
+
+pub fn tuning() -> Tuning {
+    let mut tuning = Tuning::default();
+    tuning.lease_length = const { NonZero::new(64).unwrap() };
+    tuning.custody_entries = const { NonZero::new(64).unwrap() };
+    tuning
+}

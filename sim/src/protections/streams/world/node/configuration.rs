@@ -1,0 +1,51 @@
+//! Configures a node's engine. A limit that the plan leaves at its documented value keeps the engine's own default,
+//! so that scenarios run what production runs.
+
+use crate::protections::streams::model::specified;
+use crate::protections::streams::model::store_budget::OpenedWithBudget;
+use crate::protections::streams::world::prelude::*;
+use groundhog_engine::streams::chunks::ReassemblyLimits;
+use groundhog_engine::streams::{Storage, StreamsConfig};
+
+impl StreamsWorld<'_> {
+    /// Returns the configuration of a booting node, and notes whether a fault has lowered its store budget.
+    pub(super) fn configure_boot(&mut self, node: NodeId) -> StreamsConfig {
+        let RunState { plan, nodes, bugs, .. } = self.streams_mut();
+        let planned = &plan.config;
+        let state = &mut nodes[node.index()];
+        state.has_low_budget = state.budget_bytes.is_some();
+        let capacity_bytes = state.budget_bytes.unwrap_or(planned.store_budget_bytes);
+
+        let mut config = StreamsConfig::new(NetworkId(planned.network_id), state.identity.did);
+        config.crypto = plan.crypto;
+        config.bugs = *bugs;
+        if plan.nodes_without_store.contains(&node) {
+            config.storage = Storage::Unavailable;
+        } else if capacity_bytes != specified::STORE_BUDGET_BYTES {
+            config.storage = Storage::Authoritative { capacity_bytes };
+        }
+        if planned.stream_capacity != specified::STREAM_CAPACITY {
+            config.capacity = planned.stream_capacity as usize;
+        }
+        if planned.quota != Some(specified::QUOTA) {
+            config.quota =
+                planned.quota.map(|quota| quota.config().expect("a checked plan has no limit of zero"));
+        }
+        if let Some(slots) = planned.slots {
+            config.slots = slots;
+        }
+        self.observe(node, &OpenedWithBudget(capacity_bytes));
+        config
+    }
+}
+
+pub(super) fn reassembly_limits(plan: &Plan) -> ReassemblyLimits {
+    let Some(chunks) = plan.config.links.chunks else { return specified::REASSEMBLY };
+    ReassemblyLimits {
+        pending_messages: chunks.pending_messages as usize,
+        cost_bytes: chunks.cost_bytes as usize,
+        peer_cost_bytes: chunks.peer_cost_bytes as usize,
+        tombstones: chunks.tombstones as usize,
+        ..specified::REASSEMBLY
+    }
+}
