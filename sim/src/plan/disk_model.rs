@@ -21,6 +21,8 @@ pub(crate) struct DiskModel {
     pub rename_ns: u64,
     pub replace_ns: u64,
     #[serde(skip_serializing_if = "is_usual")]
+    pub flush_name_ns: u64,
+    #[serde(skip_serializing_if = "is_usual")]
     pub flush: Percentiles,
     #[serde(skip_serializing_if = "is_usual")]
     pub flush_directory: Percentiles,
@@ -58,6 +60,7 @@ impl DiskModel {
             ("create_ns", self.create_ns),
             ("rename_ns", self.rename_ns),
             ("replace_ns", self.replace_ns),
+            ("flush_name_ns", self.flush_name_ns),
         ] {
             within(format_args!("disk model, {field}"), ns, 0, MAX_WAIT_US * 1_000)?;
         }

@@ -38,7 +38,10 @@ impl Plan {
         };
         let metadata_ns = latency.metadata_ns.max(model.create_ns).max(model.rename_ns).max(model.replace_ns);
         DiskLatency {
-            metadata_ns: metadata_ns.saturating_mul(turns(model.queue_depth)),
+            // Each changed name delays one later directory flush.
+            metadata_ns: metadata_ns
+                .saturating_mul(turns(model.queue_depth))
+                .saturating_add(model.flush_name_ns),
             transfer_ns: latency.transfer_ns.saturating_mul(turns(model.queue_depth)),
             flush_ns: flush_ns(&model.flush, latency.flush_ns),
             flush_directory_ns: flush_ns(&model.flush_directory, latency.flush_directory_ns),

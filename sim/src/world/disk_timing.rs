@@ -20,6 +20,8 @@ use std::collections::VecDeque;
 pub(super) struct DiskQueues {
     flushes: Queue,
     others: Queue,
+    /// What the names changed since the last directory flush add to the next one.
+    unflushed_names_ns: u64,
 }
 
 impl DiskQueues {
@@ -79,6 +81,13 @@ impl World {
 
     /// Passes the slot of a completed call to the next in its queue.
     pub(super) fn advance_disk_queue(&mut self, node: NodeId, operation: DiskOperation, completed: SlotKey) {
+        if let Some(model) = self.plan.disk_model()
+            && model.flush_name_ns > 0
+            && matches!(operation, DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove)
+        {
+            let queues = self.disk_queues.entry(node).or_default();
+            queues.unflushed_names_ns = queues.unflushed_names_ns.saturating_add(model.flush_name_ns);
+        }
         let Some(queues) = self.disk_queues.get_mut(&node) else { return };
         let merge = is_flush(operation) && self.plan.disk_model().is_some_and(|model| model.merge_flushes);
         if let Some(group) = queues.of(operation).release(completed, merge) {
@@ -93,7 +102,12 @@ impl World {
         let first = self.disk_answers.meta(group[0]).expect("the slot is open");
         let first_ns = first.latency_ns(&self.plan, &self.disks[first.node.index()]);
         let merged_ns = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
-        let latency_ns = first_ns + merged_ns * (group.len() as u64 - 1);
+        let mut latency_ns = first_ns + merged_ns * (group.len() as u64 - 1);
+        if first.queued_as() == DiskOperation::FlushDirectory
+            && let Some(queues) = self.disk_queues.get_mut(&first.node)
+        {
+            latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
+        }
         let done = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
         for key in group {
             let call = self.disk_answers.meta(*key).expect("the slot is open");

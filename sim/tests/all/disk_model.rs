@@ -197,3 +197,39 @@ fn a_dsync_write_has_the_latency_and_the_faults_of_a_flush() {
         assert_eq!(results.try_recv(), Ok((1_008, byte)));
     }
 }
+
+/// Node 0 creates three files, renames one and removes one. It reports how long each of two directory flushes takes.
+struct Renamer(Sender<u64>);
+
+impl Program for Renamer {
+    const ID: &'static str = "renamer";
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        let took_us = self.0.clone();
+        Box::pin(async move {
+            peer.ready();
+            if peer.id() != NodeId(0) {
+                return;
+            }
+            let host = peer.host();
+            let directory = DiskPath::new(DATA_DIRECTORY);
+            for name in ["a", "b", "c"] {
+                host.create(&directory.join(name)).await.unwrap();
+            }
+            host.rename(&directory.join("a"), &directory.join("d")).await.unwrap();
+            host.remove(&directory.join("b")).await.unwrap();
+            for _ in 0..2 {
+                let started = host.monotonic_now();
+                host.flush_directory(&directory).await.unwrap();
+                took_us.send((host.monotonic_now().0 - started.0) / 1_000).unwrap();
+            }
+        })
+    }
+}
+
+#[test]
+fn each_changed_name_adds_to_the_next_directory_flush_only() {
+    let (took_us, receiver) = channel();
+    let keys = [("machines.flush_directory_us", 700), ("machines.flush_name_us", 10)];
+    assert_eq!(completions_us((plan_for(Renamer(took_us), &keys), receiver)), [750, 700]);
+}

@@ -1,6 +1,6 @@
 //! Derives the keys of the disk model from the probe's samples.
 
-use super::probe::{DiskProbe, DiskSamples};
+use super::probe::{BatchTimes, DiskProbe, DiskSamples, NAMES_PER_BATCH, NAMES_PER_COMMIT};
 use super::{MachineProfile, Result, SimulatedMachine, percentile_of};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ const MAX_MERGED_FLUSH_US: u64 = 1_000_000;
 pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let create_ns = median(&samples.create_ns);
     let write_ns = median(&samples.write_ns);
-    let rename_ns = median(&samples.rename_ns);
+    let rename_ns = median_of_batches(samples, |batch| batch.rename_ns);
     let mut profile = MachineProfile::default();
     profile.set("disk_jitter_per_mille", 0);
     profile.set_us("metadata_us", median(&samples.open_ns));
@@ -23,7 +23,7 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     profile.set_us("rename_us", rename_ns);
     profile.set_us("replace_us", samples.replace_ns);
 
-    let concurrent_ns = median(&samples.concurrent_create_ns).max(1);
+    let concurrent_ns = median_of_batches(samples, |batch| batch.concurrent_create_ns).max(1);
     let speedup = (create_ns + concurrent_ns / 2) / concurrent_ns;
     profile.set("queue_depth", speedup.clamp(1, CONCURRENT_FILES as u64));
 
@@ -31,6 +31,10 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let flush_ns = subtract(&samples.durable_write_ns, create_ns + write_ns);
     let flush_directory_ns = subtract(&samples.durable_rename_ns, rename_ns);
     let mut profile = with_flush_queue(profile, median(&flush_ns), samples)?;
+    profile.set_us("flush_directory_us", median(&flush_directory_ns));
+    let name_us = flush_name_us(&profile, samples)?;
+    profile.set("flush_name_us", name_us);
+    let flush_directory_ns = subtract(&flush_directory_ns, NAMES_PER_COMMIT * name_us * 1_000);
     for (operation, latencies_ns) in [("flush", flush_ns), ("flush_directory", flush_directory_ns)] {
         for (suffix, percent) in [("us", 0), ("p50_us", 50), ("p95_us", 95), ("p99_us", 99), ("max_us", 100)]
         {
@@ -38,6 +42,21 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
         }
     }
     Ok(profile)
+}
+
+/// The cost per changed name with which a batch takes as long on the simulated disk as it took on the real one.
+///
+/// The directory flush of `profile` still includes the names of one commit. Throughput depends on the mean time of a batch, so
+/// slow rounds count here, unlike in the medians.
+fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64> {
+    let machine = SimulatedMachine::new(&profile.settings())?;
+    let simulated = machine.run(0, &Arc::default(), |host, directory| async move {
+        Ok(DiskProbe::new(host, directory).batch().await?)
+    })?;
+    let measured_ns =
+        samples.batches.iter().map(|batch| batch.total_ns).sum::<u64>() / samples.batches.len() as u64;
+    let name_ns = measured_ns.saturating_sub(simulated.total_ns) / (NAMES_PER_BATCH - NAMES_PER_COMMIT);
+    Ok((name_ns + 500) / 1_000)
 }
 
 /// Adds the flush queue with which the probe takes as long on the simulated disk as it took on the real one.
@@ -50,7 +69,7 @@ fn with_flush_queue(
     samples: &DiskSamples,
 ) -> Result<MachineProfile> {
     let burst_ns = median(&samples.burst_ns);
-    let sustained_ns = median(&samples.sustained_ns);
+    let sustained_ns = median_of_batches(samples, |batch| batch.durable_write_ns);
     profile.set_us("flush_us", flush_ns);
     profile.set("merge_flushes", 1);
     let mut candidates = Vec::new();
@@ -97,6 +116,10 @@ fn median(samples: &[u64]) -> u64 {
     percentile_of(samples, 50)
 }
 
+fn median_of_batches(samples: &DiskSamples, time_ns: fn(&BatchTimes) -> u64) -> u64 {
+    median(&samples.batches.iter().map(time_ns).collect::<Vec<_>>())
+}
+
 fn subtract(samples: &[u64], ns: u64) -> Vec<u64> {
     samples.iter().map(|sample| sample.saturating_sub(ns)).collect()
 }
@@ -118,6 +141,7 @@ mod tests {
             ("queue_depth", 4),
             ("flush_us", 900),
             ("flush_directory_us", 600),
+            ("flush_name_us", 12),
             ("flush_depth", 2),
             ("merge_flushes", 1),
             ("merged_flush_us", 80),

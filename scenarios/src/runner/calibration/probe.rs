@@ -21,21 +21,33 @@ const SUSTAINED_FILES: usize = 4 * CONCURRENT_FILES;
 const BURST_FILES: usize = 4;
 const BURSTS: u64 = 8;
 
+/// The names that a serial commit changes: it creates a file and renames it.
+pub(super) const NAMES_PER_COMMIT: u64 = 2;
+/// The names that a batch changes: for each record also a marker.
+pub(super) const NAMES_PER_BATCH: u64 = (NAMES_PER_COMMIT + 1) * SUSTAINED_FILES as u64;
+
 /// Times per operation. Unless noted, a list holds the mean of each round.
 #[derive(Debug, Default)]
 pub(super) struct DiskSamples {
     pub create_ns: Vec<u64>,
     pub write_ns: Vec<u64>,
     pub open_ns: Vec<u64>,
-    pub rename_ns: Vec<u64>,
     pub replace_ns: u64,
     /// Every sample of create, write and flush on an idle disk.
     pub durable_write_ns: Vec<u64>,
     /// Every sample of rename and directory flush on an idle disk.
     pub durable_rename_ns: Vec<u64>,
-    pub concurrent_create_ns: Vec<u64>,
     pub burst_ns: Vec<u64>,
-    pub sustained_ns: Vec<u64>,
+    pub batches: Vec<BatchTimes>,
+}
+
+/// The times of one batch. All but the total are per file.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BatchTimes {
+    pub concurrent_create_ns: u64,
+    pub durable_write_ns: u64,
+    pub rename_ns: u64,
+    pub total_ns: u64,
 }
 
 pub(super) struct DiskProbe {
@@ -53,12 +65,30 @@ impl DiskProbe {
     pub async fn round(&mut self, samples: &mut DiskSamples) -> Result<()> {
         self.commits(samples).await?;
         samples.burst_ns.push(self.bursts().await?);
-        samples.sustained_ns.push(self.sustained().await?);
         self.unflushed_operations(samples).await?;
-        let paths = self.paths(SUSTAINED_FILES);
-        let creates = paths.iter().map(|path| self.create_empty(path)).collect();
-        samples.concurrent_create_ns.push(self.mean_ns(creates, CONCURRENT_FILES).await?);
-        self.host.flush_directory(&self.directory).await
+        self.host.flush_directory(&self.directory).await?;
+        samples.batches.push(self.batch().await?);
+        Ok(())
+    }
+
+    /// One cycle of a busy record store: the previous batch's markers, durable writes, serial renames and a directory flush.
+    ///
+    /// The phases are timed together because each leaves changed metadata that a later flush has to write.
+    pub async fn batch(&mut self) -> Result<BatchTimes> {
+        let [markers, temporaries, records] = [(); 3].map(|()| self.paths(SUSTAINED_FILES));
+        let started = self.now_ns();
+        let creates = markers.iter().map(|path| self.create_empty(path)).collect();
+        let concurrent_create_ns = self.mean_ns(creates, CONCURRENT_FILES).await?;
+        let durable_write_ns = self.write_concurrently(&temporaries).await?;
+        let renames = temporaries.iter().zip(&records).map(|(from, to)| self.host.rename(from, to)).collect();
+        let rename_ns = self.mean_ns(renames, 1).await?;
+        self.host.flush_directory(&self.directory).await?;
+        Ok(BatchTimes {
+            concurrent_create_ns,
+            durable_write_ns,
+            rename_ns,
+            total_ns: self.now_ns() - started,
+        })
     }
 
     /// The time per durable write if a few start together on an idle disk.
@@ -101,7 +131,6 @@ impl DiskProbe {
 
     async fn unflushed_operations(&mut self, samples: &mut DiskSamples) -> Result<()> {
         let paths = self.paths(SERIAL_FILES);
-        let new_paths = self.paths(SERIAL_FILES);
         let mut files = Vec::new();
         let started = self.now_ns();
         for path in &paths {
@@ -116,8 +145,6 @@ impl DiskProbe {
         }
         let opens = paths.iter().map(|path| self.open_and_close(path)).collect();
         samples.open_ns.push(self.mean_ns(opens, 1).await?);
-        let renames = paths.iter().zip(&new_paths).map(|(from, to)| self.host.rename(from, to)).collect();
-        samples.rename_ns.push(self.mean_ns(renames, 1).await?);
         Ok(())
     }
 

@@ -21,6 +21,8 @@ crate::section! {
         rename_us = 0, 0..=1_000_000;
         /// Time to rename a file over an existing one, in microseconds; 0 uses the time of any other rename.
         replace_us = 0, 0..=1_000_000;
+        /// Time that each file created, renamed or removed on a node adds to its next directory flush, in microseconds.
+        flush_name_us = 0, 0..=1_000_000;
         /// Median time to flush a file, in microseconds; 0 is unset. Percentiles replace jitter, and machines.flush_us is their minimum.
         flush_p50_us = 0, 0..=10_000_000;
         /// 95th percentile of the time to flush a file, in microseconds; 0 is unset.
@@ -57,6 +59,7 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         create_ns: ns(&keys.create_us),
         rename_ns: ns(&keys.rename_us),
         replace_ns: ns(&keys.replace_us),
+        flush_name_ns: ns(&keys.flush_name_us),
         flush: Percentiles {
             p50_ns: ns(&keys.flush_p50_us),
             p95_ns: ns(&keys.flush_p95_us),
