@@ -4,6 +4,7 @@
 //! The trace holds every event of the run. A flow must connect slices, so a frame's send and delivery are 1 ns long. Perfetto nests
 //! simultaneous events and attaches a flow to the innermost, so events are spread at least [`SPACING_NS`] apart, in their order.
 
+use crate::format::count;
 use crate::plot::place;
 use groundhog_engine::host::observe::CommitEvent;
 use groundhog_sim::ledger::event::Event;
@@ -48,6 +49,18 @@ pub struct Trace {
 impl Trace {
     /// A run with more events has no trace: no viewer would open it.
     pub const MOST_EVENTS: u64 = 200_000;
+
+    /// Explains why a run with this number of events has no trace.
+    #[doc(hidden)]
+    pub fn why_omitted(events: u64) -> String {
+        if events <= Self::MOST_EVENTS {
+            return "no trace of this run was recorded".to_owned();
+        }
+        let [events, most] = [events, Self::MOST_EVENTS].map(count);
+        format!(
+            "the run has {events} events, and a trace holds at most {most}; use groundhog replay to list them"
+        )
+    }
 
     /// Takes the next event.
     pub fn take(&mut self, line: &Line<'_>) {

@@ -3,6 +3,7 @@
 mod figures;
 mod frame;
 mod history;
+mod scenarios;
 mod search;
 mod story;
 
@@ -11,12 +12,12 @@ use crate::curves::Sizing;
 use crate::format::{count, counted, file_stem, hex, real, swarm_words, unused};
 use crate::overview::{self, capitalised};
 use crate::plot::{self, Charts};
-use crate::report::{Part, Report, Run, ScenarioFacts};
-use crate::sections::style::StyledCell;
+use crate::report::{Report, Run, ScenarioFacts};
 use crate::sections::{Section, coverage_of, coverage_of_run, spans, swarm};
 use crate::terminal::{message_words, size};
 use crate::timeline::Timeline;
 use crate::totals::{Broken, Totals};
+use crate::trace::Trace;
 use frame::{facts, failures, page, section, verdict_line};
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Crypto;
@@ -25,6 +26,7 @@ pub(crate) use history::history_page;
 pub use history::of_nights;
 use maud::{Markup, html};
 pub(crate) use search::search_page;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 /// The name, description and content of a file next to the HTML report.
@@ -52,31 +54,19 @@ pub(crate) fn page_of(
             (format!("{what}, {seeds}"), format!("{} of {seeds} passed", count(passed)))
         }
     };
-    let is_many = scenarios.len() > 1;
+    let mut taken = BTreeSet::new();
     let mut chapters = Vec::new();
-    if is_many || !report.parts.is_empty() {
-        chapters.push(("Results", html! {
-            (section(&checked(report)))
-            @if let Some(excused) = overview::excused_in(scenarios) { (facts(&[("Excused", html! { (excused) })])) }
-        }));
+    if scenarios.len() > 1 || !report.parts.is_empty() {
+        chapters.push(("Summary", scenarios::summary(report)));
     }
-    for scenario in scenarios {
-        if is_many {
-            charts.prefix.clone_from(&scenario.totals.scenario);
-        }
-        let parts = of_scenario(scenario, report.run, charts);
-        if is_many {
-            let body = html! { @for (title, body) in &parts { h2 { (title) } (body) } };
-            chapters.push((scenario.totals.scenario.as_str(), body));
-        } else {
-            chapters.extend(parts);
-        }
+    match scenarios {
+        [] => {}
+        [only] => chapters.extend(of_scenario(only, report.run, charts)),
+        many => chapters.push(("Scenarios", folded_scenarios(many, &mut taken, charts))),
     }
     chapters.push(("Run details", about(report, beside)));
-    let mut taken = BTreeSet::new();
     let id = |(title, body)| (unused(&mut taken, file_stem(title).to_lowercase()), title, body);
     let chapters: Vec<(String, &str, Markup)> = chapters.into_iter().map(id).collect();
-    let is_scenario = |title: &str| is_many && scenarios.iter().any(|one| one.totals.scenario == title);
     let body = html! {
         header {
             h1 { (title) }
@@ -84,14 +74,21 @@ pub(crate) fn page_of(
             (failures(report.failures, timelines))
             nav aria-label="Contents" { @for (id, title, _) in &chapters { a href=(format!("#{id}")) { (title) } } }
         }
-        main { @for (id, title, body) in &chapters {
-            section {
-                @if is_scenario(title) { h1.scenario id=(id) { (title) } } @else { h2 id=(id) { (title) } }
-                (body)
-            }
-        } }
+        main { @for (id, title, body) in &chapters { section { h2 id=(id) { (title) } (body) } } }
     };
     page(&title, &body)
+}
+
+/// Lists the scenarios that did not pass first. `taken` holds the element ids that are in use.
+fn folded_scenarios(all: &[ScenarioFacts], taken: &mut BTreeSet<String>, charts: &mut Charts) -> Markup {
+    let mut sorted = Vec::from_iter(all);
+    sorted.sort_by_key(|scenario| Reverse(scenario.exit()));
+    let mut fold = |scenario: &ScenarioFacts| {
+        charts.prefix.clone_from(&scenario.totals.scenario);
+        let id = unused(taken, file_stem(&scenario.totals.scenario).to_lowercase());
+        scenarios::folded(&id, scenario, &of_scenario(scenario, None, charts))
+    };
+    html! { @for scenario in sorted { (fold(scenario)) } }
 }
 
 fn about(report: &Report<'_>, beside: &[Attachment]) -> Markup {
@@ -107,6 +104,10 @@ fn about(report: &Report<'_>, beside: &[Attachment]) -> Markup {
         h3 { "Output files" }
         dl.facts {
             @for (name, what, _) in beside { dt { code { (name) } } dd { (what) } }
+            @if let (Some((_, outcome)), None) = (report.run, report.trace) {
+                dt { code { "trace.json" } }
+                dd { "not written: " (Trace::why_omitted(outcome.events)) }
+            }
             dt { code { "charts/" } }
             dd { "each chart as an SVG file, written when all runs have finished" }
             dt { code { "histograms/" } }
@@ -165,41 +166,24 @@ fn simulated(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     }
 }
 
-/// A row for each part and each scenario.
-fn checked(report: &Report<'_>) -> Section {
-    let part = |part: &Part| {
-        let texts = [part.what.to_owned(), count(part.passed), count(part.of), String::new(), String::new()];
-        StyledCell::row(texts, part.verdict.into())
-    };
-    let scenario = |scenario: &ScenarioFacts| {
-        let totals = &scenario.totals;
-        let texts = [
-            totals.scenario.clone(),
-            count(totals.passed),
-            counted(totals.seeds, "seed"),
-            totals.broken.len().to_string(),
-            scenario.missed().len().to_string(),
-        ];
-        StyledCell::row(texts, scenario.exit().into())
-    };
-    let rows = report.parts.iter().map(part).chain(report.scenarios.iter().map(scenario)).collect();
-    Section::styled(vec!["", "passed", "of", "invariants violated", "coverage missed", "verdict"], rows)
-}
-
 fn of_scenario<'r>(
     scenario: &'r ScenarioFacts,
     run: Option<Run<'_>>,
     charts: &mut Charts,
 ) -> Vec<Chapter<'r>> {
     let (totals, outcome) = (&scenario.totals, run.map(|(_, outcome)| outcome));
-    let mut chapters = vec![("Overview", simulated(totals, run))];
+    let mut chapters = Vec::new();
+    if let Some(run) = run {
+        chapters.push(figures::throughput_and_latency(run, charts));
+    }
+    chapters.push(("Overview", simulated(totals, run)));
     if !totals.broken.is_empty() {
         chapters.push(("Violated invariants", broken(totals, outcome)));
     }
     if let Some(table) = crate::sections::adjusted::table(totals) {
         chapters.push(("Adjusted settings", section(&table)));
     }
-    chapters.extend(figures::figures(totals, outcome, charts));
+    chapters.extend(figures::figures(totals, run, charts));
     let coverage = if run.is_some() { coverage_of_run(totals) } else { coverage_of(scenario) };
     chapters.push(("Coverage points", section(&coverage)));
     if run.is_none() && !totals.swarm.is_empty() {

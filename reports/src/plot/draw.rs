@@ -1,7 +1,8 @@
 //! Renders a [`Plot`] with the SVG backend of plotters. No font is loaded, so the output is the same on every machine.
 
 use super::axis::Axis;
-use super::theme::{Colour, GRID, INK, LABEL, PAPER, style_sheet};
+use super::fault_labels::{self, Placed};
+use super::theme::{Colour, FAULT, GRID, INK, LABEL, PAPER, style_sheet};
 use super::{Band, Line, Marker, Plot, place};
 use crate::text::{wrapped, xml_characters};
 use maud::{Markup, PreEscaped, html};
@@ -19,6 +20,7 @@ const FONT_SIZE: f64 = 17.5;
 /// A generous estimate, since the viewer chooses the font.
 const CHARACTER_WIDTH: i32 = 8;
 const LINE_HEIGHT: i32 = 22;
+const FAULT_LABEL_HEIGHT: i32 = 17;
 const MARGIN: i32 = 8;
 const SWATCH_WIDTH: i32 = 28;
 const X_LABEL_AREA: i32 = 50;
@@ -77,13 +79,12 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
         canvas.fill(&PAPER.rgb())?;
     }
     header.draw(&canvas)?;
-    let left = MIN_LEFT.max(widest_label(&plot.y) + 2 * MARGIN);
-    let room = layout.width() - left - MIN_RIGHT;
-    let x = horizontal_axis(plot, room);
+    let Columns { left, right, x } = Columns::new(plot, layout);
+    let room = layout.width() - left - right;
     let mut chart = ChartBuilder::on(&canvas)
         .margin_top(header.height)
         .margin_bottom(MARGIN)
-        .margin_right(MIN_RIGHT.max(widest_label(&x) / 2 + MARGIN))
+        .margin_right(right)
         .x_label_area_size(X_LABEL_AREA)
         .y_label_area_size(left)
         .build_cartesian_2d(x.clone(), plot.y.clone())?;
@@ -105,6 +106,13 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
         draw_band(&canvas, band, corners)?;
         band_corners.push(corners);
     }
+    for label in &header.fault_labels {
+        let (start, top) = chart.backend_coord(&(label.at, plot.y.until));
+        let label_top = top - FAULT_LABEL_HEIGHT * (label.row as i32 + 1);
+        canvas.draw(&PathElement::new([(start, label_top), (start, top)], FAULT.rgb().mix(0.6)))?;
+        let label_left = left + (label.column * f64::from(CHARACTER_WIDTH)) as i32;
+        canvas.draw_text(&label.text, &font(LABEL), (label_left + 3, label_top))?;
+    }
     for (row, caption) in plot.row_captions.iter().enumerate() {
         let (left, top) = chart.backend_coord(&(x.from, place(row as u64)));
         canvas.draw_text(&shortened(caption, room), &font(LABEL), (left + 4, top + 6))?;
@@ -118,6 +126,21 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
     }
     canvas.present()?;
     Ok(band_corners)
+}
+
+/// The margins left and right of the plotting area, and the axis between them.
+struct Columns {
+    left: i32,
+    right: i32,
+    x: Axis,
+}
+
+impl Columns {
+    fn new(plot: &Plot, layout: Layout) -> Self {
+        let left = MIN_LEFT.max(widest_label(&plot.y) + 2 * MARGIN);
+        let x = horizontal_axis(plot, layout.width() - left - MIN_RIGHT);
+        Self { left, right: MIN_RIGHT.max(widest_label(&x) / 2 + MARGIN), x }
+    }
 }
 
 /// The axis with the most labels that fit side by side.
@@ -175,16 +198,18 @@ enum Swatch<'a> {
     Band(&'a Band),
 }
 
-/// The title and the legend, laid out above the plotting area. The built-in legend of plotters would cover data.
+/// The title, the legend and the fault labels, laid out above the plotting area. The built-in legend of plotters would cover data.
 struct Header<'a> {
     texts: Vec<(Pixel, String)>,
     swatches: Vec<(Pixel, Swatch<'a>)>,
+    fault_labels: Vec<Placed>,
     height: i32,
 }
 
 impl<'a> Header<'a> {
     fn new(plot: &'a Plot, layout: Layout) -> Self {
-        let mut header = Self { texts: Vec::new(), swatches: Vec::new(), height: MARGIN };
+        let mut header =
+            Self { texts: Vec::new(), swatches: Vec::new(), fault_labels: Vec::new(), height: MARGIN };
         let right = layout.width() - MARGIN;
         if layout == Layout::File {
             header.add_text(&plot.title, (MARGIN, MARGIN), right);
@@ -204,10 +229,21 @@ impl<'a> Header<'a> {
             }
             header.swatches.push((next, swatch));
             header.add_text(name, (next.0 + SWATCH_WIDTH + MARGIN, next.1), right);
-            next.0 += width + 2 * MARGIN;
+            next.0 += width + 3 * MARGIN;
         }
         header.height += MARGIN;
+        header.add_fault_labels(plot, layout);
         header
+    }
+
+    fn add_fault_labels(&mut self, plot: &Plot, layout: Layout) {
+        let Columns { left, right, x } = Columns::new(plot, layout);
+        let characters = |pixels: i32| f64::from(pixels) / f64::from(CHARACTER_WIDTH);
+        let column_of = |at: f64| characters(x.map(&at, (0, layout.width() - left - right)));
+        let width = characters(layout.width() - left - MARGIN);
+        self.fault_labels = fault_labels::layout(&plot.fault_labels, column_of, width);
+        let rows = self.fault_labels.iter().map(|label| label.row as i32 + 1).max().unwrap_or(0);
+        self.height += rows * FAULT_LABEL_HEIGHT;
     }
 
     fn add_text(&mut self, text: &str, (left, mut top): Pixel, right: i32) {

@@ -4,6 +4,8 @@
 
 mod axis;
 mod draw;
+mod fault_labels;
+mod faults;
 mod heat_map;
 mod latency;
 mod search;
@@ -17,14 +19,18 @@ pub(crate) use latency::latency;
 pub(crate) use search::metric_charts;
 pub(crate) use steps::{by_night, sizing};
 pub(crate) use theme::style_sheet;
-pub(crate) use time::over_time;
+pub(crate) use time::{TimeCharts, messages_over_time, metrics_over_time};
 
 use crate::format::{file_stem, unused};
 use axis::Axis;
 use draw::Layout;
+use fault_labels::FaultLabel;
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 use theme::Colour;
+
+/// The number of series that one chart can tell apart.
+pub(crate) const MAX_SERIES: usize = theme::SERIES.len();
 
 type Point = (f64, f64);
 
@@ -80,6 +86,8 @@ pub(crate) struct Plot {
     /// A caption for each row of an [`Axis::rows`].
     row_captions: Vec<String>,
     bands: Vec<Band>,
+    /// Shown above the plotting area, in order of time.
+    fault_labels: Vec<FaultLabel>,
     lines: Vec<Line>,
 }
 
@@ -93,6 +101,7 @@ impl Plot {
             height: 270,
             row_captions: Vec::new(),
             bands: Vec::new(),
+            fault_labels: Vec::new(),
             lines: Vec::new(),
         }
     }

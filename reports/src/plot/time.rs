@@ -1,213 +1,276 @@
-//! Charts of faults and metrics over simulated time.
+//! Charts of metrics over simulated time.
 
-use super::theme::{Colour, FAILED, FAULT};
-use super::{Axis, Band, Line, Plot, place};
-use crate::format::{counted, decimal, round_duration};
-use crate::sections::span_words;
-use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
-use groundhog_sim::outcome::{FaultSpan, Outcome};
-use std::collections::BTreeMap;
+use super::faults::Faults;
+use super::theme::{Colour, FAILED, SERIES};
+use super::{Axis, Band, Line, Marker, Plot, Point, place};
+use crate::format::{decimal, round_duration};
+use crate::report::Run;
+use groundhog_sim::figures::{ByName, Figure, Shape};
+use groundhog_sim::metrics::{GAUGE_SAMPLES, LATENCY_OVER_TIME, MAX_SLICES, THROUGHPUT_OVER_TIME};
+use groundhog_sim::outcome::Outcome;
+use std::cmp::Reverse;
 
 const NS_PER_S: u64 = 1_000_000_000;
-const FAULTS: &str = "active faults (stronger: more at once)";
 
-/// The maximum number of faults in a tooltip.
-const MOST_NAMED: usize = 5;
+/// A rate is averaged over steps that hold about this many events, so that single events do not look like peaks.
+const EVENTS_PER_STEP: u64 = 20;
+const MIN_STEPS: usize = 24;
+const MAX_STEPS: usize = 320;
 
-/// The charts of a run over simulated time: faults, latency, rates and limits. Empty ones are omitted.
-pub(crate) fn over_time(outcome: &Outcome) -> Vec<Plot> {
-    let plots = |of: fn(&Figure, &Outcome) -> Option<Plot>| {
-        outcome.figures.values().filter_map(move |figure| of(figure, outcome))
-    };
-    faults(outcome).into_iter().chain(plots(longest)).chain(plots(rates)).chain(limits(outcome)).collect()
+/// Charts that share a time axis.
+pub(crate) struct TimeCharts {
+    /// Charts without data are omitted.
+    pub plots: Vec<Plot>,
+    /// The end of the time axis.
+    pub until_ns: u64,
 }
 
-/// The maximum latency of each time slice.
-fn longest(figure: &Figure, outcome: &Outcome) -> Option<Plot> {
-    let Shape::Longest(lines) = &figure.shape else { return None };
-    let all = || lines.values().flatten().copied().filter(|ns| *ns > 0);
-    let y = Axis::logarithmic(all().min()?, all().max()?, round_duration);
-    let mut plot = plot(format!("{} over time", figure.title), lines, y, outcome);
-    for line in &mut plot.lines {
-        let dots = std::mem::take(&mut line.points).into_iter().filter(|(_, ns)| *ns > 0.0);
-        line.dots = dots.map(|(at, ns)| (at, ns.log10())).collect();
-    }
-    Some(plot)
+/// Throughput, latency and faults, up to the last message or fault.
+pub(crate) fn messages_over_time(run: Run<'_>) -> TimeCharts {
+    let (_, outcome) = run;
+    let figures = [THROUGHPUT_OVER_TIME, LATENCY_OVER_TIME].map(|id| outcome.figures.get(id));
+    let figures: Vec<&Figure> = figures.into_iter().flatten().collect();
+    let period = Period::covering(run, figures.iter().copied());
+    let mut plots: Vec<Plot> = figures.iter().flat_map(|figure| period.charts(figure)).collect();
+    plots.extend(period.faults.chart(|y| period.empty_chart("Faults", y)));
+    TimeCharts { plots, until_ns: period.until_ns }
 }
 
-/// How often each of several things happened; `None` where nothing did.
-fn rates(figure: &Figure, outcome: &Outcome) -> Option<Plot> {
-    let Shape::Rates(counts) = &figure.shape else { return None };
-    let most = counts.values().flatten().copied().max().filter(|most| *most > 0)?;
-    // Low rates are shown per hour.
-    let is_frequent = u128::from(most) * u128::from(NS_PER_S) >= u128::from(outcome.slice_ns);
-    let (unit_ns, unit) = if is_frequent { (NS_PER_S, "second") } else { (3_600 * NS_PER_S, "hour") };
-    // In thousandths, so that a few events a day do not round to zero.
-    let rate = |count: &u64| {
-        let rate = 1_000 * u128::from(*count) * u128::from(unit_ns) / u128::from(outcome.slice_ns.max(1));
-        u64::try_from(rate).unwrap_or(u64::MAX)
-    };
-    let lines = counts.iter().map(|(name, counts)| (*name, counts.iter().map(rate).collect())).collect();
-    let about = format!("{} per {unit}", figure.title);
-    Some(plot(about, &lines, Axis::linear(rate(&most), 6, |rate| decimal(place(rate) / 1_000.0)), outcome))
-}
-
-/// The share of each limit that was in use, and along the top the spans that were counted; `None` where nothing was in use.
-fn limits(outcome: &Outcome) -> Option<Plot> {
-    let of_figure = |figure: &Figure| match &figure.shape {
-        Shape::Limit { used, over_time } if !over_time.is_empty() => {
-            Some((figure.title, over_time.iter().map(|now| per_mille(*now, *used)).collect()))
+/// All other time series and the use of limits, up to the last change of any of them.
+pub(crate) fn metrics_over_time(run: Run<'_>) -> TimeCharts {
+    let (_, outcome) = run;
+    let period = Period::covering(run, outcome.figures.values());
+    let mut plots = Vec::new();
+    for (id, figure) in &outcome.figures {
+        if ![THROUGHPUT_OVER_TIME, LATENCY_OVER_TIME, GAUGE_SAMPLES].contains(id) {
+            plots.extend(period.charts(figure));
         }
+    }
+    plots.extend(period.limits());
+    TimeCharts { plots, until_ns: period.until_ns }
+}
+
+/// The part of a run that some charts show. A run can be idle for much longer before it ends.
+struct Period<'a> {
+    outcome: &'a Outcome,
+    faults: Faults<'a>,
+    slice_ns: u64,
+    until_ns: u64,
+}
+
+impl<'a> Period<'a> {
+    fn covering((plan, outcome): Run<'a>, figures: impl Iterator<Item = &'a Figure>) -> Self {
+        let slice_ns = outcome.slice_ns.max(1);
+        let last_change_ns = figures.map(active_slices).max().unwrap_or(0).saturating_mul(slice_ns);
+        let last_fault_ns = outcome.fault_spans.iter().map(|span| span.until.0).max().unwrap_or(0);
+        let active_ns = last_change_ns.max(last_fault_ns);
+        let mut limit_ns = outcome.covered.0;
+        if outcome.slice_ns > 0 {
+            // The last possible slice is left out, because it also counts everything after it.
+            limit_ns = limit_ns.min(slice_ns.saturating_mul(MAX_SLICES as u64 - 1));
+        }
+        let until_ns = active_ns.saturating_add(active_ns / 25).min(limit_ns).max(slice_ns);
+        Self { outcome, faults: Faults::new(plan, outcome, until_ns), slice_ns, until_ns }
+    }
+
+    fn slices(&self) -> usize {
+        self.until_ns.div_ceil(self.slice_ns).min(MAX_SLICES as u64) as usize
+    }
+
+    fn charts(&self, figure: &Figure) -> Vec<Plot> {
+        match &figure.shape {
+            Shape::Rates(counts) => self.rates(figure.title, counts),
+            Shape::Longest(durations) => self.durations(figure.title, durations),
+            _ => Vec::new(),
+        }
+    }
+
+    /// A dot for each slice that has a value, on a logarithmic axis.
+    fn durations(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
+        let values =
+            || series.values().flat_map(|values| values.iter().take(self.slices())).filter(|ns| **ns > 0);
+        let (Some(least), Some(most)) = (values().min(), values().max()) else { return Vec::new() };
+        let lines = series.iter().enumerate().map(|(index, (name, values))| {
+            let dots = self.nonzero_points(values).map(|(at, ns)| (at, ns.log10())).collect();
+            Line::markers(name, Colour::series(index), Marker::Dot, dots)
+        });
+        let y = Axis::logarithmic(*least, *most, round_duration);
+        self.with_lines(&format!("{title} over time"), &y, lines.collect())
+    }
+
+    fn rates(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
+        let step = slices_per_step(series, self.slices());
+        let step_ns = self.slice_ns.saturating_mul(step as u64);
+        let counts: Vec<_> = series.values().map(|counts| sums(counts, self.slices(), step)).collect();
+        let most = counts.iter().flatten().copied().max().unwrap_or(0);
+        let is_frequent = u128::from(most) * u128::from(NS_PER_S) >= u128::from(step_ns);
+        let (unit_ns, unit) = if is_frequent { (NS_PER_S, "second") } else { (3_600 * NS_PER_S, "hour") };
+        // In thousandths, so that a few events a day do not round to zero.
+        let rate = |count: u64| {
+            let rate = 1_000 * u128::from(count) * u128::from(unit_ns) / u128::from(step_ns);
+            u64::try_from(rate).unwrap_or(u64::MAX)
+        };
+        let lines = series.keys().zip(&counts).enumerate().map(|(index, (name, counts))| {
+            Line::new(name, Colour::series(index), staircase(counts.iter().copied().map(rate), step_ns))
+        });
+        let y = Axis::linear(rate(most), 6, |rate| decimal(place(rate) / 1_000.0));
+        let mut plots = self.with_lines(&format!("{title} per {unit}"), &y, lines.collect());
+        for plot in &mut plots {
+            plot.x_title = format!("simulated time, in steps of {}", round_duration(step_ns));
+        }
+        plots
+    }
+
+    /// The share of each limit that was in use, fullest first. Periods such as stalls are marked along the top.
+    fn limits(&self) -> Vec<Plot> {
+        let samples = self.outcome.figures.get(GAUGE_SAMPLES).map(|figure| &figure.shape);
+        let mut lines = Vec::new();
+        for (id, figure) in &self.outcome.figures {
+            let Shape::Limit { used, over_time } = &figure.shape else { continue };
+            let shares =
+                |values: &[u64]| values.iter().map(|value| per_million(*value, used.limit)).collect();
+            let line = if let Some(Shape::Longest(samples)) = samples
+                && let Some(samples) = samples.get(id)
+            {
+                let shares: Vec<u64> = shares(samples);
+                Line::markers(figure.title, SERIES[0], Marker::Dot, self.nonzero_points(&shares).collect())
+            } else {
+                let mut shares: Vec<u64> = shares(over_time);
+                shares.resize(self.slices(), shares.last().copied().unwrap_or(0));
+                Line::new(figure.title, SERIES[0], staircase(shares.into_iter(), self.slice_ns))
+            };
+            if has_data(&line) {
+                lines.push((per_million(used.most, used.limit), line));
+            }
+        }
+        lines.sort_by_key(|(peak, _)| Reverse(*peak));
+        let mut plots = Vec::new();
+        for group in lines.chunks(SERIES.len()) {
+            let y = Axis::linear(group[0].0, 6, |share| format!("{} %", place(share) / 10_000.0));
+            let coloured =
+                group.iter().zip(SERIES).map(|((_, line), colour)| Line { colour, ..line.clone() });
+            let title = if plots.is_empty() { "Peak use of limits" } else { "Peak use of further limits" };
+            plots.extend(self.with_lines(title, &y, coloured.collect()));
+        }
+        if let Some(plot) = plots.first_mut() {
+            self.mark_periods(plot);
+        }
+        plots
+    }
+
+    fn mark_periods(&self, plot: &mut Plot) {
+        let top = plot.y.until;
+        for figure in self.outcome.figures.values() {
+            let Shape::Spans(spans) = &figure.shape else { continue };
+            plot.bands.extend(spans.iter().map(|span| Band {
+                colour: FAILED,
+                name: figure.title.to_owned(),
+                tooltip: span.label.clone(),
+                across: (place(span.from.0), place(span.until.0)),
+                up: (top * 0.965, top),
+                opacity: 1.0,
+            }));
+        }
+    }
+
+    fn nonzero_points(&self, values: &[u64]) -> impl Iterator<Item = Point> {
+        let points = values.iter().take(self.slices()).zip(0..).filter(|(value, _)| **value > 0);
+        points.map(|(value, slice)| (place(self.slice_ns) * (place(slice) + 0.5), place(*value)))
+    }
+
+    /// Draws the lines in front of the faults, in as many charts as it takes to give each line its own colour.
+    fn with_lines(&self, title: &str, y: &Axis, lines: Vec<Line>) -> Vec<Plot> {
+        let mut plots = Vec::new();
+        for group in lines.chunks(SERIES.len()) {
+            let mut plot = self.empty_chart(title, y.clone());
+            plot.lines = group.iter().filter(|line| has_data(line)).cloned().collect();
+            if !plot.lines.is_empty() {
+                self.faults.shade(&mut plot);
+                plots.push(plot);
+            }
+        }
+        plots
+    }
+
+    fn empty_chart(&self, title: &str, y: Axis) -> Plot {
+        let until = self.until_ns;
+        let long_units = [(86_400 * NS_PER_S, "d"), (3_600 * NS_PER_S, "h"), (60 * NS_PER_S, "min")];
+        let long_unit = long_units.into_iter().find(|(unit_ns, _)| until >= 4 * unit_ns);
+        let x = move |labels| {
+            let (unit_ns, ticks) = match long_unit {
+                Some((unit_ns, unit)) => {
+                    (unit_ns, Axis::linear(until / unit_ns, labels, |tick| format!("{tick} {unit}")))
+                }
+                None => (1, Axis::linear(until, labels, round_duration)),
+            };
+            let labels = ticks.labels.into_iter().map(|(tick, label)| (tick * place(unit_ns), label));
+            Axis {
+                from: 0.0,
+                until: place(until),
+                labels: labels.filter(|(ns, _)| *ns <= place(until)).collect(),
+            }
+        };
+        Plot::new(title, "simulated time", x, y)
+    }
+}
+
+/// The number of slices up to a figure's last event or change of level.
+fn active_slices(figure: &Figure) -> u64 {
+    let last = match &figure.shape {
+        Shape::Rates(series) | Shape::Longest(series) => {
+            series.values().filter_map(|values| values.iter().rposition(|value| *value > 0)).max()
+        }
+        Shape::Limit { over_time, .. } => over_time.windows(2).rposition(|pair| pair[0] != pair[1]),
         _ => None,
     };
-    let lines: ByName<Vec<u64>> = outcome.figures.values().filter_map(of_figure).collect();
-    let most = lines.values().flatten().copied().max().filter(|most| *most > 0)?;
-    let y = Axis::linear(most, 6, |share| format!("{} %", place(share) / 10.0));
-    let (top, height) = (y.until, y.until * 0.035);
-    let mut plot = plot("Share of each limit in use".to_owned(), &lines, y, outcome);
-    for figure in outcome.figures.values() {
-        let Shape::Spans(spans) = &figure.shape else { continue };
-        plot.bands.extend(spans.iter().map(|span| Band {
-            colour: FAILED,
-            name: figure.title.to_owned(),
-            tooltip: span.label.clone(),
-            across: (place(span.from.0), place(span.until.0)),
-            up: (top - height, top),
-            opacity: 1.0,
-        }));
-    }
-    Some(plot)
+    last.map_or(0, |index| index as u64 + 1)
 }
 
-/// In thousandths, rounded up, so that one stream shows.
-fn per_mille(now: u64, LimitUse { limit, .. }: LimitUse) -> u64 {
-    (now * 1_000).div_ceil(limit.max(1))
+fn has_data(line: &Line) -> bool {
+    !line.dots.is_empty() || line.points.iter().any(|(_, value)| *value > 0.0)
 }
 
-/// One number for each slice and line; what is zero all the time is left out.
-fn plot(about: String, lines: &ByName<Vec<u64>>, y: Axis, outcome: &Outcome) -> Plot {
-    let middle = |slice: usize| place(outcome.slice_ns) * (place(slice as u64) + 0.5);
-    let line = |(colour, (name, numbers)): (usize, (&&str, &Vec<u64>))| {
-        let points = numbers.iter().enumerate().map(|(slice, number)| (middle(slice), place(*number)));
-        Line::new(name, Colour::series(colour), points.collect())
-    };
-    let lines = lines.iter().enumerate().filter(|(_, (_, numbers))| numbers.iter().any(|number| *number > 0));
-    let lines = lines.map(line).collect();
-    Plot { bands: behind(outcome, &y), lines, ..against_time(&about, y, outcome) }
-}
-
-/// An empty chart with simulated time on the horizontal axis.
-fn against_time(title: &str, y: Axis, outcome: &Outcome) -> Plot {
-    let until = outcome.covered.0.max(outcome.slice_ns).max(1);
-    let long_units = [(86_400 * NS_PER_S, "d"), (3_600 * NS_PER_S, "h"), (60 * NS_PER_S, "min")];
-    let long_unit = long_units.into_iter().find(|(unit_ns, _)| until >= 4 * unit_ns);
-    let x = move |labels| {
-        let (unit_ns, ticks) = match long_unit {
-            Some((unit_ns, unit)) => {
-                (unit_ns, Axis::linear(until / unit_ns, labels, |tick| format!("{tick} {unit}")))
-            }
-            None => (1, Axis::linear(until, labels, round_duration)),
-        };
-        let labels = ticks.labels.into_iter().map(|(tick, label)| (tick * place(unit_ns), label));
-        Axis {
-            from: 0.0,
-            until: place(until),
-            labels: labels.filter(|(ns, _)| *ns <= place(until)).collect(),
+/// How many slices to average a rate over.
+fn slices_per_step(series: &ByName<Vec<u64>>, slices: usize) -> usize {
+    let Some(busiest) = series.values().max_by_key(|counts| counts.iter().sum::<u64>()) else { return 1 };
+    let mut chosen = 1;
+    for step in [2, 4, 5, 10, 20, 40, 50, 100, 200] {
+        let counts = sums(busiest, slices, chosen);
+        let busy_steps = counts.iter().filter(|count| **count > 0).count() as u64;
+        let is_smooth = counts.iter().sum::<u64>() >= EVENTS_PER_STEP * busy_steps;
+        if (is_smooth && counts.len() <= MAX_STEPS) || slices / step < MIN_STEPS {
+            break;
         }
-    };
-    Plot::new(title, "simulated time", x, y)
+        chosen = step;
+    }
+    chosen
 }
 
-/// Background bands that darken with the number of active faults.
-fn behind(outcome: &Outcome, y: &Axis) -> Vec<Band> {
-    let slice = |ns: u64| (ns.min(outcome.covered.0) / outcome.slice_ns.max(1)) as usize;
-    let mut on = vec![Vec::new(); slice(u64::MAX) + 1];
-    for (place, span) in outcome.fault_spans.iter().enumerate() {
-        on[slice(span.from.0)..=slice(span.until.0)].iter_mut().for_each(|on| on.push(place));
-    }
-    let mut from = 0;
-    let bands = on.chunk_by(|one, next| one == next).map(|alike| {
-        let across = [from, from + alike.len()].map(|slice| place(outcome.slice_ns) * place(slice as u64));
-        from += alike.len();
-        let on = &alike[0];
-        let mut named: Vec<String> =
-            on.iter().take(MOST_NAMED).map(|span| span_words(&outcome.fault_spans[*span])).collect();
-        if on.len() > named.len() {
-            named.push(format!("and {} more", on.len() - named.len()));
-        }
-        let opacity = 0.08 + 0.08 * place(on.len().min(6) as u64);
-        Band {
-            name: FAULTS.to_owned(),
-            tooltip: named.join("\n"),
-            colour: FAULT,
-            opacity,
-            across: across.into(),
-            up: (y.from, y.until),
-        }
-    });
-    bands.filter(|band| !band.tooltip.is_empty()).collect()
+/// Adds up each `step` of the first `slices` counts. Missing counts are zero.
+fn sums(counts: &[u64], slices: usize, step: usize) -> Vec<u64> {
+    let mut counts = counts.to_vec();
+    counts.resize(slices, 0);
+    counts.chunks(step).map(|group| group.iter().sum()).collect()
 }
 
-const FAULT_ROW_HEIGHT: u32 = 34;
-
-/// The narrowest bar is the run's length divided by this. It also bounds the number of bars in a row.
-const MAX_BARS: u64 = 300;
-
-/// A fault, or several that are too close to distinguish.
-struct Bar<'a> {
-    first: &'a FaultSpan,
-    until_ns: u64,
-    others: u64,
+/// A line that is level within each step.
+fn staircase(values: impl Iterator<Item = u64>, step_ns: u64) -> Vec<Point> {
+    let values: Vec<u64> = values.collect();
+    let mut points = Vec::new();
+    let mut steps = 0;
+    for level in values.chunk_by(|one, next| one == next) {
+        points.push((place(steps) * place(step_ns), place(level[0])));
+        steps += level.len() as u64;
+        points.push((place(steps) * place(step_ns), place(level[0])));
+    }
+    points
 }
 
-/// A timeline with a row for each kind of fault, if any took effect.
-fn faults(outcome: &Outcome) -> Option<Plot> {
-    let mut kinds: BTreeMap<&str, Vec<&FaultSpan>> = BTreeMap::new();
-    outcome.fault_spans.iter().for_each(|span| kinds.entry(span.kind).or_default().push(span));
-    if kinds.is_empty() {
-        return None;
-    }
-    let mut plot = against_time("Faults", Axis::rows(kinds.len()), outcome);
-    plot.height = FAULT_ROW_HEIGHT * kinds.len() as u32;
-    for (row, (kind, spans)) in kinds.iter().enumerate() {
-        let top = place(row as u64);
-        plot.row_captions.push(kind.replace('-', " "));
-        for bar in bars(spans, outcome.covered.0 / MAX_BARS) {
-            let mut tooltip = span_words(bar.first);
-            if bar.others > 0 {
-                tooltip += &format!(", and {}", counted(bar.others, "other fault"));
-            }
-            let across = (place(bar.first.from.0), place(bar.until_ns));
-            let up = (top + 0.92, top + 0.68);
-            plot.bands.push(Band { name: String::new(), tooltip, colour: FAULT, opacity: 1.0, across, up });
-        }
-    }
-    Some(plot)
-}
-
-/// Widens spans to `min_ns` and merges those that then overlap.
-fn bars<'a>(spans: &[&'a FaultSpan], min_ns: u64) -> Vec<Bar<'a>> {
-    let mut bars: Vec<Bar<'_>> = Vec::new();
-    for span in spans {
-        let until_ns = span.until.0.max(span.from.0.saturating_add(min_ns));
-        match bars.last_mut().filter(|last| span.from.0 <= last.until_ns) {
-            Some(last) => {
-                last.until_ns = last.until_ns.max(until_ns);
-                last.others += 1;
-            }
-            None => bars.push(Bar { first: span, until_ns, others: 0 }),
-        }
-    }
-    bars
+/// Rounds up, so that any use is visible.
+fn per_million(used: u64, limit: u64) -> u64 {
+    used.saturating_mul(1_000_000).div_ceil(limit.max(1))
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_share_is_of_its_limit_and_one_stream_shows() {
-        let limit = LimitUse { most: 0, limit: 16_384 };
-        assert_eq!([0, 1, 8_192, 16_384].map(|used| per_mille(used, limit)), [0, 1, 500, 1_000]);
-    }
-}
+#[path = "time_tests.rs"]
+mod tests;

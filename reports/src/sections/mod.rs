@@ -27,7 +27,7 @@ pub(crate) struct Section {
     pub note: String,
     pub head: Vec<&'static str>,
     pub rows: Vec<Vec<StyledCell>>,
-    /// Whether each row is just a name, its count and its share.
+    /// Whether each row is just a name and its count, perhaps with its share.
     is_tally: bool,
     /// Whether the terminal shows it without `--verbose`.
     pub is_main: bool,
@@ -131,7 +131,18 @@ pub(crate) fn coverage_of_run(totals: &Totals) -> Section {
         .noted("States that this run reached. Coverage targets are checked only over many seeds.")
 }
 
-/// How often what happened, the most frequent first.
+/// The figures whose counts are parts of one whole. Others can overlap or have different units, so shares would mean nothing.
+const PARTITIONS: [&str; 4] = ["verdicts", "refusals", "refused", "deaths"];
+
+/// Counts without shares, the highest first.
+fn unrelated_counts(unit: &'static str, all: &BTreeMap<&'static str, u64>) -> Section {
+    let mut section = counts(unit, all);
+    section.head.truncate(2);
+    section.rows.iter_mut().for_each(|row| row.truncate(2));
+    section
+}
+
+/// The parts of one whole with their shares, the largest first.
 pub(crate) fn counts(unit: &'static str, counts: &BTreeMap<&'static str, u64>) -> Section {
     let all = counts.values().sum();
     let mut sorted: Vec<_> = counts.iter().filter(|(_, number)| **number > 0).collect();
@@ -160,7 +171,8 @@ fn of_figure(id: &'static str, FigureTotal { figure, .. }: &FigureTotal) -> Opti
         _ if cases::shows(id) || overview::shows(id, figure) => return None,
         _ if id == crate::totals::adjusted::ENTRY => return None,
         Shape::Limit { .. } | Shape::Rates(_) | Shape::Longest(_) => return None,
-        Shape::Counts(all) => counts(figure.unit, all),
+        Shape::Counts(all) if PARTITIONS.contains(&id) => counts(figure.unit, all),
+        Shape::Counts(all) => unrelated_counts(figure.unit, all),
         Shape::Sizes(sizes) => Section::styled(vec![figure.unit, "times", "share"], doublings(sizes)),
         Shape::Latency(latencies) => latency_table(latencies, |latency| &latency.from_intended),
         Shape::Spans(all) => spans(figure.unit, all.iter().map(|span| (&span.label, span.from, span.until))),
@@ -241,6 +253,16 @@ fn doublings(sizes: &BTreeMap<u32, u64>) -> Vec<Vec<StyledCell>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use groundhog_sim::figures::Figure;
+
+    #[test]
+    fn only_the_parts_of_a_whole_have_shares() {
+        let shape = Shape::Counts([("one", 3), ("other", 1)].into());
+        let total = FigureTotal { figure: Figure::new("", "things", shape), seed: None };
+        let first_row = |id| of_figure(id, &total).expect("counts have a table").text_rows().remove(0);
+        assert_eq!(first_row("leases"), ["one", "3"]);
+        assert_eq!(first_row("verdicts").len(), 3);
+    }
 
     #[test]
     fn every_size_is_in_one_doubling() {

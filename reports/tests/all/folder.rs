@@ -55,7 +55,7 @@ fn contents(page: &str) -> Vec<&str> {
     for link in &links {
         assert_eq!(page.matches(&format!(" id=\"{link}\"")).count(), 1, "{link}");
     }
-    assert!(links.len() > 5, "{links:?}");
+    assert!(links.len() >= 3, "{links:?}");
     links
 }
 
@@ -137,10 +137,11 @@ fn the_page_begins_with_how_it_came_to_it_and_refers_to_nothing_outside() {
     let page = fs::read_to_string(page).unwrap();
     refers_to_nothing_outside(&page);
     let chapters = [
+        "throughput-and-latency",
         "overview",
         "violated-invariants",
         "latency",
-        "metrics-over-time",
+        "other-metrics-over-time",
         "limits",
         "counters",
         "batches--by-their-size",
@@ -238,6 +239,14 @@ fn a_run_without_anything_has_a_page_too() {
 }
 
 #[test]
+fn the_page_says_why_there_is_no_trace() {
+    let folder = tempfile::tempdir().unwrap();
+    let outcome = Outcome { events: 200_001, ..crate::samples::held(1) };
+    let page = write_run(folder.path(), &crate::samples::plan("a", 1), &outcome, &[]).unwrap();
+    assert!(fs::read_to_string(page).unwrap().contains("not written: the run has 200,001 events"));
+}
+
+#[test]
 fn nothing_is_written_where_the_folder_cannot_be() {
     let root = tempfile::tempdir().unwrap();
     let blocker = root.path().join("out");
@@ -279,6 +288,9 @@ fn a_campaign_leaves_its_verdicts_and_commands() {
     refers_to_nothing_outside(&page);
     assert!(page.contains(REPEAT) && page.contains("regression cases"));
     assert!(page.contains("not reached"));
+    assert_eq!(contents(&page), ["summary", "scenarios", "run-details"]);
+    assert_eq!(page.matches("<details class=\"scenario\" id=").count(), 2, "each scenario is folded");
+    assert!(page.contains("0 of 2 passed"));
     let summary = summary(folder.path());
     assert_eq!((&summary["verdict"], &summary["exit_code"]), (&"FAILED".into(), &1.into()));
     assert_eq!(

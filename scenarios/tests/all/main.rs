@@ -5,6 +5,7 @@ mod asked_for;
 mod bench_admissions;
 mod buffer_gauges;
 mod calibration;
+mod charts;
 mod command;
 mod common;
 mod compare;

@@ -51,7 +51,7 @@ impl RunTotals {
 
     pub fn finish(&mut self, at: SimTime, endings: impl Iterator<Item = Ending>) -> Outcome {
         let (dispatched, losses) = tally(endings);
-        let crashes = Figure::new("Deaths", "lives", Shape::Counts(std::mem::take(&mut self.crashes)));
+        let crashes = Figure::new("Crashes", "crashes", Shape::Counts(std::mem::take(&mut self.crashes)));
         let operations = Shape::Counts([("flushes", self.flushes), ("writes", self.writes)].into());
         let operations = Figure::new("Disk operations", "operations", operations);
         let bytes = Shape::Counts([("written", self.bytes_written), ("sent", self.bytes_sent)].into());

@@ -1,11 +1,10 @@
 //! The use of a per-node limit over time.
 
-use crate::figures::{Figure, LimitUse, Shape};
+use super::slices::Slices;
+use super::{GAUGE_SAMPLES, MAX_SLICES};
+use crate::figures::{ByName, Figure, LimitUse, Shape};
 use crate::units::{NodeId, SimTime};
 use std::collections::BTreeMap;
-
-/// The number of time slices that a planned run is divided into.
-const SLICES: u64 = 240;
 
 /// Names a quantity that each node has a limit for. Reports show the highest reading of any node.
 #[derive(Clone, Copy, Debug)]
@@ -22,43 +21,56 @@ impl Gauge {
     }
 }
 
-pub(super) fn slice_ns(end: SimTime) -> u64 {
-    end.0.div_ceil(SLICES).max(1_000)
-}
-
 /// The readings of one gauge.
 pub(super) struct Readings {
     gauge: Gauge,
     limit: u64,
-    end: SimTime,
+    slices: Slices,
     current: BTreeMap<NodeId, u64>,
     peaks: Vec<u64>,
+    /// Whether the value is known only at the instants at which it was read.
+    is_sampled: bool,
 }
 
 impl Readings {
-    pub fn new(gauge: Gauge, limit: u64, end: SimTime) -> Self {
-        Self { gauge, limit, end, current: BTreeMap::new(), peaks: Vec::new() }
+    pub fn new(gauge: Gauge, limit: u64, slices: Slices) -> Self {
+        Self { gauge, limit, slices, current: BTreeMap::new(), peaks: Vec::new(), is_sampled: false }
     }
 
     pub fn update(&mut self, now: SimTime, node: NodeId, change: impl FnOnce(u64) -> u64) {
-        let slice = self.extend_to(now);
+        self.extend_to(self.slices.index(now));
         let value = self.current.entry(node).or_default();
         *value = change(*value);
-        self.peaks[slice] = self.peaks[slice].max(*value);
+        self.slices.raise(&mut self.peaks, now, *value);
     }
 
-    /// Carries the current readings forward, and returns the slice of `now`. The last slice includes any overtime.
-    fn extend_to(&mut self, now: SimTime) -> usize {
-        let slice = (now.0.min(self.end.0.saturating_sub(1)) / slice_ns(self.end)) as usize;
+    pub fn sample(&mut self, now: SimTime, value: u64) {
+        self.is_sampled = true;
+        self.slices.raise(&mut self.peaks, now, value);
+    }
+
+    /// Carries the current readings forward.
+    fn extend_to(&mut self, slice: usize) {
         if slice >= self.peaks.len() {
             self.peaks.resize(slice + 1, self.current.values().copied().max().unwrap_or(0));
         }
-        slice
     }
+}
 
-    pub fn figure(mut self, now: SimTime) -> Figure {
-        self.extend_to(now);
-        let used = LimitUse { most: self.peaks.iter().copied().max().unwrap_or(0), limit: self.limit };
-        Figure::new(self.gauge.title, self.gauge.unit, Shape::Limit { used, over_time: self.peaks })
+/// Adds a figure for each gauge, and one with the time series of those that were sampled.
+pub(super) fn add_figures(gauges: ByName<Readings>, figures: &mut ByName<Figure>) {
+    let mut samples = ByName::default();
+    for (id, mut readings) in gauges {
+        // One more slice shows the level that lasted until the end.
+        readings.extend_to(readings.peaks.len().min(MAX_SLICES - 1));
+        let Readings { gauge, limit, peaks: mut over_time, is_sampled, .. } = readings;
+        let used = LimitUse { most: over_time.iter().copied().max().unwrap_or(0), limit };
+        if is_sampled {
+            samples.insert(id, std::mem::take(&mut over_time));
+        }
+        figures.insert(id, Figure::new(gauge.title, gauge.unit, Shape::Limit { used, over_time }));
+    }
+    if !samples.is_empty() {
+        figures.insert(GAUGE_SAMPLES, Figure::new("Gauge samples", "", Shape::Longest(samples)));
     }
 }

@@ -38,7 +38,7 @@ impl<C: Hash + Eq> Leases<C> {
         let skipped = first.saturating_sub(previous).saturating_sub(1);
         if skipped > 0 {
             self.skipped = self.skipped.saturating_add(skipped);
-            metrics.set(LEASE, node, skipped);
+            metrics.sample(LEASE, skipped);
         }
         false
     }

@@ -1,5 +1,7 @@
 //! Follows each message of the workload from the time it is offered until it is delivered.
 
+use super::series::{MessageSeries, Shortfall};
+use super::slices::Slices;
 use super::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, maxima};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
@@ -22,6 +24,16 @@ struct Undelivered {
     refusal: Option<&'static str>,
 }
 
+impl Undelivered {
+    const fn shortfall(&self) -> Shortfall {
+        match (self.refusal, self.has_failed) {
+            (Some(_), _) => Shortfall::Refused,
+            (None, true) => Shortfall::Lost,
+            (None, false) => Shortfall::InFlight,
+        }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Messages {
     /// Without a window, every message is measured.
@@ -37,13 +49,14 @@ pub(super) struct Messages {
     backlog_at_start: u64,
     backlog_at_end: u64,
     peak_backlog: u64,
+    pub series: MessageSeries,
     /// Messages that the current event has settled.
     pub settled: Vec<Settled>,
 }
 
 impl Messages {
-    pub fn new(window: Option<Range<SimTime>>) -> Self {
-        Self { window, ..Self::default() }
+    pub fn new(window: Option<Range<SimTime>>, slices: Slices) -> Self {
+        Self { window, series: MessageSeries::new(slices), ..Self::default() }
     }
 
     fn is_measured(&self, at: SimTime) -> bool {
@@ -65,6 +78,7 @@ impl Messages {
     pub fn offer(&mut self, now: SimTime, message: MessageId) {
         self.undelivered
             .insert(message, Undelivered { offered: now, sent: None, has_failed: false, refusal: None });
+        self.series.offer(now);
         self.offered += u64::from(self.is_measured(now));
         self.set_backlog(now, self.backlog + 1);
     }
@@ -87,13 +101,14 @@ impl Messages {
         }
     }
 
-    pub fn deliver(&mut self, now: SimTime, message: MessageId) -> Option<u64> {
+    pub fn deliver(&mut self, now: SimTime, message: MessageId, class: Option<&'static str>) -> Option<u64> {
         let state = self.undelivered.remove(&message)?;
         self.set_backlog(now, self.backlog - u64::from(!state.has_failed));
         if !state.has_failed {
             self.settled.push(Settled { message, is_delivered: true });
         }
         let latency_ns = now.0 - state.offered.0;
+        self.series.deliver(now, latency_ns, class);
         self.completed += u64::from(self.is_measured(now));
         if self.is_measured(state.offered) {
             self.delivered += 1;
@@ -105,7 +120,7 @@ impl Messages {
     }
 
     /// The figures of a run that ended at `end`, which is inside the window if the run was cut short.
-    pub fn figures(self, end: SimTime) -> Vec<(&'static str, Figure)> {
+    pub fn figures(mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
         let mut refusals = BTreeMap::new();
         let measured = self.undelivered.values().filter(|state| self.is_measured(state.offered));
         for reason in measured.filter_map(|state| state.refusal) {
@@ -133,6 +148,10 @@ impl Messages {
             let latency = Shape::Latency([("traffic", self.latency)].into_iter().collect());
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
         }
+        for state in self.undelivered.values() {
+            self.series.never_delivered(state.offered, state.shortfall());
+        }
+        figures.extend(self.series.figures());
         figures
     }
 }

@@ -1,4 +1,4 @@
-//! Metrics common to all protections: throughput, backlog, refusals, gauges, store footprint and changed limits.
+//! Metrics common to all protections: throughput, latency over time, backlog, refusals, gauges, store footprint and changed limits.
 //!
 //! A protection's [`Instrument`] translates its events into calls on [`Metrics`]. The results are added to
 //! [`Outcome::figures`]. Measuring records no events, so it does not affect fingerprints.
@@ -7,12 +7,15 @@ mod gauge;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
 mod messages;
+mod series;
+pub(crate) mod slices;
 #[cfg(any(feature = "streams", feature = "receipts"))]
 pub(crate) mod token_bucket;
 
 pub use crate::ledger::totals::{BYTES, DISK_OPERATIONS};
 pub use gauge::Gauge;
 pub(crate) use messages::Settled;
+pub use slices::MAX_SLICES;
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
 use crate::ledger::event::Event;
@@ -22,6 +25,7 @@ use crate::plan::{Key, Plan};
 use crate::units::{MessageId, NodeId, SimTime};
 use gauge::Readings;
 use messages::Messages;
+use slices::Slices;
 use std::ops::Range;
 
 /// Counts for the measurement window. `offered` messages were due in it; of those, `delivered` arrived at any time and
@@ -35,6 +39,13 @@ pub const PEAK_BACKLOG: &str = "peak-backlog";
 pub const REFUSED_MESSAGES: &str = "refused-messages";
 /// Latency of the window's delivered messages. Only runs with `[traffic]` have it.
 pub const STEADY_LATENCY: &str = "steady-latency";
+/// Time series of the messages `offered` and first `delivered`. Those that never arrived are counted at the time of their
+/// offer, as `refused`, `lost` or `in flight at the end`.
+pub const THROUGHPUT_OVER_TIME: &str = "throughput-over-time";
+/// Time series of the `mean` and `maximum` latency, at the time of delivery.
+pub const LATENCY_OVER_TIME: &str = "latency-over-time";
+/// For each gauge that is [sampled](Metrics::sample), by its id, the highest sample in each slice in the gauge's unit.
+pub const GAUGE_SAMPLES: &str = "gauge-samples";
 /// A table with one row: the size of the fullest store at the end of the run.
 pub const FOOTPRINT: &str = "footprint";
 /// The unit of a figure that reports a limit that differs from production. The figure's id is the key, and it has one
@@ -56,7 +67,7 @@ pub trait Instrument: Send {
 /// Collects the metrics of one run.
 pub struct Metrics {
     now: SimTime,
-    end: SimTime,
+    slices: Slices,
     messages: Messages,
     gauges: ByName<Readings>,
     settings: ByName<Figure>,
@@ -71,7 +82,17 @@ impl Metrics {
 
     /// Records a delivery. Returns the latency in nanoseconds if it is the message's first.
     pub fn delivered(&mut self, message: MessageId) -> Option<u64> {
-        self.messages.deliver(self.now, message)
+        self.messages.deliver(self.now, message, None)
+    }
+
+    /// Declares a class of messages. Time series list the classes in this order.
+    pub fn declare_class(&mut self, class: &'static str) {
+        self.messages.series.declare_class(class);
+    }
+
+    /// Like [`delivered`](Self::delivered), and also counts the message in the time series of its class.
+    pub fn delivered_in_class(&mut self, message: MessageId, class: &'static str) -> Option<u64> {
+        self.messages.deliver(self.now, message, Some(class))
     }
 
     /// Records a refusal, with a reason in kebab case. A later delivery overrides it.
@@ -86,7 +107,7 @@ impl Metrics {
 
     /// Declares a gauge and the limit that applies to each node.
     pub fn declare(&mut self, gauge: Gauge, limit: u64) {
-        self.gauges.insert(gauge.id, Readings::new(gauge, limit, self.end));
+        self.gauges.insert(gauge.id, Readings::new(gauge, limit, self.slices));
     }
 
     /// Sets a node's reading of a gauge, if that was declared. A crash resets it to zero.
@@ -98,6 +119,14 @@ impl Metrics {
     pub fn update(&mut self, gauge: Gauge, node: NodeId, change: impl FnOnce(u64) -> u64) {
         if let Some(readings) = self.gauges.get_mut(gauge.id) {
             readings.update(self.now, node, change);
+        }
+    }
+
+    /// Records a gauge's value at this instant only, for a quantity whose decreases are not observed. Charts show samples as
+    /// dots. Do not mix this with [`set`](Self::set) on one gauge.
+    pub fn sample(&mut self, gauge: Gauge, value: u64) {
+        if let Some(readings) = self.gauges.get_mut(gauge.id) {
+            readings.sample(self.now, value);
         }
     }
 
@@ -129,10 +158,11 @@ pub(crate) struct Meter {
 
 impl Meter {
     pub fn new(mut instrument: Box<dyn Instrument>, plan: &Plan, window: Option<Range<SimTime>>) -> Self {
+        let slices = Slices::of(plan);
         let mut metrics = Metrics {
             now: SimTime(0),
-            end: SimTime::from_us(plan.end_us),
-            messages: Messages::new(window),
+            slices,
+            messages: Messages::new(window, slices),
             gauges: ByName::default(),
             settings: ByName::default(),
             memory_per_record: None,
@@ -166,29 +196,40 @@ impl Meter {
     }
 
     /// Records a gauge's value at this instant only.
-    pub fn sample(&mut self, now: SimTime, gauge: Gauge, node: NodeId, value: u64) {
+    pub fn sample(&mut self, now: SimTime, gauge: Gauge, value: u64) {
         self.metrics.now = now;
-        self.metrics.set(gauge, node, value);
-        self.metrics.set(gauge, node, 0);
+        self.metrics.sample(gauge, value);
     }
 
     /// Adds the metrics to an outcome. `footprint` measures the stores, given the bytes of memory per record.
     pub fn finish(mut self, outcome: &mut Outcome, footprint: impl FnOnce(u64) -> Figure) {
-        let Metrics { end, messages, gauges, settings, memory_per_record, .. } = self.metrics;
-        if outcome.slice_ns == 0 && !gauges.is_empty() {
-            outcome.slice_ns = gauge::slice_ns(end);
+        let Metrics { slices, messages, gauges, settings, memory_per_record, .. } = self.metrics;
+        let mut common = ByName::from_iter(messages.figures(outcome.covered));
+        // A third-party protection's own figure keeps its id.
+        common.retain(|id, _| !outcome.figures.contains_key(id));
+        gauge::add_figures(gauges, &mut common);
+        if outcome.slice_ns == 0 {
+            outcome.slice_ns = slices.width_ns();
+        } else if outcome.slice_ns != slices.width_ns() {
+            remove_time_series(&mut common);
         }
         let figures = &mut outcome.figures;
-        for (id, figure) in messages.figures(outcome.covered) {
-            // A third-party protection's own figure keeps its id.
-            figures.entry(id).or_insert(figure);
-        }
-        figures.extend(gauges.into_iter().map(|(id, readings)| (id, readings.figure(outcome.covered))));
+        figures.extend(common);
         if let Some(memory_per_record) = memory_per_record {
             figures.insert(FOOTPRINT, footprint(memory_per_record));
         }
         self.instrument.finish(figures);
         figures.extend(settings);
+    }
+}
+
+/// An outcome has one slice width, so a protection that sets its own has only its own time series.
+fn remove_time_series(figures: &mut ByName<Figure>) {
+    figures.retain(|_, figure| !matches!(figure.shape, Shape::Rates(_) | Shape::Longest(_)));
+    for figure in figures.values_mut() {
+        if let Shape::Limit { over_time, .. } = &mut figure.shape {
+            over_time.clear();
+        }
     }
 }
 

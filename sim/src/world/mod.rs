@@ -312,9 +312,9 @@ impl World {
     }
 
     /// Records the current value of a gauge that no event reports. This does not change the fingerprint.
-    pub fn sample(&mut self, gauge: Gauge, node: NodeId, value: u64) {
+    pub fn sample(&mut self, gauge: Gauge, _node: NodeId, value: u64) {
         if let Some(meter) = &mut self.meter {
-            meter.sample(self.timeline.now(), gauge, node, value);
+            meter.sample(self.timeline.now(), gauge, value);
         }
     }
 

@@ -426,6 +426,8 @@ impl<'a> Results<'a> {
             if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
                 let again = monitor.run(0, 0, plan.seed, || traced(&plan, manner));
                 self.more().trace = again.ok().filter(|_| !monitor.is_stopped()).and_then(|(_, trace)| trace);
+            } else if is_written && events > Trace::MOST_EVENTS {
+                text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
             }
             return;
         }

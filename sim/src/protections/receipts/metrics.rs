@@ -62,7 +62,7 @@ impl ReceiptsInstrument {
                 if kind.is_introduction() {
                     let rate = config.introductions_per_s.get().into();
                     let burst = config.timing.introduction_burst.get().into();
-                    metrics.set(INTRODUCTIONS, node, device.introductions.take(metrics.now(), rate, burst));
+                    metrics.sample(INTRODUCTIONS, device.introductions.take(metrics.now(), rate, burst));
                 }
             }
             ReceiptEvent::HandlerStarted { .. } => metrics.update(HANDLERS, node, |running| running + 1),

@@ -6,7 +6,7 @@ use crate::metrics::{Gauge, Instrument, Metrics};
 use groundhog_engine::registry::events::RegistryEvent;
 use groundhog_engine::registry::{USUAL_ENTRIES, USUAL_LIFETIME_S};
 
-const HELD_IDS: Gauge = Gauge::new("held-ids", "Ids held", "ids");
+const HELD_IDS: Gauge = Gauge::new("held-ids", "ids held", "ids");
 
 pub(super) struct RegistryInstrument(pub Config);
 
@@ -19,8 +19,12 @@ impl Instrument for RegistryInstrument {
     }
 
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {
-        if let Some((node, RegistryEvent::Reserved { held, .. })) = event.reported() {
-            metrics.set(HELD_IDS, node, *held);
+        match event.reported() {
+            Some((node, RegistryEvent::Reserved { held, .. })) => metrics.set(HELD_IDS, node, *held),
+            Some((node, RegistryEvent::Forgotten { .. } | RegistryEvent::Handled { is_freed: true, .. })) => {
+                metrics.update(HELD_IDS, node, |held| held.saturating_sub(1));
+            }
+            _ => {}
         }
     }
 }

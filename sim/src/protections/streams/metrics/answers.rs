@@ -7,11 +7,17 @@ use super::*;
 pub struct Answers {
     verdicts: BTreeMap<&'static str, u64>,
     reasons: BTreeMap<&'static str, u64>,
+    slices: Slices,
     refused: Vec<u64>,
 }
 
 impl Monitor for Answers {
     reads!(World { OpenFailed } Seen { Answered ReserveAnswered });
+
+    fn begin(&mut self, plan: &Plan) -> bool {
+        self.slices = Slices::of(plan);
+        true
+    }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
@@ -26,7 +32,7 @@ impl Monitor for Answers {
                     Answer::Unscheduled => "unscheduled",
                 };
                 *self.verdicts.entry(verdict).or_default() += 1;
-                *at_slice(&mut self.refused, now) += u64::from(!answer.dispatches());
+                *self.slices.entry(&mut self.refused, now.at) += u64::from(!answer.dispatches());
             }
             Event::Seen(Seen::ReserveAnswered { refusal: Some(reason), .. })
             | Event::World(World::OpenFailed { reason, .. }) => *self.reasons.entry(reason).or_default() += 1,
@@ -35,7 +41,7 @@ impl Monitor for Answers {
     }
 
     fn figures(&mut self, _: &Now<'_>) -> Figures {
-        let Self { verdicts, reasons, refused } = self;
+        let Self { verdicts, reasons, refused, .. } = self;
         let [verdicts, reasons] = [verdicts, reasons].map(|counts| Shape::Counts(take(counts)));
         let refused = Shape::Rates([("refused", take(refused))].into_iter().collect());
         vec![

@@ -11,6 +11,7 @@ const MOST_BATCHES: u64 = 2;
 /// See the module.
 #[derive(Default)]
 pub struct Commits {
+    slices: Slices,
     /// The slice in which each node's store was last looked at.
     looked_at: PerNode<Option<usize>>,
     sizes: BTreeMap<u32, u64>,
@@ -33,6 +34,11 @@ impl Commits {
 impl Monitor for Commits {
     reads!(World { Died } Engine { Transition } Commit { BatchClosed BatchDurable });
 
+    fn begin(&mut self, plan: &Plan) -> bool {
+        self.slices = Slices::of(plan);
+        true
+    }
+
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
             Event::World(World::Died { node, .. }) => self.look(node, now),
@@ -46,9 +52,9 @@ impl Monitor for Commits {
                     self.under_way.rise(now.batches.in_hand(node).into());
                 }
                 Report::Commit(CommitEvent::BatchDurable { .. }) => {
-                    *at_slice(&mut self.batches, now) += 1;
-                    *at_slice(&mut self.records, now) += now.batches.records(node).len() as u64;
-                    let slice = Some(slice(now));
+                    *self.slices.entry(&mut self.batches, now.at) += 1;
+                    *self.slices.entry(&mut self.records, now.at) += now.batches.records(node).len() as u64;
+                    let slice = Some(self.slices.index(now.at));
                     if std::mem::replace(self.looked_at.at(node), slice) != slice {
                         self.look(node, now);
                     }

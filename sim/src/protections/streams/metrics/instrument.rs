@@ -1,4 +1,4 @@
-//! Deliveries, refusals, leases and limits of streams. The gauges of the receiver's table are in `collector/usage.rs`.
+//! Deliveries, refusals, leases and limits of streams. The gauges of the receiver's table are in `usage.rs`.
 
 use super::NO_LATENCY;
 use crate::figures::{ByName, Figure, Shape};
@@ -16,7 +16,7 @@ use crate::protections::streams::workload::link_features::PEERS;
 use crate::protections::streams::workload::mail::MAIL;
 use crate::units::NodeId;
 use groundhog_engine::streams::events::{Decision, EngineEvent};
-use groundhog_engine::streams::key::StreamKey;
+use groundhog_engine::streams::key::{Class, StreamKey};
 use groundhog_engine::streams::quota::LaneQuota;
 use groundhog_engine::streams::{RELAY_INBOX_MAX_MS, Tuning};
 use std::any::Any;
@@ -26,6 +26,9 @@ const SENDER_TABLE: Gauge = Gauge::new("sender-table", "sender table", "streams"
 const SLOTS: Gauge = Gauge::new("connection-slots", "connection slots", "slots");
 const QUOTA_BURST: Gauge = Gauge::new("quota-messages", "quota burst", "messages");
 const QUOTA_BYTES: Gauge = Gauge::new("quota-bytes", "quota byte burst", "bytes");
+
+/// Held mail is reported as a class of its own, because its latency includes the time spent at carriers.
+const MAIL_CLASS: &str = "mail";
 
 /// The upper bound that the engine's memory test enforces.
 const MEMORY_PER_STREAM: u64 = 2_048;
@@ -98,12 +101,13 @@ impl StreamsInstrument {
 
     fn seen(&mut self, seen: &Seen, metrics: &mut Metrics) {
         match *seen {
-            Seen::Dispatched { message: Some(message), intended_ns, .. } => {
-                if let Some(latency_ns) = metrics.delivered(message)
-                    && intended_ns == NO_LATENCY
-                {
+            Seen::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
+                if let Some(latency_ns) = metrics.delivered_in_class(message, MAIL_CLASS) {
                     self.mail_latency.record(latency_ns, latency_ns);
                 }
+            }
+            Seen::Dispatched { message: Some(message), transaction, .. } => {
+                metrics.delivered_in_class(message, transaction.stream.class.id());
             }
             Seen::Answered { message: Some(message), answer: Answer::Refused(reason), .. }
             | Seen::ReserveAnswered { message, refusal: Some(reason), .. }
@@ -141,7 +145,7 @@ impl StreamsInstrument {
                 let Some(quota) = self.config.quota else { return };
                 let [messages, bytes] = self.quotas.entry(node).or_default().entry(stream).or_default();
                 let used = messages.take(metrics.now(), quota.messages_per_s, quota.message_burst);
-                metrics.set(QUOTA_BURST, node, used);
+                metrics.sample(QUOTA_BURST, used);
                 if charge.refused.is_none() {
                     let used = bytes.take_many(
                         charge.data_bytes,
@@ -149,7 +153,7 @@ impl StreamsInstrument {
                         quota.bytes_per_s,
                         quota.byte_burst,
                     );
-                    metrics.set(QUOTA_BYTES, node, used);
+                    metrics.sample(QUOTA_BYTES, used);
                 }
             }
             _ => {}
@@ -159,6 +163,7 @@ impl StreamsInstrument {
 
 impl Instrument for StreamsInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
+        Class::ALL.iter().for_each(|class| metrics.declare_class(class.id()));
         metrics.declare(SENDER_TABLE, self.config.stream_capacity.into());
         metrics.declare(SLOTS, self.config.slot_limits().slots.into());
         metrics.declare(LEASE, self.tuning.lease_length.get());
@@ -180,6 +185,10 @@ impl Instrument for StreamsInstrument {
             self.reported(node, report, metrics);
         } else if let Event::Died { node, .. } = event {
             self.quotas.remove(node);
+        } else if let Event::Ready { node, .. } = event
+            && let Some(streams) = self.sender_streams.get(node)
+        {
+            metrics.set(SENDER_TABLE, *node, *streams);
         }
     }
 
@@ -188,7 +197,7 @@ impl Instrument for StreamsInstrument {
         if self.config.mail.is_some()
             && let Some(Figure { shape: Shape::Latency(classes), .. }) = figures.get_mut("latency")
         {
-            classes.insert("mail", std::mem::take(&mut self.mail_latency));
+            classes.insert(MAIL_CLASS, std::mem::take(&mut self.mail_latency));
         }
     }
 }

@@ -21,6 +21,7 @@ const LIMITS: [(&str, &str, &str); 6] = [
 /// The use of all nodes' tables.
 #[derive(Default)]
 pub struct Usage {
+    slices: Slices,
     now: BTreeMap<NodeId, Used>,
     over_time: Vec<Used>,
 }
@@ -36,7 +37,7 @@ impl Usage {
 
     /// A slice begins with what is in use.
     fn slice(&mut self, now: &Now<'_>) -> &mut Used {
-        let index = slice(now);
+        let index = self.slices.index(now.at);
         if index >= self.over_time.len() {
             let now = self.now.values().copied().fold(Used::default(), greater);
             self.over_time.resize(index + 1, now);
@@ -47,6 +48,11 @@ impl Usage {
 
 impl Monitor for Usage {
     reads!(World { Died } Engine { TableUse });
+
+    fn begin(&mut self, plan: &Plan) -> bool {
+        self.slices = Slices::of(plan);
+        true
+    }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {

@@ -336,33 +336,6 @@ fn latencies_are_those_of_the_first_dispatch_from_both_instants() {
     assert!(latency.from_intended.equivalent(latency.from_intended.max(), 600_000));
     assert!(latency.from_sent.equivalent(latency.from_sent.max(), 100_000));
     assert!(latencies.values().all(|other| std::ptr::eq(other, latency) || other.from_sent.is_empty()));
-    let Shape::Longest(longest) = &outcome.figures["longest-latency"].shape else { panic!("another shape") };
-    assert_eq!(longest[Class::Application.id()], [600_000]);
-}
-
-#[test]
-fn slices_cover_the_run_and_continue_while_it_drains() {
-    let plan = plan(2, 8, vec![]);
-    let intended = |ordinal| {
-        Event::World(World::Intended {
-            message: message(ordinal),
-            node: NodeId(0),
-            to: NODE,
-            lane: Class::E2e.into(),
-        })
-    };
-    let events = [
-        (0, intended(0)),
-        (99_999, intended(1)),
-        (100_000, intended(2)),
-        (plan.end_us, intended(3)),
-        (plan.end_us * 2, intended(4)),
-    ];
-    let outcome = outcome_of(&plan, &EMPTY, &events);
-    let Shape::Rates(lines) = &outcome.figures["traffic"].shape else { panic!("another shape") };
-    assert_eq!((outcome.slice_ns, lines["intended"].len()), (100_000_000, 481));
-    let counts: Vec<_> = [0, 1, 2, 239, 480].map(|slice| lines["intended"][slice]).into();
-    assert_eq!((counts, outcome.intended), (vec![2, 1, 0, 1, 1], 5));
 }
 
 /// The most that was used of a limit, and the limit.

@@ -1,0 +1,61 @@
+use super::*;
+use groundhog_sim::figures::LimitUse;
+use groundhog_sim::plan::Crypto;
+use groundhog_sim::streams::yardstick;
+use groundhog_sim::units::SimTime;
+
+const SLICE_NS: u64 = NS_PER_S / 10;
+
+/// The charts of a run of 1,000 slices with these figures.
+fn charts(of: fn(Run<'_>) -> TimeCharts, figures: Vec<(&'static str, Shape)>) -> TimeCharts {
+    let figures = figures.into_iter().map(|(id, shape)| (id, Figure::new(id, "things", shape))).collect();
+    let outcome =
+        Outcome { covered: SimTime(1_000 * SLICE_NS), slice_ns: SLICE_NS, figures, ..Outcome::default() };
+    of((&yardstick::admissions(9, 1, Crypto::KeyedHash), &outcome))
+}
+
+fn limit(over_time: Vec<u64>) -> Shape {
+    Shape::Limit { used: LimitUse { most: 50, limit: 100 }, over_time }
+}
+
+const NAMES: [&str; 11] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k"];
+
+#[test]
+fn no_two_series_of_a_chart_share_a_colour() {
+    let many = || NAMES.into_iter().map(|name| (name, vec![1, 50])).collect();
+    let mut figures = vec![("rates", Shape::Rates(many())), ("durations", Shape::Longest(many()))];
+    figures.extend(NAMES.map(|name| (name, limit(vec![1, 50]))));
+    let plots = charts(metrics_over_time, figures).plots;
+    assert_eq!(plots.iter().map(|plot| plot.lines.len()).collect::<Vec<_>>(), [8, 3, 8, 3, 8, 3]);
+    for plot in plots {
+        for (index, line) in plot.lines.iter().enumerate() {
+            assert!(plot.lines[..index].iter().all(|other| other.colour != line.colour), "{}", plot.title);
+        }
+    }
+}
+
+#[test]
+fn samples_are_dots_and_levels_last_to_the_end_of_the_chart() {
+    let samples = Shape::Longest([("sampled", vec![0, 50, 0, 0, 20])].into_iter().collect());
+    let figures =
+        vec![("level", limit(vec![50, 10])), ("sampled", limit(Vec::new())), (GAUGE_SAMPLES, samples)];
+    let TimeCharts { plots, until_ns } = charts(metrics_over_time, figures);
+    let [level, sampled] = &plots[0].lines[..] else { panic!("there are two limits") };
+    assert_eq!((until_ns, level.points.last()), (520_000_000, Some(&(6e8, 1e5))));
+    assert_eq!(sampled.points, []);
+    assert_eq!(sampled.dots, [(1.5e8, 5e5), (4.5e8, 2e5)]);
+}
+
+#[test]
+fn a_low_steady_rate_is_level_and_the_idle_end_of_the_run_is_left_out() {
+    let every_other_slice = (0..500).map(|slice| slice % 2).collect();
+    let rates = Shape::Rates([("offered", every_other_slice)].into_iter().collect());
+    let TimeCharts { plots, until_ns } = charts(messages_over_time, vec![(THROUGHPUT_OVER_TIME, rates)]);
+    assert_eq!(until_ns, 52 * NS_PER_S);
+    assert_eq!(plots[0].lines[0].points, [(0.0, 5_000.0), (50e9, 5_000.0), (50e9, 0.0), (52e9, 0.0)]);
+}
+
+#[test]
+fn any_use_of_a_limit_is_visible() {
+    assert_eq!([0, 1, 8_192, 16_384].map(|used| per_million(used, 16_384)), [0, 62, 500_000, 1_000_000]);
+}

@@ -1,0 +1,99 @@
+//! Throughput and latency over simulated time.
+
+use super::slices::Slices;
+use super::{LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
+use crate::figures::{ByName, Figure, Shape};
+use crate::units::SimTime;
+
+/// Why a message was never delivered.
+#[derive(Clone, Copy)]
+pub(super) enum Shortfall {
+    Refused,
+    Lost,
+    InFlight,
+}
+
+#[derive(Default)]
+struct Deliveries {
+    count: Vec<u64>,
+    longest_ns: Vec<u64>,
+}
+
+impl Deliveries {
+    fn record(&mut self, slices: Slices, now: SimTime, latency_ns: u64) {
+        *slices.entry(&mut self.count, now) += 1;
+        slices.raise(&mut self.longest_ns, now, latency_ns);
+    }
+}
+
+/// Counts each message of the workload once when it is offered, and once when it is first delivered.
+#[derive(Default)]
+pub(super) struct MessageSeries {
+    slices: Slices,
+    offered: Vec<u64>,
+    /// Indexed by [`Shortfall`], and counted at the time of the offer.
+    undelivered: [Vec<u64>; 3],
+    delivered: Deliveries,
+    /// Latencies of days add up to more than 64 bits.
+    total_latency_ns: Vec<u128>,
+    classes: ByName<Deliveries>,
+}
+
+impl MessageSeries {
+    pub fn new(slices: Slices) -> Self {
+        Self { slices, ..Self::default() }
+    }
+
+    pub fn declare_class(&mut self, class: &'static str) {
+        self.classes.entry(class).or_default();
+    }
+
+    pub fn offer(&mut self, now: SimTime) {
+        *self.slices.entry(&mut self.offered, now) += 1;
+    }
+
+    pub fn deliver(&mut self, now: SimTime, latency_ns: u64, class: Option<&'static str>) {
+        self.delivered.record(self.slices, now, latency_ns);
+        self.total_latency_ns.resize(self.delivered.count.len(), 0);
+        self.total_latency_ns[self.slices.index(now)] += u128::from(latency_ns);
+        if let Some(class) = class {
+            self.classes.entry(class).or_default().record(self.slices, now, latency_ns);
+        }
+    }
+
+    pub fn never_delivered(&mut self, offered: SimTime, shortfall: Shortfall) {
+        *self.slices.entry(&mut self.undelivered[shortfall as usize], offered) += 1;
+    }
+
+    pub fn figures(self) -> Vec<(&'static str, Figure)> {
+        let totals = self.total_latency_ns.iter().zip(&self.delivered.count);
+        let mean_ns = totals.map(|(total_ns, count)| (total_ns / u128::from(*count).max(1)) as u64).collect();
+        let latency = ByName::from_iter([("mean", mean_ns), ("maximum", self.delivered.longest_ns)]);
+        let [refused, lost, in_flight] = self.undelivered;
+        let throughput = ByName::from_iter([
+            ("offered", self.offered.clone()),
+            ("delivered", self.delivered.count),
+            ("refused", refused),
+            ("lost", lost),
+            ("in flight at the end", in_flight),
+        ]);
+        let mut figures = vec![
+            (THROUGHPUT_OVER_TIME, Figure::new("Messages", "messages", Shape::Rates(throughput))),
+            (LATENCY_OVER_TIME, Figure::new("Latency", "nanoseconds", Shape::Longest(latency))),
+        ];
+        if self.classes.is_empty() {
+            return figures;
+        }
+        let mut counts = ByName::default();
+        let mut longest = ByName::default();
+        for (class, deliveries) in self.classes {
+            counts.insert(class, deliveries.count);
+            longest.insert(class, deliveries.longest_ns);
+        }
+        counts.insert("intended", self.offered);
+        figures.push(("traffic", Figure::new("Deliveries of each class", "messages", Shape::Rates(counts))));
+        let longest = Figure::new("Longest latency of each class", "nanoseconds", Shape::Longest(longest));
+        figures.push(("longest-latency", longest));
+        figures
+    }
+}
