@@ -1,5 +1,6 @@
 //! The command, called as a process. One binary for all of these tests, since each costs seconds to link.
 
+mod all_faults;
 mod applied_settings;
 mod asked_for;
 mod bench_admissions;

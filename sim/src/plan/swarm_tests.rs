@@ -40,6 +40,8 @@ const DETAILS: &[&str] = &[
     "adversaries.party_factor",
     "adversaries.flood_every_us",
     "adversaries.flood_waves",
+    // They bring their own traffic, which swarm does not scale.
+    "adversaries.flood_episodes",
     "adversaries.flood_wave_ms",
     "adversaries.flood_relayed_per_mille",
     "adversaries.flood_again_per_mille",

@@ -124,7 +124,7 @@ impl Checker for MonitorChecker {
         CheckerCounts {
             invariant,
             deviations: self.found.deviations.clone(),
-            coverage: self.found.coverage().collect(),
+            coverage: self.found.coverage().chain(self.monitor.coverage()).collect(),
             cases: (is_built_in || cases != CaseCounts::default()).then_some(cases),
             figures: self.monitor.figures(now),
         }

@@ -63,6 +63,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         workload::link_features::Peers::SECTION,
         workload::hostile::HostileKeys::SECTION,
         workload::adversaries::Adversaries::SECTION,
+        workload::flood_episodes::EpisodeKeys::SECTION,
         workload::ring::Ring::SECTION,
         workload::mail::Mail::SECTION,
         workload::lost_mail::LostMailKeys::SECTION,
@@ -83,7 +84,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         .chain([RESOURCES, READY])
         .collect(),
     deviations: invariants::deviations::DEVIATIONS.iter().map(|(_, deviation)| *deviation).collect(),
-    coverage: coverage::COVERAGE_POINTS.to_vec(),
+    coverage: [coverage::COVERAGE_POINTS, coverage::combined::POINTS].concat(),
 });
 
 /// An action in the words of streams.

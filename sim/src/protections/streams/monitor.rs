@@ -30,6 +30,10 @@ pub trait Monitor: Send {
     fn figures(&mut self, _: &Now<'_>) -> Vec<(&'static str, Figure)> {
         Vec::new()
     }
+    /// Its counts of the coverage points that are not a [`CoveragePoint`], by id.
+    fn coverage(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
 }
 
 /// Implements [`Monitor::reads`] from a list of event variants.

@@ -1,6 +1,7 @@
 //! Coverage points: states that a scenario must reach over many seeds. They reveal a scenario that has
 //! stopped testing what it was written for.
 
+pub(super) mod combined;
 mod restarts;
 mod single_events;
 mod slots;
@@ -256,5 +257,6 @@ pub(super) fn monitors() -> Vec<Box<dyn Monitor>> {
         Box::new(slots::Slots::default()),
         Box::new(stores::Stores::default()),
         Box::new(stalls::Stalls::default()),
+        Box::new(combined::Combined::default()),
     ]
 }

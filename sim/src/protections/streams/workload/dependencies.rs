@@ -22,6 +22,7 @@ const WITHOUT_RING: &[&str] = &[
     "links.chords",
     "adversaries.readdressed_per_mille",
     "adversaries.flood_again_per_mille",
+    "adversaries.flood_episodes",
     "adversaries.rotations",
     "adversaries.reconnects",
     "adversaries.put_backs",

@@ -3,6 +3,7 @@
 
 use super::adversaries::{ADVERSARIES, put_backs, reconnects, retire};
 use super::draft::prelude::*;
+use super::flood_episodes;
 use crate::protections::streams::{Flood, Forgery};
 use std::collections::BTreeSet;
 
@@ -81,6 +82,7 @@ fn floods(draft: &mut Draft<'_>, party: &Party) {
             let dice = draft.dice("flood-of-node", u64::from(node.0) << 16 | u64::from(wave));
             flood(draft, party, (*node, place * waves + wave), at_us, dice);
         }
+        flood_episodes::draw(draft, party.victim, &party.relays, at_us, wave);
     }
 }
 

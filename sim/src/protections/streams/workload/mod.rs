@@ -6,6 +6,7 @@ pub(super) mod check;
 pub(super) mod dependencies;
 pub(super) mod draft;
 pub(super) mod fault;
+pub(super) mod flood_episodes;
 pub(super) mod flooders;
 pub(super) mod hostile;
 pub(super) mod link_features;

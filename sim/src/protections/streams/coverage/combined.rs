@@ -1,0 +1,188 @@
+//! Coverage points of five kinds of fault that meet honest traffic, and each other, at one node at one time.
+//!
+//! They are counted from what the node was seen to do, and only in plans with both a flood and a crash.
+
+use crate::invariants;
+use crate::plan::FaultKind;
+use crate::protections::streams::invariants::prelude::*;
+use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
+use crate::protections::streams::model::stalls::Stall;
+use crate::units::REPLAYED;
+
+/// A set of conditions at one node.
+type Conditions = u8;
+
+/// A message came from a sender whose wall clock differs from the node's by [`MIN_SKEW_MS`] or more.
+const SKEW: Conditions = 1;
+/// A stalled handler or channel is holding up a message for the node.
+const LANES: Conditions = 1 << 1;
+/// The node crashes with a batch in progress.
+const CRASH: Conditions = 1 << 2;
+/// A transaction of an account that belongs to no node has arrived.
+const FLOOD: Conditions = 1 << 3;
+/// Custody has refused mail and has admitted none since.
+const CUSTODY: Conditions = 1 << 4;
+/// Custody refuses mail in this event.
+const REFUSAL: Conditions = 1 << 5;
+
+const MIN_SKEW_MS: u64 = 100;
+
+/// How long after an arrival its traffic, skew or flood counts as ongoing.
+const RECENT_NS: u64 = 100_000_000;
+
+macro_rules! points {
+    ($($id:literal = $conditions:expr, $says:literal;)*) => {
+        pub(in crate::protections::streams) const POINTS: &[invariants::Point] = &[
+            $(invariants::Point { id: $id, says: $says, scenarios: &["all-faults"], per_thousand_seeds: 500 },)*
+        ];
+
+        /// What each of [`POINTS`] requires.
+        const REQUIRED: [Conditions; POINTS.len()] = [$($conditions,)*];
+    };
+}
+
+points! {
+    "combined/skew" = SKEW, "A node received honest traffic from a sender whose clock differed from its own by 100 ms or more.";
+    "combined/lanes" = LANES, "A node received honest traffic while a stalled handler or channel held up other messages for it.";
+    "combined/crash" = CRASH, "A node crashed during a batch while it was receiving honest traffic.";
+    "combined/flood" = FLOOD, "A node received honest traffic during an origin flood.";
+    "combined/custody" = CUSTODY, "A node received honest traffic during a custody stall.";
+    "combined/skew-and-lanes" = SKEW | LANES, "Honest traffic met clock skew and a stalled lane at one node.";
+    "combined/skew-and-crash" = SKEW | CRASH, "Honest traffic met clock skew and a mid-batch crash at one node.";
+    "combined/skew-and-flood" = SKEW | FLOOD, "Honest traffic met clock skew and an origin flood at one node.";
+    "combined/skew-and-custody" = SKEW | CUSTODY, "Honest traffic met clock skew and a custody stall at one node.";
+    "combined/lanes-and-crash" = LANES | CRASH, "Honest traffic met a stalled lane and a mid-batch crash at one node.";
+    "combined/lanes-and-flood" = LANES | FLOOD, "Honest traffic met a stalled lane and an origin flood at one node.";
+    "combined/lanes-and-custody" = LANES | CUSTODY, "Honest traffic met a stalled lane and a custody stall at one node.";
+    "combined/crash-and-flood" = CRASH | FLOOD, "Honest traffic met a mid-batch crash and an origin flood at one node.";
+    "combined/crash-and-custody" = CRASH | CUSTODY, "Honest traffic met a mid-batch crash and a custody stall at one node.";
+    "combined/flood-and-custody" = FLOOD | CUSTODY, "Honest traffic met an origin flood and a custody stall at one node.";
+    "combined/mail-refused" = REFUSAL | SKEW | LANES | FLOOD,
+        "Full custody refused mail while honest traffic met clock skew, a stalled lane and an origin flood at that node.";
+    "combined/all-five" = SKEW | LANES | CRASH | FLOOD | CUSTODY,
+        "A node crashed during a batch while honest traffic met clock skew, a stalled lane, an origin flood and a custody stall there.";
+}
+
+/// The times are those of the latest arrivals in the node's current incarnation.
+#[derive(Default)]
+struct Node {
+    honest: Option<SimTime>,
+    skewed: Option<SimTime>,
+    flood: Option<SimTime>,
+    is_custody_stalled: bool,
+    /// The stalls that have held up a message for this node. Some may have ended.
+    holding: BTreeSet<FaultId>,
+}
+
+#[derive(Default)]
+pub struct Combined {
+    nodes: PerNode<Node>,
+    reached: [u64; POINTS.len()],
+}
+
+impl Combined {
+    /// Counts the points whose conditions hold, given those that only the current event meets.
+    fn count(&mut self, node: NodeId, of_event: Conditions, now: &Now<'_>) {
+        let node = self.nodes.at(node);
+        let is_recent = |at: Option<SimTime>| at.is_some_and(|at| now.at.0 - at.0 <= RECENT_NS);
+        if !is_recent(node.honest) {
+            return;
+        }
+        let mut met = of_event;
+        for (condition, holds) in [
+            (SKEW, is_recent(node.skewed)),
+            (LANES, now.stalls.iter().any(|(fault, _)| node.holding.contains(fault))),
+            (FLOOD, is_recent(node.flood)),
+            (CUSTODY, node.is_custody_stalled),
+        ] {
+            if holds {
+                met |= condition;
+            }
+        }
+        for (reached, required) in self.reached.iter_mut().zip(REQUIRED) {
+            *reached += u64::from(met & required == required && required & of_event == of_event);
+        }
+    }
+
+    fn arrived(
+        &mut self,
+        node: NodeId,
+        wall: WallMs,
+        origin: Option<NodeId>,
+        is_honest: bool,
+        now: &Now<'_>,
+    ) {
+        let state = self.nodes.at(node);
+        let Some(origin) = origin else {
+            state.flood = Some(now.at);
+            return;
+        };
+        if is_honest {
+            state.honest = Some(now.at);
+            if now
+                .view
+                .wall_clock(origin, now.at)
+                .is_some_and(|other| other.0.abs_diff(wall.0) >= MIN_SKEW_MS)
+            {
+                state.skewed = Some(now.at);
+            }
+            self.count(node, 0, now);
+        }
+    }
+
+    fn note_stalls(&mut self, node: NodeId, holds: impl Fn(Stall) -> bool, now: &Now<'_>) {
+        for (fault, _) in now.stalls.iter().filter(|(_, stall)| holds(*stall)) {
+            self.nodes.at(node).holding.insert(*fault);
+        }
+    }
+}
+
+impl Monitor for Combined {
+    reads!(World { FrameSent Died } Seen { Arrived Answered Dispatched });
+
+    fn begin(&mut self, plan: &Plan) -> bool {
+        // It reads every frame, which most scenarios need not pay for.
+        plan.actions.iter().any(|action| matches!(action.act, Act::Flood(_)))
+            && plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }))
+    }
+
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
+        match *event {
+            Event::Seen(Seen::Arrived { node, message, wall, transaction, passage, .. }) => {
+                let is_honest = message.is_some() && passage.copy != REPLAYED && !passage.is_from_inbox();
+                self.arrived(node, wall, now.names.node(&transaction.stream.origin), is_honest, now);
+            }
+            Event::Seen(Seen::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
+                if answer == Answer::Refused(CUSTODY_FULL) {
+                    self.nodes.at(node).is_custody_stalled = true;
+                    self.count(node, REFUSAL, now);
+                } else if answer.admits() {
+                    self.nodes.at(node).is_custody_stalled = false;
+                }
+            }
+            Event::Seen(Seen::Dispatched { node, message: Some(_), transaction, .. }) => {
+                self.note_stalls(node, |stall| stall == Stall::Handler(node, transaction.stream.class), now);
+            }
+            Event::World(World::FrameSent { message: Some(_), from, to, channel, .. }) => {
+                let holds = |stall: Stall| {
+                    matches!(stall, Stall::Channel { .. })
+                        && stall.channel(from, to, usize::MAX) == Some(channel.into())
+                };
+                self.note_stalls(to, holds, now);
+            }
+            Event::World(World::Died { node, .. }) => {
+                if now.batches.phases(node).next().is_some() {
+                    self.count(node, CRASH, now);
+                }
+                // Only custody is durable.
+                let state = self.nodes.at(node);
+                *state = Node { is_custody_stalled: state.is_custody_stalled, ..Node::default() };
+            }
+            _ => {}
+        }
+    }
+
+    fn coverage(&self) -> Vec<(&'static str, u64)> {
+        POINTS.iter().map(|point| point.id).zip(self.reached).filter(|(_, count)| *count > 0).collect()
+    }
+}

@@ -1,0 +1,110 @@
+//! Generates traffic and faults at a flood's victim while the flood lasts. Faults that are placed independently in a long run
+//! almost never meet.
+
+use super::adversaries::ADVERSARIES;
+use super::draft::prelude::*;
+use crate::plan::Span;
+
+section! {
+    /// Traffic and faults during a flood.
+    EPISODES EpisodeKeys adversaries {
+        /// Episodes at the victim of each flood wave, one after another. Each has honest traffic in all classes, a stalled handler or channel, and a crash.
+        flood_episodes = 0, 0..=64;
+    }
+}
+
+/// Honest senders in one episode.
+const SENDERS: usize = 4;
+
+/// Messages of each sender in each class. The production quota admits a burst of this size.
+const MESSAGES: u32 = 16;
+
+/// The shortest episode. Those of a shorter flood continue after it.
+const MIN_EPISODE_US: u64 = 100_000;
+
+/// How long the victim is offline before a flood, to receive mail.
+const AWAY_US: u64 = 1_000_000;
+
+/// Adds the episodes of the flood wave that starts at `start_us`. `spokes` are linked to the victim.
+pub(crate) fn draw(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId], start_us: u64, wave: u32) {
+    let mut dice = draft.dice("flood-episodes", u64::from(victim.0) << 32 | u64::from(wave));
+    let requested: u64 = draft.roll(&EPISODES.flood_episodes, &mut dice);
+    if requested == 0 || spokes.is_empty() {
+        return;
+    }
+    // The scenario's values give the length, so that a swarm level of the flood moves no episode.
+    let [accounts, every_us] = [&ADVERSARIES.flood_keys, &ADVERSARIES.flood_every_us]
+        .map(|key| draft.scenario.draw(key).bounds().0.unsigned_abs());
+    let length_us = (accounts.saturating_mul(every_us) / requested).max(MIN_EPISODE_US);
+    let room = (draft.chaos_us - 1 - start_us) / length_us;
+    let episodes = draft.at_most(&EPISODES.flood_episodes, requested, room, LONGER_CHAOS);
+    if episodes > 0 {
+        align_mail_fetch(draft, victim, spokes[0], start_us + length_us / 4);
+    }
+    let mut spokes = spokes.to_vec();
+    for index in 0..episodes {
+        let from_us = start_us + index * length_us;
+        dice.shuffle(&mut spokes);
+        let episode = Episode {
+            victim,
+            senders: &spokes[..SENDERS.min(spokes.len())],
+            span: Span { from_us, until_us: from_us + length_us },
+        };
+        episode.add_traffic(draft, &mut dice);
+        episode.add_stall(draft, &mut dice);
+        episode.add_crash(draft, &mut dice);
+    }
+}
+
+/// A node fetches its mail at fixed intervals after it boots. An earlier absence makes the victim fetch at `fetch_us`.
+fn align_mail_fetch(draft: &mut Draft<'_>, victim: NodeId, sender: NodeId, fetch_us: u64) {
+    let Some(mail) = draft.config.mail else { return };
+    let Some(crash_us) = fetch_us.checked_sub(mail.drain_every_us + AWAY_US) else { return };
+    // The absence must not cover the start of the flood.
+    if mail.drain_every_us < AWAY_US {
+        return;
+    }
+    let crash = FaultKind::Crash { node: victim, death: Death::Process, down_us: AWAY_US, survivors: None };
+    draft.fault(When::Time { us: crash_us }, None, crash);
+    draft.act(crash_us + AWAY_US / 2, sender, Act::Send(Burst::one(victim, Class::Application)));
+}
+
+struct Episode<'a> {
+    victim: NodeId,
+    senders: &'a [NodeId],
+    span: Span,
+}
+
+impl Episode<'_> {
+    const fn length_us(&self) -> u64 {
+        self.span.until_us - self.span.from_us
+    }
+
+    fn add_traffic(&self, draft: &mut Draft<'_>, dice: &mut Dice) {
+        let every_us = self.length_us() / u64::from(MESSAGES);
+        for sender in self.senders {
+            for class in Class::ALL {
+                let burst = Burst { count: MESSAGES, every_us, ..Burst::one(self.victim, class) };
+                draft.act(self.span.from_us + dice.below(every_us), *sender, Act::Send(burst));
+            }
+        }
+    }
+
+    fn add_stall(&self, draft: &mut Draft<'_>, dice: &mut Dice) {
+        let class = any_class(dice);
+        if dice.per_mille(500) {
+            draft.fault_within(self.span, OwnFault::StallHandler { node: self.victim, class }.into());
+        } else {
+            let link = (self.senders[0], self.victim);
+            let channel = (class.index() % usize::from(draft.channels(link))) as u8;
+            draft.link_fault(link, true, self.span, LinkFault::StallChannel { channel });
+        }
+    }
+
+    /// The crash comes when the stall has built up a queue, and leaves time for traffic after the restart.
+    fn add_crash(&self, draft: &mut Draft<'_>, dice: &mut Dice) {
+        let us = self.span.from_us + dice.between(self.length_us() / 2, self.length_us() * 3 / 4);
+        let death = if dice.per_mille(500) { Death::Power } else { Death::Process };
+        draft.die(When::Time { us }, self.victim, death, dice);
+    }
+}
