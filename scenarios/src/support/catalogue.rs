@@ -59,8 +59,11 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "custody-stall-reset",
     "restart-rejoin", "lossy-flush", "corrupt-row", "skew-at-the-edge", "frozen-snapshot",
     "upgrade-order", "filter-rotation", "slow-shared-flush", "idle-peers", "inherited-records", "short-leases",
+    "guard-edges", "guard-defaults",
     "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects", "registry-limits",
+    "registry-edges",
     "slow-handler", "retry-storm", "lost-receipts", "wait-table-full", "receipts-limits",
+    "receipts-edges", "receipts-defaults",
     "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",
 };
 

@@ -6,6 +6,10 @@
 #[cfg(feature = "guard")]
 #[doc(hidden)]
 pub mod guard;
+#[cfg(any(feature = "registry", feature = "receipts"))]
+mod probe_host;
+#[cfg(any(feature = "guard", feature = "registry", feature = "receipts"))]
+mod probes;
 #[cfg(feature = "receipts")]
 #[doc(hidden)]
 pub mod receipts;

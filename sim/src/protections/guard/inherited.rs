@@ -1,32 +1,18 @@
 //! Fills a new node's store with peer records as other releases could have left them.
 
-use super::Config;
+use super::format::{LEASE_KEY, storage_keys};
+use super::{Config, probes};
 use crate::program::Peer;
 use crate::units::NodeId;
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
-use groundhog_engine::guard::record::spelled_key;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::Table;
-use groundhog_engine::identity::Did;
 use groundhog_engine::store::name::record_name;
 use groundhog_engine::store::{FileStore, Put, Record, StoreConfig};
-use std::sync::Arc;
 
 /// The highest sequence in an inherited record. It is encoded as one byte.
 pub(super) const MAX_SEQUENCE: u64 = 20;
-
-/// The storage keys under which a peer can have records, starting with the canonical one.
-pub(super) fn storage_keys(peer: Did) -> Vec<Arc<str>> {
-    let spell = |upper_case_digits: usize| {
-        let mut name = peer.to_string();
-        name["0x".len()..][..upper_case_digits].make_ascii_uppercase();
-        spelled_key(&name)
-    };
-    let mut keys = vec![spell(0), spell(20), spell(40)];
-    keys.dedup();
-    keys
-}
 
 /// Generates a record's version, regime and highest sequence, or no record.
 fn generate_value(random: u64) -> Option<Bytes> {
@@ -52,13 +38,20 @@ fn generate_value(random: u64) -> Option<Bytes> {
 pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'static str> {
     let peers = (0..config.inherited_peers).map(NodeId).filter(|peer| config.inherits(node.id(), *peer));
     let keys = peers.flat_map(|peer| storage_keys(node.account_of(peer)));
-    let mut puts = Vec::new();
+    let mut records = Vec::new();
     for (index, storage_key) in (0..).zip(keys) {
         if let Some(value) = generate_value(node.random(index)) {
-            let name = record_name(&storage_key);
-            puts.push(Put { name, table: Table::Receiver, record: Record { storage_key, value } });
+            records.push(Record { storage_key, value });
         }
     }
+    if config.is_probed(node.id()) {
+        records.extend(probes::inherited_records(node));
+    }
+    let put = |record: Record| {
+        let table = if *record.storage_key == *LEASE_KEY { Table::Sender } else { Table::Receiver };
+        Put { name: record_name(&record.storage_key), table, record }
+    };
+    let puts: Vec<Put> = records.into_iter().map(put).collect();
     if puts.is_empty() {
         return Ok(());
     }

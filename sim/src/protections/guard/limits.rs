@@ -1,7 +1,8 @@
 //! The keys for the guard's limits.
 
-use crate::plan::Scenario;
-use groundhog_engine::guard::SEQUENCE_LEASE;
+use super::INPUTS;
+use crate::plan::{Key, Scenario};
+use groundhog_engine::guard::Guard;
 use groundhog_engine::guard::limits::Limits;
 use serde::Deserialize;
 use std::num::NonZeroU64;
@@ -36,15 +37,16 @@ pub(super) struct GuardLimits {
     pub serial_flush: u8,
 }
 
+/// The specified values. They do not come from the engine, so that the invariants notice a change there.
 impl Default for GuardLimits {
     fn default() -> Self {
-        let Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers } = Limits::USUAL;
+        let specified = |key: &Key| key.default.unsigned_abs();
         Self {
-            max_peers,
-            max_age_ms,
-            max_skew_ms,
-            max_peer_age_ms,
-            lease_length: SEQUENCE_LEASE,
+            max_peers: specified(&LIMITS.max_peers) as usize,
+            max_age_ms: specified(&LIMITS.max_age_ms),
+            max_skew_ms: specified(&LIMITS.max_skew_ms),
+            max_peer_age_ms: specified(&LIMITS.max_peer_age_ms),
+            lease_length: NonZeroU64::new(specified(&LIMITS.lease_length)).expect("the range starts at 1"),
             serial_flush: 0,
         }
     }
@@ -56,14 +58,44 @@ impl GuardLimits {
         (self.max_age_ms + self.max_skew_ms + 1) * 1_000_000
     }
 
+    /// Sets only the limits that the plan changes, so that the engine's own defaults are tested.
+    pub fn override_limits(self, limits: &mut Limits) {
+        let specified = Self::default();
+        if self.max_peers != specified.max_peers {
+            limits.max_peers = self.max_peers;
+        }
+        if self.max_age_ms != specified.max_age_ms {
+            limits.max_age_ms = self.max_age_ms;
+        }
+        if self.max_skew_ms != specified.max_skew_ms {
+            limits.max_skew_ms = self.max_skew_ms;
+        }
+        if self.max_peer_age_ms != specified.max_peer_age_ms {
+            limits.max_peer_age_ms = self.max_peer_age_ms;
+        }
+    }
+
+    /// The same for the length of a lease.
+    pub fn override_lease(self, guard: Guard) -> Guard {
+        if self.lease_length == Self::default().lease_length {
+            return guard;
+        }
+        guard.with_lease_length(self.lease_length)
+    }
+
     pub const fn engine(self) -> Limits {
         let Self { max_peers, max_age_ms, max_skew_ms, max_peer_age_ms, .. } = self;
         Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers }
     }
 }
 
-/// Rejects a scenario that can generate limits with which a guard refuses to open.
+/// Rejects a scenario that can generate limits with which a guard refuses to open, or cannot finish its work.
 pub(super) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    let may_be_set = |key: &Key| scenario.draw(key).bounds().1 == 1;
+    if may_be_set(&LIMITS.serial_flush) && may_be_set(&INPUTS.probe_floods) {
+        let remedy = "a flood needs shared commits: set guard.probe_floods to 0";
+        return Some((LIMITS.serial_flush.path, remedy.to_owned()));
+    }
     let worst = Limits {
         max_age_ms: scenario.draw(&LIMITS.max_age_ms).bounds().1.unsigned_abs(),
         max_skew_ms: scenario.draw(&LIMITS.max_skew_ms).bounds().1.unsigned_abs(),

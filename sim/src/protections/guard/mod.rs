@@ -1,11 +1,14 @@
 //! Simulates the guard. Nodes number and sign their messages, and refuse those that they have accepted
 //! before.
 
+mod calls;
+mod format;
 mod inherited;
 mod invariants;
 mod limits;
 mod metrics;
 mod node;
+mod probes;
 mod tampering;
 
 pub use node::Observed;
@@ -16,8 +19,9 @@ use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time::work_ms;
+use crate::protections::probes::PROBER;
 use bytes::Bytes;
-use groundhog_engine::guard::record::{OWN_KEY, SEMANTICS};
+use format::{CURRENT_VERSION, LEGACY_VERSION};
 use serde::Deserialize;
 use tampering::Tampering;
 
@@ -46,11 +50,12 @@ crate::section! {
         inherited_peers = 0, 0..=16;
         /// If 1, each node first boots with too short a max_peer_age_ms, which its guard must reject.
         misconfigured_boot = 0, 0..=1;
+        /// Calls with edge-case input that node 1 makes to its guard after each boot.
+        probes = 0, 0..=10_000;
+        /// If 1, node 1 fills a filter and a peer table of the default sizes after each boot.
+        probe_floods = 0, 0..=1;
     }
 }
-
-/// The record version of the legacy release.
-const EARLIER_SEMANTICS: u32 = 0;
 
 /// What the keys say.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
@@ -65,6 +70,10 @@ struct Config {
     inherited_peers: u16,
     #[serde(default)]
     misconfigured_boot: u8,
+    #[serde(default)]
+    probes: u32,
+    #[serde(default)]
+    probe_floods: u8,
     #[serde(flatten)]
     limits: limits::GuardLimits,
 }
@@ -76,7 +85,7 @@ impl Config {
     }
 
     fn record_version(&self, node: NodeId, life: Life) -> u32 {
-        if self.is_earlier(node, life) { EARLIER_SEMANTICS } else { SEMANTICS }
+        if self.is_earlier(node, life) { LEGACY_VERSION } else { CURRENT_VERSION }
     }
 
     fn tampering(&self, message: MessageId, copy: u32) -> Option<Tampering> {
@@ -86,6 +95,15 @@ impl Config {
     /// Whether `node` may start with records of `peer`.
     fn inherits(&self, node: NodeId, peer: NodeId) -> bool {
         peer != node && peer.0 < self.inherited_peers
+    }
+
+    fn is_probed(&self, node: NodeId) -> bool {
+        node == PROBER && (self.probes > 0 || self.probe_floods == 1)
+    }
+
+    /// The most messages that a node verifies for each one of the workload, counting the probes that can precede it.
+    const fn load_factor(&self) -> u64 {
+        if self.probes > 0 { 1 + probes::MAX_CONCURRENT } else { 1 }
     }
 
     fn is_misconfigured(&self, life: Life) -> bool {
@@ -113,12 +131,14 @@ impl Program for Guard {
     // `guard/true-refusal` and `guard/verdict` check each of these.
     const EXPECTED_REFUSALS: &'static [&'static str] =
         &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
-    const LEASE_KEY: Option<&'static str> = Some(OWN_KEY);
+    const LEASE_KEY: Option<&'static str> = Some(format::LEASE_KEY);
 
     /// What waits is saved together: a message waits for the record before its own, at its sender and at its receiver.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
-        let Config { copies, again_ms, .. } = plan.config.said();
-        work_ms(plan, messages, 4).saturating_add(u64::from(copies - 1) * again_ms)
+        let config: Config = plan.config.said();
+        let records = 4 + u64::from(config.probe_floods) * probes::FLOOD_RECORDS;
+        let copies_ms = u64::from(config.copies - 1) * config.again_ms;
+        work_ms(plan, messages.saturating_mul(config.load_factor()), records).saturating_add(copies_ms)
     }
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {

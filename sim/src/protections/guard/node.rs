@@ -1,7 +1,9 @@
 //! One incarnation of a node. It signs and sends messages, and passes arriving ones to its guard.
 
+use super::calls::{ObservedGuard, Provenance};
+use super::format::LEGACY_VERSION;
 use super::tampering::Tampering;
-use super::{Config, inherited};
+use super::{Config, inherited, probes};
 use crate::ledger::alias::AliasKind;
 use crate::ledger::event::{Copy, OfMessage, Seen};
 use crate::program::{Message, Packet, Peer, Work};
@@ -11,20 +13,16 @@ use bytes::Bytes;
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::guard::regime::Shown;
-use groundhog_engine::guard::window::Place;
-use groundhog_engine::guard::{Connection, Guard, GuardConfig, IssueError, OpenError, Refused};
-use groundhog_engine::host::Work as Charge;
+use groundhog_engine::guard::{Connection, Guard, GuardConfig, IssueError, OpenError};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::{Reported, Whose};
-use groundhog_engine::identity::signing::{KeyPair, PublicKey, Signature};
+use groundhog_engine::identity::signing::{Crypto, KeyPair, PublicKey, Signature};
 use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::fmt;
-use std::future::poll_fn;
 use std::num::NonZeroU64;
-use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 groundhog_engine::events! {
@@ -61,48 +59,46 @@ impl Reported for Observed {
     }
 }
 
-const NETWORK: NetworkId = NetworkId(1);
+pub(super) const NETWORK: NetworkId = NetworkId(1);
 
-/// The input of one call to [`Guard::receive`].
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Call {
-    pub message: MessageId,
-    pub signer: Did,
-    pub sequence: Sequence,
-    pub stamped: WallMs,
-    pub connection: Connection,
-    pub tampering: Option<Tampering>,
+/// The engine's production configuration, with only those changes that the plan asks for.
+fn guard_config(peer: &Peer, own: &Config) -> GuardConfig {
+    let mut config = GuardConfig::new(NETWORK, peer.account_of(peer.id()));
+    config.bugs = peer.bugs();
+    if own.limits.serial_flush == 1 {
+        // The engine has this behaviour only as an injected bug. As a setting, the invariants allow for its delays.
+        config.bugs = config.bugs.with(Bug::OneFlushAtATime);
+    }
+    if peer.crypto() != Crypto::Ed25519 {
+        config.crypto = peer.crypto();
+    }
+    if own.is_earlier(peer.id(), peer.life()) {
+        config.semantics = LEGACY_VERSION;
+    }
+    own.limits.override_limits(&mut config.limits);
+    if own.is_misconfigured(peer.life()) {
+        config.limits.max_peer_age_ms = own.limits.max_age_ms + own.limits.max_skew_ms;
+    }
+    config
 }
 
-const NEVER_POISONED: &str = "the lock is only held to copy a value";
-
 pub(super) async fn live(peer: Peer) {
-    let (keys, own): (_, Config) = (peer.key_pair(), peer.config());
-    let is_earlier = own.is_earlier(peer.id(), peer.life());
-    let usual = GuardConfig::new(NETWORK, keys.public().did());
-    let semantics = own.record_version(peer.id(), peer.life());
-    // The engine has this behaviour only as an injected bug. As a setting, the invariants allow for its delays.
-    let bugs =
-        if own.limits.serial_flush == 1 { peer.bugs().with(Bug::OneFlushAtATime) } else { peer.bugs() };
+    let own: Config = peer.config();
     if peer.life() == Life(0)
         && let Err(reason) = inherited::write_records(&peer, &own).await
     {
         return peer.gives_up(reason);
     }
-    let mut limits = own.limits.engine();
-    if own.is_misconfigured(peer.life()) {
-        limits.max_peer_age_ms = limits.max_age_ms + limits.max_skew_ms;
-    }
-    let config = GuardConfig { crypto: peer.crypto(), bugs, limits, semantics, ..usual };
+    let config = guard_config(&peer, &own);
     let guard = match Guard::open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await {
-        Ok(guard) => guard.with_lease_length(own.limits.lease_length),
+        Ok(guard) => Arc::new(ObservedGuard::start(&peer, own.limits.override_lease(guard))),
         Err(error) => return peer.gives_up(reason(&error)),
     };
-    let current_call = Arc::new(Mutex::new(None));
-    let published = Arc::clone(&current_call);
-    peer.ready_to_say(move || *published.lock().expect(NEVER_POISONED));
-    let in_memory = is_earlier.then(AtomicU64::default);
-    let node = Arc::new(Node { config: own, keys, guard, in_memory, current_call, peer });
+    if own.is_probed(peer.id()) {
+        peer.start("prober", probes::run(peer.clone(), own, Arc::clone(&guard)));
+    }
+    let in_memory = own.is_earlier(peer.id(), peer.life()).then(AtomicU64::default);
+    let node = Arc::new(Node { config: own, keys: peer.key_pair(), guard, in_memory, peer });
     loop {
         match node.peer.next().await {
             Work::Send(message) => node.peer.start("sender", Arc::clone(&node).send(message)),
@@ -123,17 +119,16 @@ struct Node {
     peer: Peer,
     config: Config,
     keys: KeyPair,
-    guard: Guard,
+    guard: Arc<ObservedGuard>,
     /// The last number of the earlier release, which keeps it in memory alone.
     in_memory: Option<AtomicU64>,
-    current_call: Arc<Mutex<Option<Call>>>,
 }
 
 impl Node {
     async fn send(self: Arc<Self>, mut message: Message) {
         let Ok(sequence) = self.next_sequence().await else { return self.peer.withhold(&message) };
         let host = self.peer.host();
-        host.charge(Charge { signatures: 1, ..Charge::default() }).await;
+        self.guard.charge_signature().await;
         let stamped = host.wall_now();
         let content = (1, vec![0; message.bytes as usize].into());
         let signed = Envelope::sign(&self.keys, (sequence, stamped), content, NETWORK, self.peer.crypto());
@@ -156,16 +151,6 @@ impl Node {
         }
     }
 
-    /// Publishes `call` whenever it runs. The guard's reports do not tell concurrent copies of a message apart.
-    async fn call_guard(&self, envelope: &Envelope, call: Call) -> Result<Place, Refused> {
-        let mut verdict = pin!(self.guard.receive(envelope, call.connection));
-        poll_fn(|task| {
-            *self.current_call.lock().expect(NEVER_POISONED) = Some(call);
-            verdict.as_mut().poll(task)
-        })
-        .await
-    }
-
     async fn receive(self: Arc<Self>, packet: Packet) {
         let (message, copy, now) = (packet.id(), packet.copy, self.peer.host().wall_now());
         let (node, life) = (self.peer.id(), self.peer.life());
@@ -181,11 +166,12 @@ impl Node {
         if let Some(tampering) = tampering {
             tampering.apply(&mut envelope, &mut connection, self.peer.account_of(node));
         }
-        let Envelope { sequence, stamped, .. } = envelope;
+        let sequence = envelope.sequence;
         let name = |whose: Whose<'_>| format!("{}#{sequence}", signer.named(whose));
         self.peer.alias(message, AliasKind::Sequence(sequence.0), name);
-        let call = Call { message, signer, sequence, stamped, connection, tampering };
-        match self.call_guard(&envelope, call).await {
+        let is_forged = tampering.is_some_and(|tampering| tampering != Tampering::Loopback);
+        let provenance = Provenance { message: Some(message), signer, is_forged };
+        match self.guard.receive(&envelope, connection, provenance).await {
             Ok(_) => self.peer.act(packet),
             Err(refused) => {
                 if let Some(violation) = refused.violation {

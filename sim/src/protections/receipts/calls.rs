@@ -1,9 +1,11 @@
 //! Wraps the engine's public interface and shows the calls in both directions to the invariants.
 
+use super::wire;
 use crate::program::Peer;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, select_biased};
+use groundhog_engine::host::Host;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
@@ -13,6 +15,35 @@ use groundhog_engine::receipts::{
     ReceiptsConfig, Received, SendError, Sender,
 };
 use std::sync::Arc;
+use std::time::Duration;
+
+/// One of a node's engines.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Instance {
+    Workload,
+    Probed,
+}
+
+/// Shows the calls of one engine to the invariants, each as an `(Instance, Call)`.
+#[derive(Clone)]
+pub(super) struct Observer {
+    /// Each call clones this, which is cheaper than cloning the peer.
+    peer: Arc<Peer>,
+    instance: Instance,
+}
+
+impl Observer {
+    pub fn new(peer: &Peer, instance: Instance) -> Self {
+        Self { peer: Arc::new(peer.clone()), instance }
+    }
+
+    pub fn observe(&self, call: Call) {
+        self.peer.observe(&(self.instance, call));
+    }
+}
+
+/// The recipient, message and attempt of a receipt. The notice of an opening has no attempt.
+pub(super) type Answer = (Did, MessageId, Option<u32>);
 
 /// The start or end of a call between a device and its engine. A `frame` is `None` if it is malformed.
 #[derive(Clone)]
@@ -36,10 +67,11 @@ pub(super) enum Call {
         to: Did,
         frame: Option<Frame>,
     },
-    /// `message` is `None` for a receipt or the notice of an opening.
     WriteEnded {
         to: Did,
-        message: Option<MessageId>,
+        frame: Option<Frame>,
+        /// By the node's monotonic clock.
+        began: Duration,
         result: WriteResult,
     },
     OpeningArrived {
@@ -59,6 +91,8 @@ pub(super) enum Call {
         reason: GaveUp,
     },
     AuditFailed,
+    /// The application has read the counters.
+    Counted(Counters),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,14 +129,18 @@ impl CopyTag {
 }
 
 pub(super) struct ObservedReceipts {
-    peer: Peer,
+    observer: Observer,
     receipts: Receipts,
 }
 
 impl ObservedReceipts {
-    pub fn new(peer: &Peer, device: impl Device, config: ReceiptsConfig) -> Self {
-        let device = ObservedDevice { peer: Arc::new(peer.clone()), device };
-        Self { peer: peer.clone(), receipts: Receipts::new(peer.host(), Arc::new(device), config) }
+    pub fn new(host: &Host, observer: Observer, device: impl Device, config: ReceiptsConfig) -> Self {
+        let device = ObservedDevice { observer: observer.clone(), device };
+        Self { observer, receipts: Receipts::new(host, Arc::new(device), config) }
+    }
+
+    pub fn show_counters(&self) {
+        self.observer.observe(Call::Counted(self.counters()));
     }
 
     pub fn counters(&self) -> Counters {
@@ -118,7 +156,7 @@ impl ObservedReceipts {
         cancellation: impl Future<Output = ()>,
     ) -> SendResult {
         let id = message.id;
-        self.peer.observe(&Call::Send { to, message: message.clone(), jitter });
+        self.observer.observe(Call::Send { to, message: message.clone(), jitter });
         let result = select_biased! {
             result = self.receipts.send(to, message, jitter).fuse() => match result {
                 Ok(Delivery::Acknowledged { attempt }) => SendResult::Acknowledged { attempt },
@@ -129,62 +167,59 @@ impl ObservedReceipts {
             },
             () = cancellation.fuse() => SendResult::Cancelled,
         };
-        self.peer.observe(&Call::SendEnded { to, id, result });
+        self.observer.observe(Call::SendEnded { to, id, result });
         result
     }
 
-    /// Passes `bytes` to the engine. `frame` is their content, or `None` if the caller has corrupted them.
-    pub fn receive(&self, from: Sender, bytes: &Bytes, frame: Option<Frame>) -> Result<Received, Dropped> {
+    pub fn receive(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {
         let verdict = self.receipts.receive(from, bytes);
-        self.peer.observe(&Call::Receive { from, frame, verdict });
+        self.observer.observe(Call::Receive { from, frame: wire::decode(bytes), verdict });
         verdict
     }
 }
 
 struct ObservedDevice<D> {
-    /// Each call clones this, which is cheaper than cloning the peer.
-    peer: Arc<Peer>,
+    observer: Observer,
     device: D,
 }
 
 impl<D: Device> Device for ObservedDevice<D> {
     fn send(&self, to: Did, bytes: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
-        let frame = Frame::decode(&bytes).ok();
-        let message = match &frame {
-            Some(Frame::Message { message, .. }) => Some(message.id),
-            _ => None,
-        };
-        self.peer.observe(&Call::Write { to, frame });
-        let write = PendingWrite { peer: Arc::clone(&self.peer), to, message, result: WriteResult::Dropped };
+        let frame = wire::decode(&bytes);
+        self.observer.observe(Call::Write { to, frame: frame.clone() });
+        let began = Duration::from_nanos(self.observer.peer.host().monotonic_now().0);
+        let write =
+            PendingWrite { observer: self.observer.clone(), to, frame, began, result: WriteResult::Dropped };
         self.device.send(to, bytes).inspect(|result| write.complete(result.is_ok())).boxed()
     }
 
     fn handle(&self, from: Did, message: Message) -> BoxFuture<'static, Handled> {
-        let peer = Arc::clone(&self.peer);
+        let observer = self.observer.clone();
         let copy = CopyTag::of(&message);
-        peer.observe(&Call::Handle { from, message: message.clone() });
+        observer.observe(Call::Handle { from, message: message.clone() });
         let handler = self.device.handle(from, message);
-        handler.inspect(move |&result| peer.observe(&Call::HandlerEnded { copy, result })).boxed()
+        handler.inspect(move |&result| observer.observe(Call::HandlerEnded { copy, result })).boxed()
     }
 
     fn opening_arrived(&self, at: Did, id: MessageId) {
-        self.peer.observe(&Call::OpeningArrived { at, id });
+        self.observer.observe(Call::OpeningArrived { at, id });
         self.device.opening_arrived(at, id);
     }
 
     fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
-        let peer = Arc::clone(&self.peer);
-        peer.observe(&Call::Audit { attempt, reason });
+        let observer = self.observer.clone();
+        observer.observe(Call::Audit { attempt, reason });
         let audit = self.device.audit(attempt, reason);
-        async move { audit.await.inspect_err(|_| peer.observe(&Call::AuditFailed)) }.boxed()
+        async move { audit.await.inspect_err(|_| observer.observe(Call::AuditFailed)) }.boxed()
     }
 }
 
 /// Reports the end of a write, even if the engine drops it.
 struct PendingWrite {
-    peer: Arc<Peer>,
+    observer: Observer,
     to: Did,
-    message: Option<MessageId>,
+    frame: Option<Frame>,
+    began: Duration,
     result: WriteResult,
 }
 
@@ -196,6 +231,11 @@ impl PendingWrite {
 
 impl Drop for PendingWrite {
     fn drop(&mut self) {
-        self.peer.observe(&Call::WriteEnded { to: self.to, message: self.message, result: self.result });
+        self.observer.observe(Call::WriteEnded {
+            to: self.to,
+            frame: self.frame.take(),
+            began: self.began,
+            result: self.result,
+        });
     }
 }

@@ -21,6 +21,10 @@ crate::section! {
         failed_writes_per_mille = 0, PER_MILLE;
         /// Share of receipts that are preceded by a truncated or padded copy, per 1,000.
         malformed_per_mille = 0, PER_MILLE;
+        /// Edge-case frames and sends that node 1 passes to an extra engine after each boot.
+        probes = 0, 0..=10_000;
+        /// If 1, node 1 then pushes that engine past each of the default limits.
+        probe_floods = 0, 0..=1;
     }
 }
 
@@ -32,6 +36,8 @@ pub(super) struct Faults {
     repeated_per_mille: u64,
     pub failed_writes_per_mille: u64,
     malformed_per_mille: u64,
+    pub probes: u32,
+    pub probe_floods: u8,
 }
 
 /// Lower purposes of [`Peer::random`] belong to messages.

@@ -5,16 +5,19 @@ mod faults;
 mod invariants;
 mod metrics;
 mod node;
+mod probes;
 mod timing;
+mod wire;
 
 use crate::metrics::Instrument;
-use crate::plan::Scenario;
 use crate::plan::scenario::{PER_MILLE, TIME_MS};
+use crate::plan::{Key, Scenario};
 use crate::program::WITHHELD;
 use crate::program::prelude::*;
 use groundhog_engine::receipts::ReceiptsConfig;
 use serde::Deserialize;
 use std::num::{NonZeroU32, NonZeroUsize};
+use timing::TIMING;
 
 crate::section! {
     /// The behaviour and limits of devices that exchange receipts.
@@ -69,27 +72,48 @@ impl Config {
         u32::from(node.0) >= self.mobile_nodes
     }
 
-    /// The limits of a node's receipts.
+    /// The engine's production configuration, with only those changes that the plan asks for. The engine's own defaults are
+    /// thus tested against the specified ones.
     fn limits(&self, peer: &Peer) -> ReceiptsConfig {
         let mut bugs = peer.bugs();
         if self.timing.is_receipt_after_handler() {
             // The engine has this ordering only as an injected bug. As a setting, the invariants allow for it.
             bugs = bugs.with(Bug::ReceiptAfterHandler);
         }
-        ReceiptsConfig {
-            waits: self.waits,
-            seen_capacity: self.seen_capacity,
-            deferred_capacity: self.deferred_capacity,
-            introductions_per_s: self.introductions_per_s,
-            handlers: NonZeroU32::new(self.handlers).unwrap_or(NonZeroU32::MAX),
-            reads_receipts: self.reads_receipts(peer.id()),
-            introduction_window_ms: self.timing.introduction_window_ms,
-            ordinary_window_ms: self.timing.ordinary_window_ms,
-            introduction_burst: self.timing.introduction_burst,
-            deferred_ceiling_ms: self.timing.deferred_ceiling_ms,
-            bugs,
-            ..ReceiptsConfig::SEED
+        let mut limits = ReceiptsConfig { bugs, ..ReceiptsConfig::default() };
+        let is_set = |key: &Key, value: u64| value != key.default.unsigned_abs();
+        let timing = self.timing;
+        if is_set(&RECEIPTS.waits, self.waits as u64) {
+            limits.waits = self.waits;
         }
+        if is_set(&RECEIPTS.seen_capacity, self.seen_capacity.get() as u64) {
+            limits.seen_capacity = self.seen_capacity;
+        }
+        if is_set(&RECEIPTS.deferred_capacity, self.deferred_capacity as u64) {
+            limits.deferred_capacity = self.deferred_capacity;
+        }
+        if is_set(&RECEIPTS.introductions_per_s, self.introductions_per_s.get().into()) {
+            limits.introductions_per_s = self.introductions_per_s;
+        }
+        if is_set(&TIMING.introduction_window_ms, timing.introduction_window_ms) {
+            limits.introduction_window_ms = timing.introduction_window_ms;
+        }
+        if is_set(&TIMING.ordinary_window_ms, timing.ordinary_window_ms) {
+            limits.ordinary_window_ms = timing.ordinary_window_ms;
+        }
+        if is_set(&TIMING.introduction_burst, timing.introduction_burst.get().into()) {
+            limits.introduction_burst = timing.introduction_burst;
+        }
+        if is_set(&TIMING.deferred_ceiling_ms, timing.deferred_ceiling_ms) {
+            limits.deferred_ceiling_ms = timing.deferred_ceiling_ms;
+        }
+        if let Some(handlers) = NonZeroU32::new(self.handlers) {
+            limits.handlers = handlers;
+        }
+        if !self.reads_receipts(peer.id()) {
+            limits.reads_receipts = false;
+        }
+        limits
     }
 }
 

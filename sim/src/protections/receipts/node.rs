@@ -1,11 +1,12 @@
 //! One incarnation of a device. It records only what the application or the wire can observe.
 
-use super::Config;
-use super::calls::{CopyTag, ObservedReceipts, SendResult};
+use super::calls::{CopyTag, Instance, ObservedReceipts, Observer, SendResult};
 use super::faults::FaultInjector;
 use super::invariants::note;
+use super::{Config, probes, wire};
 use crate::ledger::alias::AliasKind;
 use crate::program::{Message, Packet, Peer, Work};
+use crate::protections::probes::PROBER;
 use crate::units::{MessageId, NodeId};
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -24,10 +25,15 @@ pub(super) async fn live(peer: Peer) {
     let config: Config = peer.config();
     let faults = Arc::new(FaultInjector::new(peer.clone(), config.faults));
     let device = Device { peer: peer.clone(), config, faults, desk: Arc::default() };
-    let receipts = Arc::new(ObservedReceipts::new(&peer, device.clone(), config.limits(&peer)));
+    let observer = Observer::new(&peer, Instance::Workload);
+    let receipts =
+        Arc::new(ObservedReceipts::new(peer.host(), observer, device.clone(), config.limits(&peer)));
     peer.start("listener", device.clone().listen(receipts.clone()));
     let says = receipts.clone();
     peer.ready_to_say(move || says.counters());
+    if peer.id() == PROBER && (config.faults.probes > 0 || config.faults.probe_floods == 1) {
+        peer.start("prober", probes::run(peer.clone(), config));
+    }
     let mut packets = 0;
     loop {
         match peer.next().await {
@@ -72,9 +78,9 @@ impl Device {
             let from = Sender::Bound(self.peer.account_of(told.from));
             // The application has no use for these verdicts. The reference model checks them.
             if let Some(malformed) = self.faults.malformed_copy(&told.bytes) {
-                let _ = receipts.receive(from, &malformed, None);
+                let _ = receipts.receive(from, &malformed);
             }
-            let _ = receipts.receive(from, &told.bytes, Frame::decode(&told.bytes).ok());
+            let _ = receipts.receive(from, &told.bytes);
         }
     }
 
@@ -128,7 +134,7 @@ impl Device {
         let claimed = NodeId(u16::from_be_bytes([packet.bytes[0], packet.bytes[1]]));
         let from = self.peer.account_of(claimed);
         let frame = tag.appended_to(&packet.bytes[2..]);
-        let Ok(Frame::Message { message, attempt }) = Frame::decode(&frame) else {
+        let Some(Frame::Message { message, attempt }) = wire::decode(&frame) else {
             return self.peer.refuse(packet, "malformed");
         };
         // An introduction cannot prove who it is from, nor can an attacker who sends what another device has sent.
@@ -139,7 +145,7 @@ impl Device {
         let (id, name) = (packet.id(), (from, message.id));
         self.peer.alias(id, AliasKind::WireId, |_| message.id.to_string());
         self.desk().arrived.entry(name).or_insert_with(|| (claimed, id, VecDeque::new()));
-        match receipts.receive(sender, &frame, Some(Frame::Message { message, attempt })) {
+        match receipts.receive(sender, &frame) {
             Err(dropped) => self.peer.refuse(packet, dropped.id()),
             Ok(received) => {
                 self.peer.note(id, attempt - 1, note::TAKEN);

@@ -1,8 +1,10 @@
 //! The keys for when receipts are sent and how long devices wait.
 
-use groundhog_engine::receipts::ReceiptsConfig;
+use crate::plan::Key;
+use groundhog_engine::receipts::Kind;
 use serde::Deserialize;
 use std::num::NonZeroU32;
+use std::time::Duration;
 
 crate::section! {
     /// When receipts are sent, and how long devices wait.
@@ -31,20 +33,29 @@ pub(super) struct Timing {
     receipt_after_handler: u8,
 }
 
+/// The specified values. They do not come from the engine, so that the invariants notice a change there.
 impl Default for Timing {
     fn default() -> Self {
-        let production = ReceiptsConfig::SEED;
+        let specified = |key: &Key| key.default.unsigned_abs();
+        let burst = NonZeroU32::new(specified(&TIMING.introduction_burst) as u32);
         Self {
-            introduction_window_ms: production.introduction_window_ms,
-            ordinary_window_ms: production.ordinary_window_ms,
-            introduction_burst: production.introduction_burst,
-            deferred_ceiling_ms: production.deferred_ceiling_ms,
+            introduction_window_ms: specified(&TIMING.introduction_window_ms),
+            ordinary_window_ms: specified(&TIMING.ordinary_window_ms),
+            introduction_burst: burst.expect("the range starts at 1"),
+            deferred_ceiling_ms: specified(&TIMING.deferred_ceiling_ms),
             receipt_after_handler: 0,
         }
     }
 }
 
 impl Timing {
+    pub const fn window(&self, kind: Kind) -> Duration {
+        Duration::from_millis(match kind {
+            Kind::Opening | Kind::Reply => self.introduction_window_ms,
+            Kind::Ordinary => self.ordinary_window_ms,
+        })
+    }
+
     pub fn longest_window_ms(&self) -> u64 {
         self.introduction_window_ms.max(self.ordinary_window_ms)
     }

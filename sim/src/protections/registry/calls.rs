@@ -1,17 +1,39 @@
-//! The inputs and results of `Registry::submit`, as its caller observes them.
+//! Calls `Registry::submit` and shows its inputs and results to the invariants.
 
-use groundhog_engine::registry::{Certificate, Message, Rejection};
+use crate::program::Peer;
+use futures_util::future::{AbortHandle, Abortable, pending};
+use groundhog_engine::registry::{Certificate, Message, Registry, Rejection};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 pub(super) type Verdict = Result<(), Rejection<()>>;
 
+/// Identifies one of a node's registries.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RegistryId {
+    /// Whether it releases rejected ids.
+    pub releases: bool,
+    /// `None` if it serves the workload, with the limits of the plan.
+    pub probed: Option<ProbedRegistry>,
+}
+
+/// A registry that only gets probes. Its limits have the same meaning as the keys.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ProbedRegistry {
+    pub number: u32,
+    pub max_entries: i64,
+    pub max_lifetime_s: u32,
+}
+
 /// A step of one submission.
 pub(super) struct Call {
-    /// Identifies the node's registry by whether it releases rejected ids.
-    pub releases: bool,
+    pub registry: RegistryId,
     pub message: Message,
     pub step: Step,
     /// The number of ids in the registry's memory after this step.
     pub stored_ids: usize,
+    /// The time that the submission has spent outside its authentication and its handler.
+    pub delay_ns: u64,
 }
 
 pub(super) enum Step {
@@ -33,5 +55,63 @@ pub(super) struct Admission {
 pub(super) enum Authentication {
     NotRun,
     Failed,
-    Passed(Certificate),
+    Passed(Option<Certificate>),
+}
+
+pub(super) fn wall_s(peer: &Peer) -> u64 {
+    peer.host().wall_now().0 / 1_000
+}
+
+/// Submits a message. If `handle` returns `None`, the submission is cancelled in its handler and returns `None` as well.
+pub(super) async fn submit(
+    peer: &Peer,
+    registry: &Registry,
+    id: RegistryId,
+    message: Message,
+    authenticate: impl Future<Output = Result<Option<Certificate>, ()>>,
+    handle: impl Future<Output = Option<Verdict>>,
+) -> Option<Verdict> {
+    let now_ns = || peer.host().monotonic_now().0;
+    let submitted_ns = now_ns();
+    let submitted_s = wall_s(peer);
+    let in_callbacks_ns = AtomicU64::new(0);
+    let authentication = OnceLock::new();
+    let handler_result = OnceLock::new();
+    let observe = |step| {
+        let delay_ns = now_ns() - submitted_ns - in_callbacks_ns.load(Ordering::Relaxed);
+        peer.observe(&Call { registry: id, message, step, stored_ids: registry.stored_ids(), delay_ns });
+    };
+    let decided = |verdict| {
+        let authentication = authentication.get().copied().unwrap_or(Authentication::NotRun);
+        observe(Step::Decided(Admission { submitted_s, decided_s: wall_s(peer), authentication }, verdict));
+    };
+    let authenticate = async {
+        let began_ns = now_ns();
+        let result = authenticate.await;
+        in_callbacks_ns.fetch_add(now_ns() - began_ns, Ordering::Relaxed);
+        authentication.get_or_init(|| result.map_or(Authentication::Failed, Authentication::Passed));
+        result
+    };
+    let (cancellation, registration) = AbortHandle::new_pair();
+    let handle = async {
+        decided(Ok(()));
+        let began_ns = now_ns();
+        let result = handle.await;
+        in_callbacks_ns.fetch_add(now_ns() - began_ns, Ordering::Relaxed);
+        match handler_result.get_or_init(|| result) {
+            Some(Ok(())) => Ok(()),
+            Some(Err(Rejection::Panicked)) => std::panic::resume_unwind(Box::new("the application panics")),
+            Some(Err(_)) => Err(()),
+            None => {
+                cancellation.abort();
+                pending().await
+            }
+        }
+    };
+    let returned = Abortable::new(registry.submit(message, authenticate, handle), registration).await.ok();
+    match handler_result.get() {
+        Some(handler) => observe(Step::Ended { handler: handler.clone(), returned: returned.clone() }),
+        None => decided(returned.clone().expect("only a running handler is cancelled")),
+    }
+    returned
 }

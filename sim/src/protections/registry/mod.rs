@@ -5,6 +5,7 @@ mod calls;
 mod invariants;
 mod metrics;
 mod node;
+mod probes;
 
 pub use node::server::Observed;
 
@@ -12,6 +13,8 @@ use crate::metrics::Instrument;
 use crate::plan::Scenario;
 use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::program::prelude::*;
+use crate::protections::probes::PROBER;
+use calls::ProbedRegistry;
 use node::client::Client;
 use node::server::Server;
 use serde::Deserialize;
@@ -54,10 +57,14 @@ crate::section! {
 }
 
 crate::section! {
-    /// Faults of the registry's caller.
+    /// Faults and unusual input of the registry's caller.
     FAULTS FaultKeys registry {
         /// Share of submissions that the server cancels while their handler runs, per 1,000.
         cancelled_per_mille = 0, 0..=1_000;
+        /// Edge-case submissions that node 1 makes to extra registries after each boot.
+        probes = 0, 0..=10_000;
+        /// If 1, node 1 then fills an extra registry of the default size.
+        probe_floods = 0, 0..=1;
     }
 }
 
@@ -87,9 +94,17 @@ struct Config {
     panics_per_mille: u64,
     #[serde(default)]
     cancelled_per_mille: u64,
+    #[serde(default)]
+    probes: u32,
+    #[serde(default)]
+    probe_floods: u8,
 }
 
 impl Config {
+    const fn with_limits_of(self, probed: ProbedRegistry) -> Self {
+        Self { max_entries: probed.max_entries, max_lifetime_s: probed.max_lifetime_s, ..self }
+    }
+
     /// Most ids that a registry may hold.
     fn entries(&self) -> usize {
         match self.max_entries {
@@ -159,10 +174,13 @@ impl Program for Registry {
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let config = peer.config();
+            let config: Config = peer.config();
             let (mut server, client) = (Server::new(&peer, config), Arc::new(Client::new(&peer, config)));
             peer.start("answers", Arc::clone(&client).hears());
             peer.ready();
+            if peer.id() == PROBER && (config.probes > 0 || config.probe_floods == 1) {
+                peer.start("prober", probes::run(peer.clone(), config));
+            }
             loop {
                 match peer.next().await {
                     Work::Send(message) => client.submits(message),

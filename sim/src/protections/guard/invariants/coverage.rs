@@ -3,6 +3,8 @@
 use super::model::Decision;
 use crate::program::prelude::*;
 
+pub(super) const DEFAULT_TABLE_FULL: &str = "guard/default-table-full";
+
 pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
     Point {
         id: "guard/copy-after-restart",
@@ -27,6 +29,12 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
         says: "An upgraded node was accepted after its quarantine.",
         scenarios: &["upgrade-order"],
         per_thousand_seeds: 300,
+    },
+    Point {
+        id: DEFAULT_TABLE_FULL,
+        says: "A peer was refused because a table of the default size was full.",
+        scenarios: &["guard-defaults"],
+        per_thousand_seeds: 500,
     },
 ];
 

@@ -1,14 +1,13 @@
 //! Passing and violating histories for the invariants that read the engine's reports.
 
 use super::tests::plan;
-use super::{Standings, Verdicts};
+use super::{CommitCost, Standings, Verdicts};
 use crate::accounts::account;
 use crate::invariants::{RecordImage, StoreUse, View};
 use crate::outcome::Violation;
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
-use crate::protections::guard::node::Call;
-use crate::units::ActionId;
+use crate::protections::guard::calls::{Call, Provenance};
 use groundhog_engine::guard::Connection;
 use groundhog_engine::guard::conduct::{self, Standing};
 use groundhog_engine::guard::events::{Decision, GuardEvent};
@@ -65,8 +64,11 @@ enum Step {
     Release(u64),
     WaitNs(u64),
     Penalty(Standing),
+    Flush(DiskOperation),
+    /// A call ends as `not-durable`.
+    NotDurable,
 }
-use Step::{CloseBatch, Durable, Fail, Penalty, Release, Verdict, WaitNs};
+use Step::{CloseBatch, Durable, Fail, Flush, NotDurable, Penalty, Release, Verdict, WaitNs};
 
 struct History {
     invariant: Box<dyn Invariant>,
@@ -97,12 +99,12 @@ impl History {
             Verdict(sequence, decision) => {
                 let sequence = Sequence(sequence);
                 self.node.0 = Some(Call {
-                    message: MessageId { action: ActionId(0), ordinal: 0 },
-                    signer: peer,
+                    provenance: Provenance { message: None, signer: peer, is_forged: false },
                     sequence,
                     stamped: WallMs(0),
                     connection: Connection { peer, shown: None },
-                    tampering: None,
+                    started: MonotonicNs(0),
+                    signatures_due: 0,
                 });
                 self.report(&GuardEvent::Judged { transition, from: peer, sequence, decision, staged: None });
             }
@@ -126,6 +128,18 @@ impl History {
                 transition: TransitionNumber(index),
                 depends: &[(record, batch)],
             }),
+            Flush(operation) => self.event(&Event::DiskAnswered {
+                node: RECEIVER,
+                life: Life(0),
+                number: 0,
+                operation,
+                bytes: 0,
+                error: None,
+                injected: false,
+            }),
+            NotDurable => {
+                self.report(&GuardEvent::Dropped { peer, sequence: Sequence(5), reason: "not-durable" })
+            }
             WaitNs(ns) => self.now = self.now.plus_ns(ns),
             Penalty(standing) => self.report(&GuardEvent::Scored {
                 peer,
@@ -149,6 +163,7 @@ fn violations(judge: impl Judge, steps: &[Step]) -> String {
     history.invariant.begin(&plan);
     history.event(&Event::Booted { node: RECEIVER, life: Life(0), wall: WallMs(0) });
     history.commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) });
+    history.event(&Event::Ready { node: RECEIVER, life: Life(0) });
     for (index, step) in (0..).zip(steps) {
         history.step(TransitionNumber(index), *step);
     }
@@ -205,4 +220,31 @@ fn a_third_penalty_quarantines_unless_the_first_has_worn_off() {
     assert_eq!(third(25 * HOUR_NS, good), "");
     assert_eq!(third(25 * HOUR_NS - 1, Penalty(Standing::Quarantined)), "");
     assert!(third(25 * HOUR_NS - 1, good).ends_with("as good instead of quarantined"));
+}
+
+#[test]
+fn a_new_sequence_is_a_replay_only_if_the_filter_matches_it() {
+    assert_distinguishes(&[Verdict(4, LATE)], &[Verdict(4, REPLAY)], "expects \"accepted late\"");
+}
+
+#[test]
+fn each_call_that_fails_was_rolled_back() {
+    assert_distinguishes(&[Fail(1), NotDurable], &[Fail(1), NotDurable, NotDurable], "no batch of it");
+}
+
+#[test]
+fn a_batch_pays_for_one_flush_of_each_record_and_of_the_directory() {
+    let file = Flush(DiskOperation::Flush);
+    let directory = Flush(DiskOperation::FlushDirectory);
+    let cost = |steps: &[Step]| violations(CommitCost::default(), steps);
+    assert_eq!(cost(&[CloseBatch, file, directory]), "");
+    assert!(cost(&[CloseBatch, file, file]).contains("more files"));
+    assert!(cost(&[CloseBatch, directory, directory]).contains("more than once per batch"));
+}
+
+#[test]
+fn a_verified_message_is_judged_at_once() {
+    let after = |ns| violations(CommitCost::default(), &[WaitNs(ns), Verdict(5, ADVANCE)]);
+    assert_eq!(after(0), "");
+    assert!(after(1).contains("before judging it"));
 }

@@ -1,8 +1,9 @@
-//! Lists the guard's invariants, injected bugs and tolerated deviations. Only `reference` and `standing` read the
-//! engine's reports; the other checkers read observed events and the disk.
+//! Lists the guard's invariants, injected bugs and tolerated deviations. Only `reference`, `standing` and `cost` read
+//! the engine's reports; the other checkers read observed events and the disk.
 
 mod acted_once;
 mod blames_nobody;
+mod cost;
 mod coverage;
 mod durable_first;
 #[cfg(test)]
@@ -24,6 +25,7 @@ use crate::program::SILENT_AFTER_FAILED_READ;
 use crate::program::prelude::*;
 use acted_once::ActedOnce;
 use blames_nobody::BlamesNobody;
+use cost::CommitCost;
 use durable_first::DurableFirst;
 use new_numbers::NewNumbers;
 use reference::Verdicts;
@@ -32,7 +34,7 @@ use standing::Standings;
 use true_refusal::TrueRefusal;
 use wait_ends::WaitEnds;
 
-/// The injected bugs that the world can show, each with the invariant that it breaks.
+/// The injected bugs, each with the invariant that it breaks.
 pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::RestartGap, TrueRefusal::ID),
     (Bug::AcceptedFromBuffer, DurableFirst::ID),
@@ -57,6 +59,17 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::OldCounterJudgesNew, TrueRefusal::ID),
     (Bug::ForgetsUnprovenPeer, ActedOnce::ID),
     (Bug::ProvenByTime, WaitEnds::ID),
+    (Bug::WaitEndsAtHorizon, Verdicts::ID),
+    (Bug::NeverForgets, Verdicts::ID),
+    (Bug::ForgetsUnsupported, Verdicts::ID),
+    (Bug::ForgetsWaiting, Verdicts::ID),
+    (Bug::PeerAgeUnchecked, Verdicts::ID),
+    (Bug::NewPeerProven, Verdicts::ID),
+    (Bug::LastRecordWins, Verdicts::ID),
+    (Bug::CountersMixed, Verdicts::ID),
+    (Bug::WaitEndsAtFloorZero, Verdicts::ID),
+    (Bug::DamagedWeakensUnsupported, Verdicts::ID),
+    (Bug::UnknownRegimeTrusted, Verdicts::ID),
 ];
 
 /// The worst to break first.
@@ -72,6 +85,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(Explained::default()),
         judged(Verdicts::default()),
         judged(Standings::default()),
+        judged(CommitCost::default()),
     ]
 }
 

@@ -155,9 +155,10 @@ struct Copies {
 impl Book {
     /// That of a run that begins.
     pub fn of(plan: &Plan) -> Self {
+        let config: Config = plan.config.said();
         Self {
-            config: plan.config.said(),
-            work_ns: plan.profile.work_ns((1, 1), packet_bytes(plan)),
+            config,
+            work_ns: plan.profile.work_ns((1, 1), packet_bytes(plan)) * config.load_factor(),
             record_names: peer_record_names(plan),
             ..Self::default()
         }

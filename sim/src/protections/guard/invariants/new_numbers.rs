@@ -3,8 +3,8 @@
 use super::records::GuardRecord;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
+use crate::protections::guard::format::CURRENT_VERSION;
 use crate::protections::guard::{Config, Observed};
-use groundhog_engine::guard::record::SEMANTICS;
 use rustc_hash::FxHashMap;
 
 #[derive(Debug, Default)]
@@ -31,7 +31,7 @@ impl Judge for NewNumbers {
             && let Some((used_in, used_at)) = self.used.insert((node, sequence.0), (life, found.at))
         {
             let lease = GuardRecord::lease(node);
-            if life > used_in && lease.has_lost(found.view, used_in, sequence.0, SEMANTICS) {
+            if life > used_in && lease.has_lost(found.view, used_in, sequence.0, CURRENT_VERSION) {
                 return found.tolerated("number-used-again");
             }
             let did = format!("signed message {message} as #{sequence}, which it had used before");

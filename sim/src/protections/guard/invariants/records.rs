@@ -3,19 +3,20 @@
 use crate::accounts::account;
 use crate::invariants::{Effect, EffectKind, FileId, RecordImage, View};
 use crate::program::prelude::*;
-use groundhog_engine::bugs::Bugs;
-use groundhog_engine::guard::record::{OWN_KEY, Row, SEMANTICS, decode, decode_own, peer_key};
+use crate::protections::guard::format::{
+    CURRENT_VERSION, LEASE_KEY, LEGACY_VERSION, canonical_key, decode, regime_tag,
+};
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::{FileName, record_name};
 use std::fmt;
 use std::sync::LazyLock;
 
-static LEASE: LazyLock<RecordName> = LazyLock::new(|| record_name(OWN_KEY));
+static LEASE: LazyLock<RecordName> = LazyLock::new(|| record_name(LEASE_KEY));
 
 /// The name of each node's record in its peers' stores.
 pub(super) fn peer_record_names(plan: &Plan) -> Vec<RecordName> {
-    plan.nodes.iter().map(|node| record_name(&peer_key(&account(plan.seed, node.id)))).collect()
+    plan.nodes.iter().map(|node| record_name(&canonical_key(account(plan.seed, node.id)))).collect()
 }
 
 /// One record at one node.
@@ -41,16 +42,18 @@ impl GuardRecord {
         match image {
             RecordImage::Absent => Some(false),
             RecordImage::Torn => None,
-            RecordImage::Whole { value, .. } if self.peer.is_none() => {
-                Some(decode_own(value, SEMANTICS)? >= sequence)
-            }
-            RecordImage::Whole { value, .. } => {
-                let Row::Current { highest, regime } = decode(value, semantics, Bugs::NONE)? else {
-                    return None;
-                };
-                // A migration drops the number, but makes the peer wait until the message is stale.
-                Some(highest.0 >= sequence || regime == Regime::Migrates)
-            }
+            RecordImage::Whole { value, .. } => match (self.peer, &decode(value)[..]) {
+                (None, &[version, end])
+                    if [LEGACY_VERSION, CURRENT_VERSION].map(u64::from).contains(&version) =>
+                {
+                    Some(end >= sequence)
+                }
+                (Some(_), &[version, regime @ 0..=2, highest]) if version == u64::from(semantics) => {
+                    // A migration drops the number, but makes the peer wait until the message is stale.
+                    Some(highest >= sequence || regime == regime_tag(Regime::Migrates))
+                }
+                _ => None,
+            },
         }
     }
 

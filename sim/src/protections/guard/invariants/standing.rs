@@ -3,9 +3,11 @@
 use crate::invariants::InvariantKind;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
+use crate::protections::guard::calls::Step;
 use groundhog_engine::guard::conduct::Standing;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::identity::Did;
+use std::any::Any;
 
 /// A peer has up to 100 points and regains one per hour.
 const POINT_NS: u64 = 3_600_000_000_000;
@@ -25,12 +27,17 @@ impl Reputation {
         (100 * POINT_NS).saturating_sub(self.recovered_at_ns.saturating_sub(now_ns))
     }
 
+    fn standing(&self, now_ns: u64) -> Standing {
+        match self.standing {
+            Standing::Quarantined if self.score_ns(now_ns) >= RELEASED_AT * POINT_NS => Standing::Good,
+            standing => standing,
+        }
+    }
+
     fn penalise(&mut self, now_ns: u64) -> Standing {
+        self.standing = self.standing(now_ns);
         if self.standing == Standing::Banned {
             return Standing::Banned;
-        }
-        if self.score_ns(now_ns) >= RELEASED_AT * POINT_NS {
-            self.standing = Standing::Good;
         }
         self.recovered_at_ns = self.recovered_at_ns.max(now_ns) + PENALTY_POINTS * POINT_NS;
         if self.score_ns(now_ns) == 0 {
@@ -49,7 +56,7 @@ pub(super) struct Standings(BTreeMap<NodeId, BTreeMap<Did, Reputation>>);
 impl Judge for Standings {
     const ID: &'static str = "guard/standing";
     const STATES: &'static str = "An invalid signature costs a peer 25 of its 100 points, and it regains one per hour. \
-        Its standing becomes quarantined below 50 points, and banned at 0.";
+        It is quarantined below 50 points until it has 60 again, and banned at 0.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
     const EVENT_KINDS: EventMask = event_kinds![Died, Engine];
@@ -60,15 +67,26 @@ impl Judge for Standings {
         }
         let Some((node, &GuardEvent::Scored { peer, standing, .. })) = event.reported() else { return };
         let Some(now) = found.view.monotonic_clock(node, found.at) else { return found.skipped() };
-        found.checked();
         let expected = self.0.entry(node).or_default().entry(peer).or_default().penalise(now.0);
-        if standing != expected {
-            let did =
-                format!("rated peer {} as {} instead of {}", peer.short(), standing.id(), expected.id());
-            found.violated(
-                ViolationSubject::new(node, format!("the standing of peer {} at {node}", peer.short())),
-                did,
-            );
-        }
+        compare(node, peer, standing, expected, found);
+    }
+
+    fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
+        let Some(&Step::Rated { peer, standing }) = value.downcast_ref() else { return };
+        let Some(now) = found.view.monotonic_clock(node, found.at) else { return found.skipped() };
+        let reputation = self.0.get(&node).and_then(|peers| peers.get(&peer));
+        let expected = reputation.map_or(Standing::Good, |reputation| reputation.standing(now.0));
+        compare(node, peer, standing, expected, found);
+    }
+}
+
+fn compare(node: NodeId, peer: Did, standing: Standing, expected: Standing, found: &mut Found<'_>) {
+    found.checked();
+    if standing != expected {
+        let did = format!("rated peer {} as {} instead of {}", peer.short(), standing.id(), expected.id());
+        found.violated(
+            ViolationSubject::new(node, format!("the standing of peer {} at {node}", peer.short())),
+            did,
+        );
     }
 }

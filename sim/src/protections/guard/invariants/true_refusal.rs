@@ -5,8 +5,8 @@ use super::records::GuardRecord;
 use super::shared_book::SharedBook;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
+use crate::protections::guard::format::CURRENT_VERSION;
 use crate::protections::guard::inherited;
-use groundhog_engine::guard::record::SEMANTICS;
 
 /// How long a guard may hold a message before it judges its age, beyond the delays that its load and its clock explain.
 const SLACK_MS: u64 = 1_000;
@@ -29,12 +29,12 @@ impl TrueRefusal {
         judged_ms + SLACK_MS > decision.signed.stamped_ms + limits.max_age_ms || decision.was_clock_set
     }
 
-    /// Whether records from before the run could justify a refusal. `guard/verdict` reads those and checks it.
+    /// Whether inherited records or probes could justify a refusal. `guard/verdict` knows those and checks it.
     fn may_be_inherited(&self, decision: &Decision) -> bool {
         let config = &self.0.config;
         let inherits = config.inherits(decision.node, decision.signed.by);
         match decision.refused {
-            Some("full") => config.inherited_peers > 0,
+            Some("full") => config.inherited_peers > 0 || config.is_probed(decision.node),
             Some("floor") => inherits && decision.signed.sequence <= inherited::MAX_SEQUENCE,
             Some("quarantined" | "unsupported" | "unproven") => inherits,
             _ => false,
@@ -64,7 +64,8 @@ impl Judge for TrueRefusal {
         let limits = self.0.config.limits;
         let is_number_reused = || {
             let lease = GuardRecord::lease(signed.by);
-            signed.counter_of.is_none() && lease.has_lost(found.view, Life(0), signed.sequence, SEMANTICS)
+            signed.counter_of.is_none()
+                && lease.has_lost(found.view, Life(0), signed.sequence, CURRENT_VERSION)
         };
         let is_true = match why {
             "full" => decision.other_senders >= limits.max_peers,

@@ -90,16 +90,16 @@ pub(super) const COVERAGE: &[Point] = &[
         reference::UNBOUND_DROPPED,
         "An ordinary message on another sender's connection was dropped.",
     ),
-    model_point(reference::RATE_LIMITED, "An introduction exceeded the rate limit."),
+    limit_point(reference::RATE_LIMITED, "An introduction exceeded the rate limit."),
     model_point(reference::STRAY_RECEIPT, "A receipt was dropped because no send was waiting for it."),
-    model_point(reference::SEEN_EVICTED, "A full seen table evicted an attempt."),
+    limit_point(reference::SEEN_EVICTED, "A full seen table evicted an attempt."),
     model_point(reference::SEND_REPEATED, "A send was refused because the same message was already waiting."),
     model_point(reference::SEND_TIMED_OUT, "All three attempts of a send timed out."),
     model_point(reference::SEND_CANCELLED, "The application cancelled a send."),
     model_point(reference::WRITE_FAILED, "A message that expects no receipt could not be written."),
     model_point(reference::HANDLERS_BUSY, "The number of running handlers reached its limit."),
-    model_point(reference::DEFERRAL_REFUSED, "A message was abandoned because the deferred queue was full."),
-    model_point(reference::DEFERRAL_EXPIRED, "A deferred message was abandoned at the time limit."),
+    limit_point(reference::DEFERRAL_REFUSED, "A message was abandoned because the deferred queue was full."),
+    limit_point(reference::DEFERRAL_EXPIRED, "A deferred message was abandoned at the time limit."),
     model_point(
         reference::INTRODUCTION_FAILED,
         "A message was abandoned because its sender's introduction had failed.",
@@ -109,6 +109,11 @@ pub(super) const COVERAGE: &[Point] = &[
 
 const fn model_point(id: &'static str, says: &'static str) -> Point {
     Point { id, says, scenarios: &["receipts-limits"], per_thousand_seeds: 100 }
+}
+
+/// A limit that is reached both with a small value and with its default.
+const fn limit_point(id: &'static str, says: &'static str) -> Point {
+    Point { scenarios: &["receipts-limits", "receipts-defaults"], ..model_point(id, says) }
 }
 
 /// The worst to break first.

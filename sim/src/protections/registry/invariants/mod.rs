@@ -68,6 +68,12 @@ pub(super) const COVERAGE: &[Point] = &[
         scenarios: &["registry-full"],
         per_thousand_seeds: 500,
     },
+    Point {
+        id: reference::DEFAULT_FULL,
+        says: "A message was refused because a registry of the default size was full.",
+        scenarios: &["registry-edges"],
+        per_thousand_seeds: 500,
+    },
     model_point(reference::EXPIRED_ON_ARRIVAL, "An expired message was refused without authentication."),
     model_point(reference::EXPIRED_IN_AUTHENTICATION, "A message expired while it was being authenticated."),
     model_point(reference::TOO_FAR_AHEAD, "A message was refused because it expires too far in the future."),

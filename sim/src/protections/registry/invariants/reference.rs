@@ -5,7 +5,7 @@
 use crate::invariants::InvariantKind;
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
-use crate::protections::registry::calls::{Admission, Authentication, Call, Step, Verdict};
+use crate::protections::registry::calls::{Admission, Authentication, Call, RegistryId, Step, Verdict};
 use groundhog_engine::registry::events::RegistryEvent;
 use groundhog_engine::registry::{self as engine, Certificate, Message, NotReserved, Rejection};
 use rustc_hash::FxHashSet;
@@ -20,12 +20,13 @@ pub const TOO_FAR_AHEAD: &str = "registry/too-far-ahead";
 pub const FORGERY_REFUSED: &str = "registry/forgery-refused";
 pub const CERTIFICATE_SUPERSEDED: &str = "registry/certificate-superseded";
 pub const HANDLER_OUTLIVED_ID: &str = "registry/handler-outlived-id";
+pub const DEFAULT_FULL: &str = "registry/default-size-full";
 pub const HANDLER_CANCELLED: &str = "registry/handler-cancelled";
 
 #[derive(Default)]
 pub struct MatchesModel {
     config: Config,
-    registries: BTreeMap<(NodeId, bool), RegistryModel>,
+    registries: BTreeMap<(NodeId, RegistryId), RegistryModel>,
     /// The ids that the engine has reported as expired during the current call.
     reported_expired: Vec<engine::MessageId>,
 }
@@ -34,7 +35,8 @@ impl Judge for MatchesModel {
     const ID: &'static str = "registry/matches-model";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Every verdict, every reported expiry and the number of stored ids match a reference \
-         model. A message is authenticated only if its lifetime is valid on arrival.";
+         model. A message is authenticated only if its lifetime is valid on arrival. A submission waits for nothing but its \
+         own authentication and handler.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
 
     fn begin(&mut self, plan: &Plan) {
@@ -50,18 +52,25 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
+        // The reports of a probed registry are observations.
+        if let Some(RegistryEvent::Forgotten { id }) = value.downcast_ref() {
+            self.reported_expired.push(*id);
+        }
         let Some(call) = value.downcast_ref::<Call>() else { return };
         let reported_expired = std::mem::take(&mut self.reported_expired);
-        let model = self.registries.entry((node, call.releases)).or_default();
+        let model = self.registries.entry((node, call.registry)).or_default();
         if !found.checked_if(!model.has_diverged) {
             return;
         }
-        match model.check(&self.config, call, reported_expired) {
+        let config = call.registry.probed.map_or(self.config, |probed| self.config.with_limits_of(probed));
+        match model.check(&config, call, reported_expired) {
             Ok(Some(point)) => found.reached(point),
             Ok(None) => {}
             Err(difference) => {
                 model.has_diverged = true;
-                found.violated(ViolationSubject::new(node, format!("the registry of {node}")), difference);
+                let which = if call.registry.probed.is_some() { "a probed" } else { "the" };
+                found
+                    .violated(ViolationSubject::new(node, format!("{which} registry of {node}")), difference);
             }
         }
     }
@@ -92,8 +101,13 @@ impl RegistryModel {
         call: &Call,
         mut reported_expired: Vec<engine::MessageId>,
     ) -> Comparison {
-        let &Call { releases, message, stored_ids, ref step } = call;
+        let &Call { registry, message, stored_ids, delay_ns, ref step } = call;
         let id = message.id;
+        if delay_ns > 0 {
+            return Err(format!(
+                "delayed message {id} by {delay_ns} ns outside its authentication and handler"
+            ));
+        }
         let point = match step {
             Step::Decided(admission, verdict) => self.decide(config, message, *admission, verdict)?,
             Step::Ended { handler, returned } => {
@@ -101,7 +115,7 @@ impl RegistryModel {
                     compare(message, returned, expected)?;
                 }
                 self.running.remove(&id);
-                if releases && matches!(handler, Some(Err(_))) {
+                if registry.releases && matches!(handler, Some(Err(_))) {
                     self.reserved.remove(&(message.expires_at_s, id));
                 }
                 if self.overdue.remove(&id) {
@@ -159,6 +173,7 @@ impl RegistryModel {
             Err("expired") if on_arrival.is_ok() => Some(EXPIRED_IN_AUTHENTICATION),
             Err("expired") => Some(EXPIRED_ON_ARRIVAL),
             Err("too-far") => Some(TOO_FAR_AHEAD),
+            Err("full") if config.max_entries == 0 => Some(DEFAULT_FULL),
             Err("invalid") => Some(FORGERY_REFUSED),
             Err("old-certificate") => Some(CERTIFICATE_SUPERSEDED),
             _ => None,
@@ -169,7 +184,7 @@ impl RegistryModel {
         &mut self,
         config: &Config,
         message: Message,
-        certificate: Certificate,
+        certificate: Option<Certificate>,
         now_s: u64,
     ) -> Result<(), NotReserved> {
         let first_valid = (u32::try_from(now_s).unwrap_or(u32::MAX), engine::MessageId([0; 32]));
@@ -181,15 +196,19 @@ impl RegistryModel {
         }
         lifetime(config, message, now_s)?;
         let Message { id, expires_at_s } = message;
-        let newest = self.newest_certificates.entry(certificate.signer).or_default();
         if self.reserved.contains(&(expires_at_s, id)) || self.overdue.contains(&id) {
             Err(NotReserved::AlreadyReceived { id })
         } else if self.reserved.len() == config.entries() {
             Err(NotReserved::Full { entries: config.entries() })
-        } else if *newest > certificate.number {
-            Err(NotReserved::OldCertificate { number: certificate.number, newest: *newest })
+        } else if let Some(Certificate { signer, number }) = certificate
+            && let Some(&newest) = self.newest_certificates.get(&signer)
+            && newest > number
+        {
+            Err(NotReserved::OldCertificate { number, newest })
         } else {
-            *newest = certificate.number;
+            if let Some(Certificate { signer, number }) = certificate {
+                self.newest_certificates.insert(signer, number);
+            }
             self.reserved.insert((expires_at_s, id));
             self.running.insert(id);
             Ok(())

@@ -5,15 +5,14 @@ use crate::ledger::alias::AliasKind;
 use crate::ledger::event::{OfMessage, Seen};
 use crate::program::{Packet, Peer};
 use crate::protections::registry::Config;
-use crate::protections::registry::calls::{Admission, Authentication, Call, Step, Verdict};
+use crate::protections::registry::calls::{self, RegistryId, Verdict, wall_s};
 use crate::units::{self, Life, NodeId};
-use futures_util::future::{AbortHandle, Abortable, pending};
 use groundhog_engine::host::Work;
 use groundhog_engine::host::observe::{Reported, Whose};
 use groundhog_engine::registry::{Certificate, MessageId, Registry, RegistryConfig, Rejection, WhenRejected};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 groundhog_engine::events! {
@@ -123,64 +122,28 @@ impl Application {
         let taken = || packet.lock().expect("nothing panics here").take();
         let message = submission.message();
         self.peer.alias(of, AliasKind::WireId, |_| message.id.to_string());
-        let submitted_s = self.now_s();
-        let authentication = OnceLock::new();
-        let handler_result = OnceLock::new();
-        let observe = |step| {
-            self.peer.observe(&Call {
-                releases: submission.releases,
-                message,
-                step,
-                stored_ids: registry.stored_ids(),
-            });
-        };
-        let decided = |verdict| {
-            let decided_s = self.now_s();
-            self.checked(&submission, message.id, decided_s);
-            let authentication = authentication.get().copied().unwrap_or(Authentication::NotRun);
-            observe(Step::Decided(Admission { submitted_s, decided_s, authentication }, verdict));
-        };
-        let authenticate = async {
-            let result = self.authenticate(&submission).await;
-            authentication.get_or_init(|| result.map_or(Authentication::Failed, Authentication::Passed));
-            result.map(Some)
-        };
-        let (cancellation, registration) = AbortHandle::new_pair();
+        let authenticate = async { self.authenticate(&submission).await.map(Some) };
         let handle = async {
-            decided(Ok(()));
+            self.checked(&submission, message.id);
             self.peer.act(taken().expect("a handler runs once"));
             let result = self.handle(&submission).await;
-            if self.cancels(&submission) {
-                cancellation.abort();
-                return pending().await;
-            }
-            match handler_result.get_or_init(|| result) {
-                Ok(()) => Ok(()),
-                Err(Rejection::Panicked) => std::panic::resume_unwind(Box::new("the application panics")),
-                Err(_) => Err(()),
-            }
+            if self.cancels(&submission) { None } else { Some(result) }
         };
-        let returned =
-            Abortable::new(registry.submit(message, authenticate, handle), registration).await.ok();
+        let id = RegistryId { releases: submission.releases, probed: None };
+        let returned = calls::submit(&self.peer, &registry, id, message, authenticate, handle).await;
         let answer = match &returned {
             Some(Ok(())) => "accept",
             Some(Err(why)) => why.id(),
             None => "cancelled",
         };
         if let Some(packet) = taken() {
-            decided(returned.expect("only a running handler is cancelled"));
+            self.checked(&submission, message.id);
             self.peer.refuse(packet, answer);
-        } else {
-            observe(Step::Ended { handler: handler_result.get().cloned(), returned });
         }
         let (node, life, releases) = (self.peer.id(), self.peer.life(), submission.releases);
         self.peer.see(&Observed::Answered { message: of, node, life, releases, answer });
         let number = submission.number.to_be_bytes();
         self.peer.tell(from, [&number[..], &[releases.into()], answer.as_bytes()].concat().into());
-    }
-
-    fn now_s(&self) -> u64 {
-        self.peer.host().wall_now().0 / 1_000
     }
 
     fn cancels(&self, submission: &Submission) -> bool {
@@ -189,7 +152,7 @@ impl Application {
     }
 
     /// What is known of a submission when it is decided about.
-    fn checked(&self, submission: &Submission, id: MessageId, now_s: u64) {
+    fn checked(&self, submission: &Submission, id: MessageId) {
         let Submission { expires_at_s, certificate, releases, .. } = *submission;
         self.peer.see(&Observed::Checked {
             node: self.peer.id(),
@@ -197,7 +160,7 @@ impl Application {
             id,
             releases,
             expires_at_s,
-            now_s,
+            now_s: wall_s(&self.peer),
             author: submission.author(),
             certificate,
             authentic: submission.is_authentic(self.peer.crypto()),

@@ -6,6 +6,9 @@ use crate::program::prelude::*;
 use groundhog_engine::guard::events::Decision;
 use groundhog_engine::host::observe::{BatchNumber, RecordName};
 
+/// The specified number of transitions at which a batch refuses further ones.
+const BATCH_LIMIT: usize = 65_536;
+
 #[derive(Clone, Copy)]
 pub(super) enum Reply {
     Verdict(Decision),
@@ -37,6 +40,8 @@ pub(super) struct Commits {
     /// Records of failed batches, which may be written again without a change.
     in_doubt: BTreeSet<RecordName>,
     last_rollback: Option<Rollback>,
+    /// Replies that were rolled back, and whose callers have not been told yet.
+    owed_failures: usize,
 }
 
 impl Commits {
@@ -97,7 +102,8 @@ impl Commits {
         tables.roll_back();
         self.in_flight_through = None;
         self.in_doubt.extend(&self.in_flight_records);
-        self.unreleased.retain(|transition, _| Some(*transition) <= self.durable_through);
+        let is_lost = |transition: &u64, _: &mut Unreleased| Some(*transition) > self.durable_through;
+        self.owed_failures += self.unreleased.extract_if(.., is_lost).count();
         let current =
             Rollback { digest, committed_changes: tables.committed_changes, summary: tables.summary() };
         if let Some(previous) = &self.last_rollback {
@@ -109,6 +115,16 @@ impl Commits {
             }
         }
         self.last_rollback = Some(current);
+        Ok(())
+    }
+
+    /// Checks that a call which ends as `not-durable` was rolled back, or found the batch full.
+    pub fn failure_returned(&mut self) -> Result<(), Mismatch> {
+        if self.owed_failures > 0 {
+            self.owed_failures -= 1;
+        } else if self.unreleased.len() < BATCH_LIMIT {
+            return Err("failed a call as not-durable although no batch of it had failed".to_owned());
+        }
         Ok(())
     }
 

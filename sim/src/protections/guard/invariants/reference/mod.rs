@@ -4,22 +4,27 @@
 //! the transitions and the results to compare.
 
 mod commits;
+mod filter;
 mod peer;
 mod restore;
 mod running;
+mod stored;
 mod tables;
 
+use super::coverage::DEFAULT_TABLE_FULL;
 use crate::accounts::account;
 use crate::invariants::{InvariantKind, View};
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
-use crate::protections::guard::Config;
-use crate::protections::guard::inherited::storage_keys;
+use crate::protections::guard::calls::{Call, Step};
+use crate::protections::guard::format::{LEASE_KEY, canonical_key, storage_keys};
 use crate::protections::guard::invariants::records::GuardRecord;
-use crate::protections::guard::node::Call;
+use crate::protections::guard::limits::GuardLimits;
+use crate::protections::guard::{Config, probes};
+use crate::protections::probes::PROBER;
 use crate::recovery::stored_state;
 use groundhog_engine::guard::events::GuardEvent;
-use groundhog_engine::guard::record::OWN_KEY;
+use groundhog_engine::guard::{Refusal, Refused};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_engine::identity::Did;
@@ -27,6 +32,7 @@ use groundhog_engine::store::name::record_name;
 use restore::{RestoredPeer, Startup};
 use running::RunningGuard;
 use rustc_hash::FxHashMap;
+use std::any::Any;
 use std::fmt::Display;
 
 /// What a node did wrong, as text to follow its name.
@@ -54,11 +60,23 @@ struct RecordNames {
 
 impl Default for RecordNames {
     fn default() -> Self {
-        Self { own: record_name(OWN_KEY), peers: FxHashMap::default(), canonical: FxHashMap::default() }
+        Self { own: record_name(LEASE_KEY), peers: FxHashMap::default(), canonical: FxHashMap::default() }
     }
 }
 
 impl RecordNames {
+    /// Registers the spellings of a peer, and returns its canonical record.
+    fn add_spellings(&mut self, peer: Did) -> RecordName {
+        let records: Vec<_> = storage_keys(peer).iter().map(|key| record_name(key)).collect();
+        self.canonical.extend(records.iter().map(|record| (*record, records[0])));
+        records[0]
+    }
+
+    /// The canonical record of a node, or of a sender of probes.
+    fn record_of(&self, peer: Did) -> RecordName {
+        self.peers.get(&peer).map_or_else(|| record_name(&canonical_key(peer)), |(_, record)| *record)
+    }
+
     /// The record that a report is about.
     fn of(&self, report: &GuardEvent) -> Option<RecordName> {
         match report {
@@ -103,6 +121,17 @@ impl Context<'_> {
         record.subject(self.view, SimTime(0))
     }
 
+    fn subject_of(&self, step: &Step) -> ViolationSubject {
+        match step {
+            Step::Decided(call, _) => match call.provenance.message {
+                Some(message) => ViolationSubject::message(self.node, message),
+                None => self.subject(None),
+            },
+            Step::Issuing { .. } | Step::Issued { .. } => self.subject(Some(self.names.own)),
+            Step::CleanedUp | Step::Rated { .. } => self.subject(None),
+        }
+    }
+
     fn call(&self) -> Result<Call, Mismatch> {
         let call = self.view.asked(self.node).and_then(|state| *state.downcast_ref::<Option<Call>>()?);
         call.ok_or_else(|| "reported a verdict without having received a message".to_owned())
@@ -121,8 +150,8 @@ enum Phase {
 impl Phase {
     fn event(&mut self, event: &Event<'_>, context: &Context<'_>) -> Result<(), Finding> {
         match (&mut *self, *event) {
-            (Self::Running(guard), Event::Commit { event, .. }) => {
-                guard.commit(event, context.names.own).map_err(|mismatch| (None, mismatch))?;
+            (Self::Running(guard), Event::Commit { life, event, .. }) => {
+                guard.commit(event, life, context).map_err(|mismatch| (None, mismatch))?;
             }
             // The cleanup after a failed batch removes files that may not exist, which does not explain the failure.
             (
@@ -181,25 +210,27 @@ pub(super) struct Verdicts {
 }
 
 impl Verdicts {
-    fn decided(&mut self, seen: Seen, found: &mut Found<'_>) -> Result<(), Mismatch> {
-        let (node, message, refusal) = match seen {
-            Seen::Acted { node, message, .. } => (node, message, None),
-            Seen::Refused { node, message, why, .. } => (node, message, Some(why)),
-            Seen::Blamed { .. } | Seen::Noted { .. } => return Ok(()),
-        };
-        let Phase::Running(guard) = &mut self.nodes[node.index()] else {
-            found.skipped();
-            return Ok(());
-        };
-        found.checked();
-        guard.decided(message, refusal)
+    /// Applies `step` to the model of a node, and reports a mismatch.
+    fn advance(
+        &mut self,
+        node: NodeId,
+        found: &mut Found<'_>,
+        step: impl FnOnce(&mut Phase, &Context<'_>) -> Result<(), (ViolationSubject, Mismatch)>,
+    ) {
+        let context =
+            Context { node, at: found.at, view: found.view, config: &self.config, names: &self.names };
+        let phase = &mut self.nodes[node.index()];
+        if let Err((subject, mismatch)) = step(phase, &context) {
+            *phase = Phase::Unknown;
+            found.violated(subject, mismatch);
+        }
     }
 }
 
 impl Judge for Verdicts {
     const ID: &'static str = "guard/verdict";
     const STATES: &'static str = "Every verdict, reserved sequence, restored peer and removal of an idle peer matches a \
-        reference model. A batch writes exactly the changed records, and a failed batch restores the previous state.";
+        reference model. A batch writes exactly the changed records with their current values, and a failed batch restores the previous state.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 
@@ -208,39 +239,43 @@ impl Judge for Verdicts {
         self.nodes.resize_with(plan.nodes.len(), Phase::default);
         for node in (0..self.config.inherited_peers.max(plan.nodes.len() as u16)).map(NodeId) {
             let did = account(plan.seed, node);
-            let records: Vec<_> = storage_keys(did).iter().map(|key| record_name(key)).collect();
-            self.names.peers.insert(did, (node, records[0]));
-            self.names.canonical.extend(records.iter().map(|record| (*record, records[0])));
+            let record = self.names.add_spellings(did);
+            self.names.peers.insert(did, (node, record));
+        }
+        if self.config.is_probed(PROBER) {
+            for sender in probes::sender_names() {
+                self.names.add_spellings(sender);
+            }
         }
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let result = match *event {
-            Event::Booted { node, .. } => {
-                self.nodes[node.index()] = Phase::Starting(Startup::default());
-                return;
-            }
+        match *event {
+            Event::Booted { node, .. } => self.nodes[node.index()] = Phase::Starting(Startup::default()),
             Event::DiskAnswered { node, .. } | Event::Commit { node, .. } | Event::Engine { node, .. } => {
-                let context = Context {
-                    node,
-                    at: found.at,
-                    view: found.view,
-                    config: &self.config,
-                    names: &self.names,
-                };
-                let result = self.nodes[node.index()].event(event, &context);
-                result.map_err(|(record, mismatch)| (context.subject(record), mismatch))
+                self.advance(node, found, |phase, context| {
+                    phase
+                        .event(event, context)
+                        .map_err(|(record, mismatch)| (context.subject(record), mismatch))
+                });
             }
-            _ => {
-                let Some(seen) = event.seen::<Seen>() else { return };
-                let (message, node, ..) = seen.subjects();
-                self.decided(seen, found)
-                    .map_err(|mismatch| (ViolationSubject::message(node, message), mismatch))
-            }
-        };
-        if let Err((subject, mismatch)) = result {
-            self.nodes[subject.node.index()] = Phase::Unknown;
-            found.violated(subject, mismatch);
+            _ => {}
         }
+    }
+
+    fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
+        let Some(step) = value.downcast_ref::<Step>() else { return };
+        if let Step::Decided(_, verdict) = step {
+            if let Err(Refused { reason: Refusal::Full { peers }, .. }) = verdict
+                && *peers == GuardLimits::default().max_peers
+            {
+                found.reached(DEFAULT_TABLE_FULL);
+            }
+            found.checked_if(matches!(self.nodes[node.index()], Phase::Running(_)));
+        }
+        self.advance(node, found, |phase, context| {
+            let Phase::Running(guard) = phase else { return Ok(()) };
+            guard.step(step, context).map_err(|mismatch| (context.subject_of(step), mismatch))
+        });
     }
 }

@@ -1,5 +1,6 @@
 //! The model of one peer. It keeps the exact accepted sequences, where the engine has Bloom filters.
 
+use super::filter;
 use crate::protections::guard::invariants::model::FILTER_CAPACITY;
 use crate::protections::guard::limits::GuardLimits;
 use groundhog_engine::guard::regime::{Regime, Shown};
@@ -33,6 +34,8 @@ pub(super) struct PeerModel {
     restored_floor: u64,
     /// In ascending order.
     accepted: Vec<u64>,
+    /// In the order of acceptance.
+    history: Vec<u64>,
     /// The highest sequence at each rotation of the filter.
     rotations: Vec<u64>,
 }
@@ -65,6 +68,14 @@ impl PeerModel {
         }
     }
 
+    /// Whether the filters mistake a sequence that was never accepted for one that was.
+    pub fn is_false_positive(&self, sequence: u64) -> bool {
+        let mut filters = self.history.chunks(FILTER_CAPACITY).rev();
+        let mut next_matches = || filters.next().is_some_and(|inserted| filter::matches(inserted, sequence));
+        // The older filter holds nothing above the highest sequence at its rotation.
+        next_matches() || (Some(&sequence) <= self.rotations.last() && next_matches())
+    }
+
     /// Whether a cleanup has anything to discard. A proven regime is kept for good.
     pub fn is_expired(&self, now_ns: u64, limits: &GuardLimits) -> bool {
         let status = &self.status;
@@ -86,11 +97,13 @@ impl PeerModel {
         if self.is_filter_full() {
             self.rotations.push(self.highest());
         }
+        self.history.push(sequence);
         self.accepted.insert(self.index_of(sequence), sequence);
     }
 
     /// Reverts the latest insertion.
     pub fn remove(&mut self, sequence: u64) {
+        self.history.pop();
         self.accepted.remove(self.index_of(sequence));
         if self.is_filter_full() {
             self.rotations.pop();

@@ -5,12 +5,13 @@ use super::tables::{Lease, Tables};
 use super::{Mismatch, RecordNames, expect_equal};
 use crate::invariants::{LoadedRecord, RecordImage};
 use crate::program::prelude::*;
+use crate::protections::guard::format;
 use crate::protections::guard::limits::GuardLimits;
 use groundhog_engine::guard::events::Hold;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
 
-const LEGACY_VERSION: u64 = 0;
+const LEGACY_VERSION: u64 = format::LEGACY_VERSION as u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct RestoredPeer {
@@ -40,12 +41,6 @@ pub(super) struct Startup {
     /// The integers in each record, or `None` if it is damaged or missing.
     records: BTreeMap<RecordName, Option<Vec<u64>>>,
     pub reported: BTreeMap<RecordName, RestoredPeer>,
-}
-
-/// Decodes a series of LEB128 integers.
-fn integers(value: &[u8]) -> Vec<u64> {
-    let integer = |bytes: &[u8]| bytes.iter().rfold(0, |high, byte| high << 7 | u64::from(byte & 0x7f));
-    value.split_inclusive(|byte| *byte < 0x80).map(integer).collect()
 }
 
 /// Merges the records of one peer. None of them may weaken another.
@@ -91,7 +86,9 @@ impl Startup {
         now_ns: u64,
     ) -> Result<Tables, (RecordName, Mismatch)> {
         let decode = |record: LoadedRecord| match record.image {
-            RecordImage::Whole { value, .. } if !record.is_misfiled => (record.name, Some(integers(&value))),
+            RecordImage::Whole { value, .. } if !record.is_misfiled => {
+                (record.name, Some(format::decode(&value)))
+            }
             _ => (record.name, None),
         };
         self.records = loaded.into_iter().map(decode).collect();

@@ -2,20 +2,30 @@
 
 use super::commits::{Commits, Reply};
 use super::peer::Ruling;
+use super::stored::StoredRecords;
 use super::tables::Tables;
 use super::{Context, Mismatch, expect_equal};
 use crate::program::prelude::*;
-use crate::protections::guard::node::Call;
-use crate::protections::guard::tampering::Tampering;
+use crate::protections::guard::calls::{Call, Provenance, Step, Verdict};
+use groundhog_engine::guard::conduct::Violation;
 use groundhog_engine::guard::events::{Decision, GuardEvent};
 use groundhog_engine::guard::regime::Shown;
 use groundhog_engine::guard::window::Place;
+use groundhog_engine::guard::{IssueError, Issued, Refused};
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_engine::identity::Did;
+use std::ops::RangeInclusive;
+
+/// The result of a call to issue sequences, with the id of its error.
+type Reservation = Result<RangeInclusive<u64>, &'static str>;
 
 pub(super) struct RunningGuard {
     tables: Tables,
     commits: Commits,
+    /// The latest batch, unless it has failed.
+    stored: Option<StoredRecords>,
+    /// The expected results of the calls to issue sequences that have not returned, by ticket.
+    reservations: BTreeMap<u64, Reservation>,
     /// The end of the latest lease that a caller has seen become durable.
     durable_lease_end: u64,
     /// A reservation within that lease, whose release must be the next commit event.
@@ -34,21 +44,39 @@ pub(super) struct RunningGuard {
 fn screen(call: &Call, context: &Context<'_>) -> Option<&'static str> {
     let limits = &context.config.limits;
     let now_ms = context.wall_ms();
-    match call.tampering {
-        Some(Tampering::Loopback) => Some("own"),
-        Some(_) => Some("invalid-signature"),
-        None if context.names.peers[&call.signer].0 == context.node => Some("own"),
-        None if call.stamped.0 + limits.max_age_ms < now_ms => Some("stale"),
-        None if now_ms + limits.max_skew_ms < call.stamped.0 => Some("future"),
-        None => None,
+    let is_own = |name: Did| context.names.peers.get(&name).is_some_and(|(node, _)| *node == context.node);
+    match call.provenance {
+        _ if is_own(call.connection.peer) => Some("own"),
+        Provenance { is_forged: true, .. } => Some("invalid-signature"),
+        Provenance { signer, .. } if is_own(signer) => Some("own"),
+        _ if call.stamped.0 < now_ms.saturating_sub(limits.max_age_ms) => Some("stale"),
+        _ if call.stamped.0 > now_ms + limits.max_skew_ms => Some("future"),
+        _ => None,
     }
 }
 
 fn wrong_verdict(call: &Call, actual: Decision, expected: impl std::fmt::Display) -> Mismatch {
-    format!(
-        "judged message {} (#{}) as \"{actual}\"; the model expects \"{expected}\"",
-        call.message, call.sequence
-    )
+    format!("judged {call} as \"{actual}\"; the model expects \"{expected}\"")
+}
+
+/// A refusal must name the message and the right party, and report misconduct only for a forgery.
+fn check_refusal(call: &Call, refused: &Refused) -> Result<(), Mismatch> {
+    let is_forged = refused.reason.id() == "invalid-signature";
+    let is_loopback = refused.reason.id() == "own" && refused.peer == call.connection.peer;
+    let peer = if is_forged || is_loopback { call.connection.peer } else { call.provenance.signer };
+    let expected = (peer, call.sequence.0, is_forged.then_some(Violation::InvalidSignature));
+    let describe = |(peer, sequence, violation): (Did, u64, Option<Violation>)| {
+        format!("#{sequence} of {peer} with {}", violation.map_or("no violation", |violation| violation.id()))
+    };
+    let actual = (refused.peer, refused.sequence.0, refused.violation);
+    expect_equal(format_args!("refused {call} as"), actual, expected, describe)
+}
+
+fn describe_reservation(reservation: Reservation) -> String {
+    match reservation {
+        Ok(sequences) => format!("#{} to #{}", sequences.start(), sequences.end()),
+        Err(reason) => format!("nothing ({reason})"),
+    }
 }
 
 fn describe_records(records: Vec<RecordName>) -> String {
@@ -62,6 +90,8 @@ impl RunningGuard {
             durable_lease_end: tables.lease.map_or(0, |lease| lease.end),
             tables,
             commits: Commits::default(),
+            stored: None,
+            reservations: BTreeMap::new(),
             immediate_release: None,
             expired: Vec::new(),
             returned: None,
@@ -72,7 +102,10 @@ impl RunningGuard {
 
     pub fn report(&mut self, report: &GuardEvent, context: &Context<'_>) -> Result<(), Mismatch> {
         match *report {
-            GuardEvent::Forgotten { record, .. } => self.expired.push(record),
+            GuardEvent::Forgotten { transition, record, .. } => {
+                self.tables.transition = transition.0;
+                self.expired.push(record);
+            }
             GuardEvent::Judged { transition, decision, .. } => {
                 self.tables.transition = transition.0;
                 self.judged(decision, context)?;
@@ -95,9 +128,8 @@ impl RunningGuard {
     fn dropped(&mut self, reason: &'static str, context: &Context<'_>) -> Result<(), Mismatch> {
         let actual = Decision::Refused { reason };
         self.returned = Some(actual);
-        // `guard/true-refusal` checks that the disk has failed.
         if reason == "not-durable" {
-            return Ok(());
+            return self.commits.failure_returned();
         }
         let call = context.call()?;
         if reason == "invalid-signature" {
@@ -116,17 +148,21 @@ impl RunningGuard {
             return Err(wrong_verdict(&call, actual, Decision::Refused { reason }));
         }
         let now_ns = context.monotonic_ns();
-        let expired = std::mem::take(&mut self.expired);
-        expect_equal("expired the idle peers in", expired, self.tables.clean_up(now_ns), describe_records)?;
+        let expired = self.tables.clean_up_if_due(now_ns);
+        self.check_expired(expired)?;
 
-        let (_, name) = context.names.peers[&call.signer];
+        let signer = call.provenance.signer;
+        let name = context.names.record_of(signer);
         let advertised = match call.connection.shown {
-            Some(_) if call.connection.peer != call.signer => Some(Shown::Unproven),
+            Some(_) if call.connection.peer != signer => Some(Shown::Unproven),
             direct => direct,
         };
+        let is_false_positive = || {
+            actual == Decision::Refused { reason: "replay" }
+                && self.tables.peers[&name].is_false_positive(call.sequence.0)
+        };
         let expected = match self.tables.rule(name, call.sequence.0, advertised, now_ns) {
-            // A false positive of the filter, which `guard/true-refusal` counts and bounds.
-            Ruling::Late if actual == (Decision::Refused { reason: "replay" }) => actual,
+            Ruling::Late if is_false_positive() => actual,
             Ruling::Late => Decision::Accepted(Place::Late),
             Ruling::Advance => Decision::Accepted(Place::Advance),
             Ruling::Refuse(reason) => Decision::Refused { reason },
@@ -146,20 +182,40 @@ impl RunningGuard {
         Ok(())
     }
 
+    fn check_expired(&mut self, expected: Vec<RecordName>) -> Result<(), Mismatch> {
+        expect_equal(
+            "expired the idle peers in",
+            std::mem::take(&mut self.expired),
+            expected,
+            describe_records,
+        )
+    }
+
     fn reserved(&mut self, actual: [u64; 3], record: RecordName) -> Result<(), Mismatch> {
-        let lease =
-            self.tables.reserve(record).ok_or("reserved a sequence although its lease is unreadable")?;
+        let sequences = match self.reservations.last_key_value() {
+            Some((_, Ok(sequences))) => sequences,
+            Some((_, Err(reason))) => {
+                return Err(format!("reserved a sequence although its lease is {reason}"));
+            }
+            None => return Err("reserved a sequence that nobody had asked for".to_owned()),
+        };
+        let lease_end = self.tables.reserve(record, sequences);
         let describe = |[first, last, end]: [u64; 3]| format!("#{first} to #{last} in a lease up to #{end}");
-        expect_equal("reserved", actual, [lease.used, lease.used, lease.end], describe)?;
-        if lease.used > self.durable_lease_end {
-            self.commits.hold(&self.tables, Reply::Sequence { lease_end: lease.end }, Some(record));
+        expect_equal("reserved", actual, [*sequences.start(), *sequences.end(), lease_end], describe)?;
+        if *sequences.end() > self.durable_lease_end {
+            self.commits.hold(&self.tables, Reply::Sequence { lease_end }, Some(record));
         } else {
             self.immediate_release.get_or_insert(self.tables.transition);
         }
         Ok(())
     }
 
-    pub fn commit(&mut self, event: CommitEvent<'_>, own_record: RecordName) -> Result<(), Mismatch> {
+    pub fn commit(
+        &mut self,
+        event: CommitEvent<'_>,
+        life: Life,
+        context: &Context<'_>,
+    ) -> Result<(), Mismatch> {
         if let Some(due) = self.immediate_release.take()
             && !matches!(event, CommitEvent::Released { transition, .. } if transition.0 == due)
         {
@@ -168,14 +224,28 @@ impl RunningGuard {
         let tables = &mut self.tables;
         match event {
             CommitEvent::BatchClosed { records, .. } => {
+                if let Some(previous) = &self.stored
+                    && !self.has_disk_error
+                {
+                    previous.check_removed(context)?;
+                }
                 self.has_disk_error = false;
-                self.commits.closed(tables, records, own_record)?;
+                self.commits.closed(tables, records, context.names.own)?;
+                self.stored = Some(StoredRecords::of_batch(records, tables, life, context));
             }
             CommitEvent::BatchFailed { batch, .. } if !self.has_disk_error => {
                 return Err(format!("failed batch {} without a disk error", batch.0));
             }
-            CommitEvent::BatchDurable { .. } => self.commits.durable(tables),
-            CommitEvent::BatchFailed { state_digest, .. } => self.commits.failed(tables, state_digest)?,
+            CommitEvent::BatchDurable { .. } => {
+                self.commits.durable(tables);
+                if let Some(stored) = &self.stored {
+                    stored.check_values(context)?;
+                }
+            }
+            CommitEvent::BatchFailed { state_digest, .. } => {
+                self.stored = None;
+                self.commits.failed(tables, state_digest)?;
+            }
             CommitEvent::Released { transition, depends } => {
                 match self.commits.released(tables, transition.0, depends)? {
                     Some(Reply::Verdict(verdict)) => self.returned = Some(verdict),
@@ -190,17 +260,47 @@ impl RunningGuard {
         Ok(())
     }
 
-    /// Checks that the verdict which reached the application is the one that the guard reported.
-    pub fn decided(&mut self, message: MessageId, refusal: Option<&'static str>) -> Result<(), Mismatch> {
+    /// Compares a step of a call, as its caller saw it, with the model.
+    pub fn step(&mut self, step: &Step, context: &Context<'_>) -> Result<(), Mismatch> {
+        match step {
+            Step::Decided(call, verdict) => self.decided(call, verdict),
+            Step::Issuing { ticket, count } => {
+                self.reservations.insert(*ticket, self.tables.next_sequences(*count));
+                Ok(())
+            }
+            Step::Issued { ticket, result } => self.issued(*ticket, result),
+            Step::CleanedUp => {
+                let expired = self.tables.clean_up(context.monotonic_ns());
+                self.check_expired(expired)
+            }
+            Step::Rated { .. } => Ok(()),
+        }
+    }
+
+    fn issued(&mut self, ticket: u64, result: &Result<Issued, IssueError>) -> Result<(), Mismatch> {
+        let expected = self.reservations.remove(&ticket).expect("a call returns once, after it began");
+        let actual = match result {
+            Ok(issued) => Ok(issued.first.0..=issued.last.0),
+            // A call that reserves nothing still waits for the pending batch, and fails with it.
+            Err(IssueError::NotDurable(_)) if expected.is_err() => return Ok(()),
+            Err(IssueError::NotDurable(_)) => return self.commits.failure_returned(),
+            Err(error) => Err(error.id()),
+        };
+        expect_equal("issued", actual, expected, describe_reservation)
+    }
+
+    /// Checks that the verdict which reached the caller is the one that the guard reported.
+    fn decided(&mut self, call: &Call, verdict: &Verdict) -> Result<(), Mismatch> {
         if let Some(peer) = self.offender {
             return Err(format!("did not penalise peer {} for an invalid signature", peer.short()));
         }
-        let expected = match self.returned.take() {
-            Some(Decision::Accepted(_)) => "accepted",
-            Some(Decision::Refused { reason }) => reason,
-            None => return Err(format!("decided message {message} without a released verdict")),
+        let expected =
+            self.returned.take().ok_or_else(|| format!("decided {call} without a released verdict"))?;
+        let actual = match verdict {
+            Ok(place) => Decision::Accepted(*place),
+            Err(refused) => Decision::Refused { reason: refused.reason.id() },
         };
-        let actual = refusal.unwrap_or("accepted");
-        expect_equal(format_args!("treated message {message} as"), actual, expected, str::to_owned)
+        expect_equal(format_args!("treated {call} as"), actual, expected, |decision| decision.to_string())?;
+        verdict.as_ref().err().map_or(Ok(()), |refused| check_refusal(call, refused))
     }
 }

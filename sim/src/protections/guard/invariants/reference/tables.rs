@@ -5,6 +5,7 @@ use crate::protections::guard::limits::GuardLimits;
 use groundhog_engine::guard::regime::{Regime, Shown};
 use groundhog_engine::host::observe::RecordName;
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 
 const CLEANUP_INTERVAL_NS: u64 = 60_000_000_000;
 
@@ -59,10 +60,14 @@ impl Tables {
     }
 
     /// Expires idle peers if a cleanup is due, and returns them.
-    pub fn clean_up(&mut self, now_ns: u64) -> Vec<RecordName> {
+    pub fn clean_up_if_due(&mut self, now_ns: u64) -> Vec<RecordName> {
         if now_ns < self.cleaned_at_ns + CLEANUP_INTERVAL_NS {
             return Vec::new();
         }
+        self.clean_up(now_ns)
+    }
+
+    pub fn clean_up(&mut self, now_ns: u64) -> Vec<RecordName> {
         self.cleaned_at_ns = now_ns;
         let expired = self.peers.iter().filter(|(_, peer)| peer.is_expired(now_ns, &self.limits));
         let expired: Vec<_> = expired.map(|(name, _)| *name).collect();
@@ -110,16 +115,23 @@ impl Tables {
         }
     }
 
-    /// Takes the node's next sequence, and extends the lease in `record` if it is used up.
-    pub fn reserve(&mut self, record: RecordName) -> Option<Lease> {
-        let lease = self.lease.as_mut()?;
-        if lease.used == lease.end {
+    /// The node's next `count` sequences, or the reason why it has none.
+    pub fn next_sequences(&self, count: u64) -> Result<RangeInclusive<u64>, &'static str> {
+        let used = self.lease.ok_or("unreadable")?.used;
+        let last = used.checked_add(count).ok_or("exhausted")?;
+        Ok(used + 1..=last)
+    }
+
+    /// Takes the [`next_sequences`](Self::next_sequences), and extends the lease in `record` if it is too short. Returns its end.
+    pub fn reserve(&mut self, record: RecordName, sequences: &RangeInclusive<u64>) -> u64 {
+        let lease = self.lease.as_mut().expect("the sequences came from a lease");
+        if *sequences.end() > lease.end {
             self.journal.push_back((self.transition, Change::Extended(*lease)));
             self.dirty.push(record);
-            lease.end += self.limits.lease_length.get();
+            lease.end = lease.used.saturating_add(self.limits.lease_length.get()).max(*sequences.end());
         }
-        lease.used += 1;
-        Some(*lease)
+        lease.used = *sequences.end();
+        lease.end
     }
 
     fn discard_sequences(&mut self, name: RecordName, now_ns: u64) {

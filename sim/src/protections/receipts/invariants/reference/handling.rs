@@ -1,8 +1,9 @@
 //! Predicts when each recorded copy is handled, deferred and abandoned.
 
+use super::answering::Answered;
 use super::{
     Comparison, Config, DEFERRAL_EXPIRED, DEFERRAL_REFUSED, HANDLERS_BUSY, INTRODUCTION_FAILED, TIMER_SLACK,
-    timing_error, window,
+    timing_error,
 };
 use crate::protections::receipts::calls::CopyTag;
 use groundhog_engine::identity::Did;
@@ -32,6 +33,8 @@ pub struct HandlerModel {
     deferred: usize,
     /// The last time at which the number of running handlers fell from its limit.
     saturated_until: Duration,
+    /// No handler that has started was ready to do so later than this.
+    latest_ready: Duration,
     /// The audit record that must be written next.
     abandoned: Option<(Attempt, GaveUp)>,
 }
@@ -42,10 +45,25 @@ impl HandlerModel {
     }
 
     pub fn enqueue(&mut self, config: &Config, attempt: Attempt, message: &Message, now: Duration) {
-        // Writing the receipt may take a whole window.
-        let latest = now + window(config, message.kind);
-        let job = Job { attempt, message: message.clone(), earliest: now, latest, deferred_until: None };
+        // The handler follows the write of the receipt, which is given up after one window.
+        let due = if config.timing.is_receipt_after_handler() {
+            now
+        } else {
+            now + config.timing.window(message.kind)
+        };
+        let job = Job { attempt, message: message.clone(), earliest: due, latest: due, deferred_until: None };
         self.queued.insert(CopyTag::of(message), job);
+    }
+
+    pub fn answered(&mut self, answered: &Answered, now: Duration) {
+        for copy in &answered.copies {
+            if let Some(job @ Job { deferred_until: None, .. }) = self.queued.get_mut(copy) {
+                job.earliest = job.earliest.min(now);
+                if answered.is_last {
+                    job.latest = job.latest.min(now);
+                }
+            }
+        }
     }
 
     pub fn start(&mut self, config: &Config, from: Did, message: &Message, now: Duration) -> Comparison {
@@ -63,6 +81,10 @@ impl HandlerModel {
         if let Some(error) = timing_error(now, job.earliest, job.latest.max(self.saturated_until)) {
             return Err(format!("started the handler of message {id} {error}"));
         }
+        if job.latest + TIMER_SLACK < self.latest_ready {
+            return Err(format!("let a later message overtake message {id} in the queue for a handler"));
+        }
+        self.latest_ready = self.latest_ready.max(job.earliest);
         self.running.insert(copy, job);
         Ok(self.is_saturated(config).then_some(HANDLERS_BUSY))
     }

@@ -4,6 +4,7 @@
 //! hold during drifts and pauses.
 
 mod admission;
+mod answering;
 mod handling;
 mod sending;
 #[cfg(test)]
@@ -11,15 +12,15 @@ mod tests;
 
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
-use crate::protections::receipts::calls::{Call, WriteResult};
+use crate::protections::receipts::calls::{Answer, Call, CopyTag, Instance, WriteResult};
 use admission::{IntroductionAllowance, RecentAttempts};
+use answering::AnswerModel;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{
     self as engine, Attempt, Counters, Dropped, Handled, Kind, Received, Sender,
 };
 use handling::HandlerModel;
-use rustc_hash::FxHashMap;
 use sending::SenderModel;
 use std::any::Any;
 use std::time::Duration;
@@ -48,7 +49,7 @@ type Comparison = Result<Option<&'static str>, String>;
 #[derive(Default)]
 pub struct MatchesModel {
     config: Option<Config>,
-    devices: BTreeMap<NodeId, DeviceModel>,
+    devices: BTreeMap<(NodeId, Instance), DeviceModel>,
 }
 
 impl Judge for MatchesModel {
@@ -63,14 +64,14 @@ impl Judge for MatchesModel {
 
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
-            self.devices.remove(node);
+            self.devices.retain(|(owner, _), _| owner != node);
         }
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        let Some(call) = value.downcast_ref() else { return };
+        let Some(&(instance, ref call)) = value.downcast_ref::<(Instance, Call)>() else { return };
         let config = self.config.as_ref().expect("the run has begun");
-        let model = self.devices.entry(node).or_insert_with(|| DeviceModel::new(config, node));
+        let model = self.devices.entry((node, instance)).or_insert_with(|| DeviceModel::new(config, node));
         if !found.checked_if(!model.has_diverged) {
             return;
         }
@@ -79,20 +80,24 @@ impl Judge for MatchesModel {
             Ok(None) => {}
             Err(difference) => {
                 model.has_diverged = true;
-                found.violated(ViolationSubject::new(node, format!("the receipts of {node}")), difference);
+                found.violated(subject(node, instance), difference);
             }
         }
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
         let config = self.config.as_ref().expect("the run has begun");
-        for (&node, model) in &self.devices {
-            let counters = found.view.asked(node).and_then(|state| state.downcast().ok());
+        for (&(node, instance), model) in &self.devices {
+            let counters = match instance {
+                Instance::Workload => found.view.asked(node).and_then(|state| Some(*state.downcast().ok()?)),
+                // Its counters are compared whenever the prober reads them.
+                Instance::Probed => Some(model.counters),
+            };
             if let Some(counters) = counters
                 && found.checked_if(!model.has_diverged)
-                && let Err(difference) = model.check_end(config, *counters, uptime(node, found))
+                && let Err(difference) = model.check_end(config, counters, uptime(node, found))
             {
-                found.violated(ViolationSubject::new(node, format!("the receipts of {node}")), difference);
+                found.violated(subject(node, instance), difference);
             }
         }
     }
@@ -102,11 +107,9 @@ fn uptime(node: NodeId, found: &Found<'_>) -> Duration {
     Duration::from_nanos(found.view.monotonic_clock(node, found.at).map_or(found.at.0, |now| now.0))
 }
 
-fn window(config: &Config, kind: Kind) -> Duration {
-    Duration::from_millis(match kind {
-        Kind::Opening | Kind::Reply => config.timing.introduction_window_ms,
-        Kind::Ordinary => config.timing.ordinary_window_ms,
-    })
+fn subject(node: NodeId, instance: Instance) -> ViolationSubject {
+    let which = if instance == Instance::Probed { "probed " } else { "" };
+    ViolationSubject::new(node, format!("the {which}receipts of {node}"))
 }
 
 /// Describes by how much `now` misses an interval, if it does.
@@ -118,9 +121,6 @@ fn timing_error(now: Duration, earliest: Duration, latest: Duration) -> Option<S
     }
 }
 
-/// The recipient, message and attempt of a receipt. The notice of an opening has no attempt.
-type Answer = (Did, engine::MessageId, Option<u32>);
-
 /// One incarnation of a device.
 #[derive(Default)]
 struct DeviceModel {
@@ -128,8 +128,7 @@ struct DeviceModel {
     handlers: HandlerModel,
     introductions: IntroductionAllowance,
     seen: RecentAttempts,
-    /// How often each answer is still to be written. `receipts/answered-first` reports missing ones.
-    owed_answers: FxHashMap<Answer, u32>,
+    answers: AnswerModel,
     /// The notice that the application got during the current call to `receive`.
     notice: Option<(Did, engine::MessageId)>,
     counters: Counters,
@@ -139,7 +138,11 @@ struct DeviceModel {
 
 impl DeviceModel {
     fn new(config: &Config, node: NodeId) -> Self {
-        Self { sender: SenderModel::new(config.reads_receipts(node)), ..Self::default() }
+        Self {
+            sender: SenderModel::new(config.reads_receipts(node)),
+            answers: AnswerModel::new(!config.timing.is_receipt_after_handler()),
+            ..Self::default()
+        }
     }
 
     fn check(&mut self, config: &Config, call: &Call, now: Duration) -> Comparison {
@@ -156,16 +159,21 @@ impl DeviceModel {
                 Some(Frame::Message { ref message, attempt }) => {
                     self.sender.write(config, to, message, attempt, now)?
                 }
-                Some(Frame::Receipt { id, attempt }) => self.answer((to, id, Some(attempt)))?,
-                Some(Frame::OpeningArrived { id }) => self.answer((to, id, None))?,
+                Some(Frame::Receipt { id, attempt }) => self.answers.write((to, id, Some(attempt)), now)?,
+                Some(Frame::OpeningArrived { id }) => self.answers.write((to, id, None), now)?,
                 None => return Err("wrote a malformed frame".to_owned()),
             },
-            Call::WriteEnded { to, message: Some(id), result } => {
-                self.sender.write_ended((to, id), result, now)
-            }
-            Call::WriteEnded { message: None, result, .. } => {
-                self.counters.answers_not_sent += u64::from(result != WriteResult::Written);
-            }
+            Call::WriteEnded { to, ref frame, began, result } => match *frame {
+                Some(Frame::Message { ref message, .. }) => {
+                    self.sender.write_ended((to, message.id), result, now)
+                }
+                Some(Frame::Receipt { id, attempt }) => {
+                    self.answered((to, id, Some(attempt)), began, result, now)?
+                }
+                Some(Frame::OpeningArrived { id }) => self.answered((to, id, None), began, result, now)?,
+                None => {}
+            },
+            Call::Counted(counters) => self.check_end(config, counters, now)?,
             Call::OpeningArrived { at, id } => self.notice = Some((at, id)),
             Call::Handle { from, ref message } => return self.handlers.start(config, from, message, now),
             Call::HandlerEnded { copy, result } => {
@@ -184,8 +192,10 @@ impl DeviceModel {
         Ok(None)
     }
 
+    /// Checks that no work is overdue, and compares the counters.
     fn check_end(&self, config: &Config, counters: Counters, now: Duration) -> Result<(), String> {
         self.sender.check_end(now)?;
+        self.answers.check_overdue(now)?;
         self.handlers.check_end(config, now)?;
         if counters != self.counters {
             return Err(format!("reports {counters:?}; the model expects {:?}", self.counters));
@@ -251,21 +261,31 @@ impl DeviceModel {
             return Err(Dropped::IntroductionRateExhausted);
         }
         let number = (message.kind != Kind::Opening).then_some(attempt.number);
-        *self.owed_answers.entry((attempt.peer, message.id, number)).or_default() += 1;
-        if !self.seen.insert(attempt, config.seen_capacity.get()) {
+        let is_new = self.seen.insert(attempt, config.seen_capacity.get());
+        let recorded = is_new.then(|| CopyTag::of(message));
+        self.answers.arrived(
+            (attempt.peer, message.id, number),
+            recorded,
+            config.timing.window(message.kind),
+            now,
+        );
+        if !is_new {
             return Ok(Received::Duplicate);
         }
         self.handlers.enqueue(config, attempt, message, now);
         Ok(Received::Recorded)
     }
 
-    fn answer(&mut self, answer: Answer) -> Result<(), String> {
-        let Some(owed) = self.owed_answers.remove(&answer) else {
-            return Err(format!("wrote a receipt for message {} that matches no unanswered copy", answer.1));
-        };
-        if owed > 1 {
-            self.owed_answers.insert(answer, owed - 1);
-        }
+    fn answered(
+        &mut self,
+        answer: Answer,
+        began: Duration,
+        result: WriteResult,
+        now: Duration,
+    ) -> Result<(), String> {
+        self.counters.answers_not_sent += u64::from(result != WriteResult::Written);
+        let answered = self.answers.write_ended(answer, began, result, now)?;
+        self.handlers.answered(&answered, now);
         Ok(())
     }
 }

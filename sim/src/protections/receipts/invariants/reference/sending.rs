@@ -3,7 +3,7 @@
 use super::super::{MAX_JITTER, RETRY_DELAYS};
 use super::{
     Comparison, Config, SEND_CANCELLED, SEND_REPEATED, SEND_TIMED_OUT, TIMER_SLACK, WRITE_FAILED,
-    timing_error, window,
+    timing_error,
 };
 use crate::protections::receipts::calls::{SendResult, WriteResult};
 use groundhog_engine::identity::Did;
@@ -122,7 +122,7 @@ impl SenderModel {
         if *message != send.message {
             return Err(format!("changed the kind or payload of message {id} when writing it"));
         }
-        let closes = now + window(config, message.kind);
+        let closes = now + config.timing.window(message.kind);
         if !send.is_waiting {
             send.schedule(SendStep::Return(SendResult::NotSent), closes);
             return Ok(());

@@ -1,5 +1,5 @@
 use super::*;
-use crate::protections::receipts::calls::{CopyTag, SendResult};
+use crate::protections::receipts::calls::SendResult;
 use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::waits::NoPlace;
 use groundhog_engine::receipts::{Jitter, Message};
@@ -42,6 +42,20 @@ fn receive(frame: Frame, verdict: Result<Received, Dropped>) -> Call {
 
 fn arrive(n: u8, verdict: Result<Received, Dropped>) -> Call {
     receive(Frame::Message { message: message(n), attempt: 1 }, verdict)
+}
+
+fn write_receipt(n: u8) -> Call {
+    Call::Write { to: PEER, frame: Some(Frame::Receipt { id: message(n).id, attempt: 1 }) }
+}
+
+fn receipt_ended(n: u8, began_ms: u64, result: WriteResult) -> Call {
+    let frame = Some(Frame::Receipt { id: message(n).id, attempt: 1 });
+    Call::WriteEnded { to: PEER, frame, began: Duration::from_millis(began_ms), result }
+}
+
+/// A message arrives, and its receipt is written at once.
+fn answered(n: u8, ms: u64) -> [Timed; 3] {
+    [arrive(n, RECORDED), write_receipt(n), receipt_ended(n, ms, WriteResult::Written)].map(|call| (ms, call))
 }
 
 fn handle(n: u8) -> Call {
@@ -113,14 +127,17 @@ fn the_least_recently_seen_attempt_is_evicted() {
 fn handlers_and_deferrals_stay_within_their_limits() {
     let audit = |n, reason| Call::Audit { attempt: first_attempt(n), reason };
     let full = audit(2, GaveUp::QueueFull { capacity: 1 });
-    let mut history = vec![(0, arrive(1, RECORDED)), (0, arrive(2, RECORDED)), (0, handle(1))];
-    assert_expects(&history, (0, not_yet(1)), (0, handle(2)));
+    let mut history = answered(1, 0).to_vec();
+    history.push((0, handle(1)));
+    assert_expects(&[&history[..], &answered(2, 0)].concat(), (0, not_yet(1)), (0, handle(2)));
     history.push((0, not_yet(1)));
     assert_expects(&history, (500, handle(1)), (1_000, handle(1)));
-    let overflow = [&history[..], &[(0, handle(2)), (0, not_yet(2))]].concat();
+    let overflow = [&history[..], &answered(2, 0), &[(0, handle(2)), (0, not_yet(2))]].concat();
     assert_expects(&overflow, (0, full.clone()), (500, handle(2)));
     let expired = audit(1, GaveUp::Expired { ceiling: Duration::from_millis(500) });
-    history.extend([handle(1), not_yet(1), expired, handle(2), not_yet(2)].map(|call| (500, call)));
+    history.extend([handle(1), not_yet(1), expired].map(|call| (500, call)));
+    history.extend(answered(2, 500));
+    history.extend([(500, handle(2)), (500, not_yet(2))]);
     assert_expects(&history, (1_000, handle(2)), (500, full));
 }
 
@@ -133,4 +150,32 @@ fn the_end_of_a_run_reveals_stuck_work_and_wrong_counters() {
     for call in [Call::AuditFailed, send(1), arrive(1, RECORDED)] {
         assert!(!passes(call, Counters::default()));
     }
+}
+
+#[test]
+fn a_receipt_is_written_at_once_and_given_up_after_one_window() {
+    let history = [(0, arrive(1, RECORDED)), (0, write_receipt(1))];
+    assert_expects(&history[..1], (0, write_receipt(1)), (1, write_receipt(1)));
+    let given_up = |ms| (ms, receipt_ended(1, 0, WriteResult::Dropped));
+    for wrong_ms in [4_999, 5_001] {
+        assert_expects(&history, given_up(5_000), given_up(wrong_ms));
+    }
+}
+
+#[test]
+fn a_handler_starts_as_soon_as_its_receipt_is_written() {
+    let history = answered(1, 0);
+    assert_expects(&history, (0, handle(1)), (1, handle(1)));
+    assert_expects(&history[..2], history[2].clone(), (0, handle(1)));
+}
+
+#[test]
+fn queued_handlers_start_in_order() {
+    let done = |n: u8| (9, Call::HandlerEnded { copy: CopyTag(n.into()), result: Handled::Done });
+    let queued =
+        [&answered(1, 0)[..], &[(0, handle(1))], &answered(2, 1), &answered(3, 2), &[done(1)]].concat();
+    let after = |first| model_after(&[&queued[..], &[(9, handle(first)), done(first)]].concat());
+    let now = Duration::from_millis(9);
+    after(2).check(&config(), &handle(3), now).unwrap();
+    assert!(after(3).check(&config(), &handle(2), now).unwrap_err().contains("overtake"));
 }

@@ -3,11 +3,11 @@ use super::*;
 /// Message `n` expires at second `n`.
 fn call(n: u8, step: Step, stored_ids: usize) -> Call {
     let message = Message { id: engine::MessageId([n; 32]), expires_at_s: n.into() };
-    Call { releases: true, message, step, stored_ids }
+    Call { registry: RegistryId { releases: true, probed: None }, message, step, stored_ids, delay_ns: 0 }
 }
 
 fn signed(number: u64) -> Authentication {
-    Authentication::Passed(Certificate { signer: [0; 32], number })
+    Authentication::Passed(Some(Certificate { signer: [0; 32], number }))
 }
 
 fn decided(now_s: u64, authentication: Authentication, refusal: Option<NotReserved>) -> Step {
@@ -73,4 +73,10 @@ fn capacity_is_checked_before_the_certificate() {
     let old = Some(NotReserved::OldCertificate { number: 4, newest: 5 });
     assert_expects(&history[..1], outdated(old, 1), outdated(None, 2));
     assert_expects(&history, outdated(Some(NotReserved::Full { entries: 2 }), 2), outdated(old, 2));
+}
+
+#[test]
+fn a_submission_waits_for_no_other() {
+    let second = || call(11, admitted(0), 2);
+    assert_expects(&[call(10, admitted(0), 1)], second(), Call { delay_ns: 1, ..second() });
 }

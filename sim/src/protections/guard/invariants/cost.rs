@@ -1,0 +1,99 @@
+//! Checks `guard/commit-cost`.
+
+use crate::invariants::InvariantKind;
+use crate::plan::DiskOperation;
+use crate::program::prelude::*;
+use crate::program::settle_time::packet_bytes;
+use crate::protections::guard::Config;
+use crate::protections::guard::calls::Call;
+use groundhog_engine::guard::events::GuardEvent;
+use groundhog_engine::host::observe::CommitEvent;
+
+/// A node's clock runs at less than twice the true rate.
+const MAX_CLOCK_RATE: u64 = 2;
+
+/// The flushes that a node's batches allow and that it has not made yet.
+#[derive(Default)]
+struct Allowance {
+    files: u64,
+    directories: u64,
+}
+
+/// `guard/verdict` checks which records a batch writes: one for each lease and each advanced peer, and none for a late message.
+#[derive(Default)]
+pub(super) struct CommitCost {
+    config: Config,
+    /// An upper bound on the processor time for one signature.
+    signature_ns: u64,
+    /// By incarnation, from when it is ready.
+    allowances: BTreeMap<(NodeId, Life), Allowance>,
+}
+
+impl CommitCost {
+    fn flushed(&mut self, node: NodeId, life: Life, operation: DiskOperation, found: &mut Found<'_>) {
+        let Some(allowance) = self.allowances.get_mut(&(node, life)) else { return };
+        let (left, excess) = match operation {
+            DiskOperation::Flush => (&mut allowance.files, "more files than its batches have records"),
+            DiskOperation::FlushDirectory => {
+                (&mut allowance.directories, "a directory more than once per batch")
+            }
+            _ => return,
+        };
+        found.checked();
+        if *left == 0 {
+            found.violated(
+                ViolationSubject::new(node, format!("the store of {node}")),
+                format!("flushed {excess}"),
+            );
+        }
+        *left = left.saturating_sub(1);
+    }
+
+    fn judged(&self, node: NodeId, found: &mut Found<'_>) {
+        let call = found.view.asked(node).and_then(|state| *state.downcast_ref::<Option<Call>>()?);
+        let (Some(call), Some(now)) = (call, found.view.monotonic_clock(node, found.at)) else { return };
+        if !found.checked_if(self.config.limits.serial_flush == 0) {
+            return;
+        }
+        let waited_ns = now.0 - call.started.0;
+        let processor_ns = call.signatures_due * self.signature_ns * MAX_CLOCK_RATE;
+        let paused_ns = || found.view.clock_span(node, SimTime(0), found.at).paused_ns * MAX_CLOCK_RATE;
+        if waited_ns > processor_ns && waited_ns > processor_ns + paused_ns() {
+            let did = format!(
+                "held {call} for {waited_ns} ns before judging it; its processors explain at most {processor_ns} ns"
+            );
+            found.violated(ViolationSubject::new(node, format!("the guard of {node}")), did);
+        }
+    }
+}
+
+impl Judge for CommitCost {
+    const ID: &'static str = "guard/commit-cost";
+    const STATES: &'static str = "A message is judged as soon as its signature is verified, so concurrent messages share a \
+        batch. A batch flushes each of its records once and the directory once, and a running guard makes no other flush.";
+    const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
+    const COUNTS_CASES: bool = true;
+
+    fn begin(&mut self, plan: &Plan) {
+        self.config = plan.config.said();
+        self.signature_ns = plan.profile.work_ns((1, 1), packet_bytes(plan));
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        match *event {
+            Event::Ready { node, life } => _ = self.allowances.insert((node, life), Allowance::default()),
+            Event::Commit { node, life, event: CommitEvent::BatchClosed { records, .. } } => {
+                if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
+                    allowance.files += records.iter().filter(|(_, length)| length.is_some()).count() as u64;
+                    allowance.directories += 1;
+                }
+            }
+            Event::DiskAnswered { node, life, operation, .. } => self.flushed(node, life, operation, found),
+            _ => {
+                if let Some((node, GuardEvent::Judged { .. })) = event.reported() {
+                    self.judged(node, found);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! Calls a node's guard on behalf of senders that are not in the network. See [`crate::protections::probes`].
+
+mod flood;
+mod forgery;
+mod senders;
+
+pub(super) use senders::{inherited_records, sender_names};
+
+use super::Config;
+use super::calls::{ObservedGuard, Provenance, Verdict};
+use super::limits::GuardLimits;
+use super::node::NETWORK;
+use crate::plan::Dice;
+use crate::program::Peer;
+use crate::protections::probes::{self, numbered_id, one_of};
+use futures_util::future::join_all;
+use groundhog_engine::guard::envelope::Envelope;
+use groundhog_engine::guard::regime::Shown;
+use groundhog_engine::guard::{Connection, Message, Refusal, Refused};
+use groundhog_engine::identity::Did;
+use groundhog_engine::identity::signing::KeyPair;
+use groundhog_engine::units::{MonotonicNs, Sequence, WallMs};
+use senders::Sender;
+use std::num::NonZeroU64;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The most messages that one probe delivers at once.
+pub(super) const MAX_CONCURRENT: u64 = 4;
+
+/// The most records that a flood adds to the store.
+pub(super) const FLOOD_RECORDS: u64 = flood::PEERS as u64 + 1;
+
+/// A relay carries the probes for this long, which is enough for a few forgeries. One that stayed would soon be banned for good.
+const PROBES_PER_RELAY: u32 = 25;
+
+/// The number of former relays whose recovery is followed.
+const RATED_RELAYS: u32 = 32;
+
+const HOUR_MS: u64 = 3_600_000;
+
+pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
+    if config.probe_floods == 1 {
+        flood::fill_filters(&peer, &guard).await;
+        flood::fill_peer_table(&peer, &guard).await;
+    }
+    let mut prober = Prober {
+        dice: probes::dice(&peer, "guard probes"),
+        senders: senders::all(&peer),
+        limits: config.limits,
+        asks_for_counter: config.asks(peer.id(), peer.life()),
+        relay: 0,
+        last_issued: None,
+        peer,
+        guard,
+    };
+    for number in 0..config.probes {
+        prober.relay = number / PROBES_PER_RELAY;
+        prober.probe().await;
+    }
+}
+
+/// Counts down, because the peers of a flood count up.
+fn relay_name(number: u32) -> Did {
+    Did(numbered_id(u32::MAX - number))
+}
+
+enum Input {
+    Signed(Box<Envelope>, Connection, Provenance),
+    Verified(Message),
+}
+
+struct Prober {
+    peer: Peer,
+    guard: Arc<ObservedGuard>,
+    dice: Dice,
+    senders: Vec<Sender>,
+    limits: GuardLimits,
+    asks_for_counter: bool,
+    relay: u32,
+    last_issued: Option<u64>,
+}
+
+impl Prober {
+    async fn probe(&mut self) {
+        let sender = self.dice.below(self.senders.len() as u64) as usize;
+        self.pause(sender).await;
+        match self.dice.below(20) {
+            0..2 => self.issue().await,
+            2 => self.guard.clean_up().await,
+            3..5 => {
+                for relay in self.relay.saturating_sub(RATED_RELAYS)..=self.relay {
+                    self.guard.rate(relay_name(relay));
+                }
+            }
+            _ => {
+                if let Some(end) = self.deliver(sender).await
+                    && self.dice.per_mille(200)
+                {
+                    self.sleep_until(MonotonicNs(end.0 - 1_000_000)).await;
+                    self.deliver(sender).await;
+                    self.sleep_until(end).await;
+                    self.deliver(sender).await;
+                }
+            }
+        }
+    }
+
+    async fn pause(&mut self, sender: usize) {
+        let expiry =
+            self.senders[sender].accepted_at.plus(Duration::from_millis(self.limits.max_peer_age_ms));
+        let pause_ms = match self.dice.below(100) {
+            0..4 => {
+                let instant = MonotonicNs(expiry.0 - self.dice.below(2));
+                return self.sleep_until(instant).await;
+            }
+            4..6 => self.dice.below(6 * HOUR_MS),
+            // Around the interval between two cleanups.
+            6..12 => self.dice.between(59_990, 60_010),
+            12..40 => self.dice.below(2_000),
+            _ => return,
+        };
+        self.peer.host().sleep(Duration::from_millis(pause_ms)).await;
+    }
+
+    async fn sleep_until(&self, instant: MonotonicNs) {
+        let host = self.peer.host();
+        host.sleep(instant.since(host.monotonic_now())).await;
+    }
+
+    async fn issue(&mut self) {
+        let lease = self.limits.lease_length.get();
+        let one_too_many = self.last_issued.map_or(1, |last| (u64::MAX - last).saturating_add(1));
+        let count = one_of(&mut self.dice, &[1, 2, 3, lease - 1, lease, lease + 1, 2 * lease, one_too_many]);
+        if let Ok(issued) = self.guard.issue(NonZeroU64::new(count).unwrap_or(NonZeroU64::MIN)).await {
+            self.last_issued = Some(issued.last.0);
+        }
+    }
+
+    /// Delivers a few messages at once. Returns the end of the sender's quarantine, if the guard names one.
+    async fn deliver(&mut self, sender: usize) -> Option<MonotonicNs> {
+        let count = one_of(&mut self.dice, &[1, 1, 2, MAX_CONCURRENT]);
+        let (sequences, inputs): (Vec<u64>, Vec<Input>) = (0..count).map(|_| self.input(sender)).unzip();
+        let now = self.peer.host().monotonic_now();
+        let verdicts = join_all(inputs.into_iter().map(|input| call(&self.guard, input))).await;
+        let mut quarantine_end = None;
+        for (sequence, verdict) in sequences.into_iter().zip(verdicts) {
+            self.senders[sender].learn(sequence, &verdict, now);
+            if let Err(Refused { reason: Refusal::Quarantined { left_ms: left_ms @ 1.. }, .. }) = verdict {
+                quarantine_end = Some(now.plus(Duration::from_millis(left_ms)));
+            }
+        }
+        quarantine_end
+    }
+
+    fn input(&mut self, sender: usize) -> (u64, Input) {
+        let sequence = Sequence(self.senders[sender].next_sequence(&mut self.dice));
+        let stamped = self.timestamp();
+        let Sender { name, is_durable, .. } = self.senders[sender];
+        let is_shown_durable = self.dice.per_mille(if is_durable { 900 } else { 5 });
+        let shown = if is_shown_durable { Shown::Durable } else { Shown::Unproven };
+        let message =
+            Message { from: name, sequence, stamped, shown: self.asks_for_counter.then_some(shown) };
+        let input = match self.senders[sender].keys.clone() {
+            Some(keys) => self.signed(&keys, message),
+            None => Input::Verified(message),
+        };
+        (sequence.0, input)
+    }
+
+    fn timestamp(&mut self) -> WallMs {
+        let now = self.peer.host().wall_now().0;
+        let past_limit = self.dice.below(2);
+        let wrapped = 1 << one_of(&mut self.dice, &[31, 32, 63]);
+        WallMs(match self.dice.below(20) {
+            0..2 => now.saturating_sub(self.limits.max_age_ms + past_limit),
+            2..4 => now + self.limits.max_skew_ms + past_limit,
+            4 => one_of(&mut self.dice, &[0, u64::MAX, now + wrapped, now.saturating_sub(wrapped)]),
+            _ => now,
+        })
+    }
+
+    fn signed(&mut self, keys: &KeyPair, message: Message) -> Input {
+        let Message { from: signer, sequence, stamped, shown } = message;
+        let dice = &mut self.dice;
+        let payload = vec![dice.bits() as u8; one_of(dice, &[0, 1, 33, 65, 1_000])];
+        let content = (dice.bits() as u8, payload.into());
+        let crypto = self.peer.crypto();
+        let mut envelope = Envelope::sign(keys, (sequence, stamped), content, NETWORK, crypto);
+        let upper_case_digits = one_of(dice, &[0, 0, 7, 40]);
+        envelope.from["0x".len()..][..upper_case_digits].make_ascii_uppercase();
+        let is_forged = dice.per_mille(300);
+        if is_forged {
+            forgery::forge(dice, &mut envelope, keys, crypto);
+        }
+        let peer = match dice.below(20) {
+            0 => self.peer.account_of(self.peer.id()),
+            1..4 => relay_name(self.relay),
+            4..16 if is_forged => relay_name(self.relay),
+            _ => signer,
+        };
+        Input::Signed(
+            Box::new(envelope),
+            Connection { peer, shown },
+            Provenance { message: None, signer, is_forged },
+        )
+    }
+}
+
+async fn call(guard: &ObservedGuard, input: Input) -> Verdict {
+    match input {
+        Input::Signed(envelope, connection, provenance) => {
+            guard.receive(&envelope, connection, provenance).await
+        }
+        Input::Verified(message) => guard.judge(message).await,
+    }
+}

@@ -1,0 +1,195 @@
+//! Submits edge-case messages to registries with edge-case limits. See [`crate::protections::probes`].
+
+use super::calls::{self, ProbedRegistry, RegistryId, Verdict, wall_s};
+use super::{Config, SPECIFIED_ENTRIES, SPECIFIED_LIFETIME_S};
+use crate::plan::Dice;
+use crate::program::Peer;
+use crate::protections::probe_host::probe_host;
+use crate::protections::probes::{self, flip_bit, near_width, numbered_id, one_of};
+use groundhog_engine::registry::{
+    Certificate, Message, MessageId, Registry, RegistryConfig, Rejection, WhenRejected,
+};
+use std::time::Duration;
+
+const PROBES_PER_REGISTRY: u32 = 60;
+
+/// One registry in this many has the engine's default configuration.
+const DEFAULT_EVERY: u32 = 3;
+
+/// The prober waits for an expiry only if it is this near.
+const MAX_WAIT_MS: u64 = 2_000_000;
+
+pub(super) async fn run(peer: Peer, config: Config) {
+    let mut dice = probes::dice(&peer, "registry probes");
+    for number in 0..config.probes.div_ceil(PROBES_PER_REGISTRY) {
+        let target = if number % DEFAULT_EVERY == 0 {
+            Target::with_defaults(&peer, number)
+        } else {
+            Target::with_random_limits(&peer, number, &mut dice)
+        };
+        let mut prober = Prober { target, dice: &mut dice, messages: Vec::new(), certificates: Vec::new() };
+        for _ in 0..PROBES_PER_REGISTRY.min(config.probes - number * PROBES_PER_REGISTRY) {
+            prober.probe().await;
+        }
+    }
+    if config.probe_floods == 1 {
+        flood(Target::with_defaults(&peer, u32::MAX)).await;
+    }
+}
+
+/// Overfills a default registry, and lets all its ids expire at once.
+async fn flood(target: Target) {
+    let lifetime_s = u64::from(SPECIFIED_LIFETIME_S);
+    let too_many = SPECIFIED_ENTRIES as u32 + 1;
+    let submit = async |number, expires_at_s| {
+        let message = Message { id: MessageId(numbered_id(number)), expires_at_s };
+        target.submit(message, async { Ok(None) }, async { Some(Ok(())) }).await;
+    };
+    let expires_at_s = saturating_u32(wall_s(&target.peer) + lifetime_s);
+    for number in (0..too_many).chain([0]) {
+        submit(number, expires_at_s).await;
+    }
+    target.peer.host().sleep(Duration::from_secs(lifetime_s + 1)).await;
+    submit(too_many, saturating_u32(wall_s(&target.peer))).await;
+}
+
+fn saturating_u32(seconds: u64) -> u32 {
+    u32::try_from(seconds).unwrap_or(u32::MAX)
+}
+
+/// Each clone is a connection.
+#[derive(Clone)]
+struct Target {
+    peer: Peer,
+    id: RegistryId,
+    lifetime_s: u64,
+    registry: Registry,
+}
+
+impl Target {
+    fn with_defaults(peer: &Peer, number: u32) -> Self {
+        let probed = ProbedRegistry { number, ..ProbedRegistry::default() };
+        Self::new(peer, probed, false, RegistryConfig::default())
+    }
+
+    fn with_random_limits(peer: &Peer, number: u32, dice: &mut Dice) -> Self {
+        let extreme = one_of(dice, &[i64::MIN, -2, 0, 1 << 16, 1 << 32, (1 << 32) + 1, i64::MAX]);
+        let max_entries = one_of(dice, &[1, 2, 5, extreme, extreme]);
+        let max_lifetime_s = one_of(dice, &[0, 1, 3, (1 << 16) + 1, u32::MAX]);
+        let releases = dice.per_mille(500);
+        let when_rejected = if releases { WhenRejected::Release } else { WhenRejected::Keep };
+        let config =
+            RegistryConfig { max_entries, max_lifetime_s, when_rejected, ..RegistryConfig::default() };
+        Self::new(peer, ProbedRegistry { number, max_entries, max_lifetime_s }, releases, config)
+    }
+
+    fn new(peer: &Peer, probed: ProbedRegistry, releases: bool, config: RegistryConfig) -> Self {
+        Self {
+            peer: peer.clone(),
+            id: RegistryId { releases, probed: Some(probed) },
+            lifetime_s: Config::default().with_limits_of(probed).lifetime_s(),
+            registry: Registry::new(&probe_host(peer), RegistryConfig { bugs: peer.bugs(), ..config }),
+        }
+    }
+
+    async fn submit(
+        &self,
+        message: Message,
+        authenticate: impl Future<Output = Result<Option<Certificate>, ()>>,
+        handle: impl Future<Output = Option<Verdict>>,
+    ) {
+        calls::submit(&self.peer, &self.registry, self.id, message, authenticate, handle).await;
+    }
+
+    async fn after<T>(&self, delay_ms: u64, result: T) -> T {
+        if delay_ms > 0 {
+            self.peer.host().sleep(Duration::from_millis(delay_ms)).await;
+        }
+        result
+    }
+}
+
+struct Prober<'a> {
+    target: Target,
+    dice: &'a mut Dice,
+    /// An id always has the same expiry, as a digest of the message would.
+    messages: Vec<Message>,
+    certificates: Vec<Certificate>,
+}
+
+impl Prober<'_> {
+    async fn probe(&mut self) {
+        let message = self.message();
+        self.pause(message).await;
+        let authentication = match self.dice.below(10) {
+            0 => Err(()),
+            1..4 => Ok(None),
+            _ => Ok(Some(self.certificate())),
+        };
+        let result = match self.dice.below(10) {
+            0 => None,
+            1 => Some(Err(Rejection::Panicked)),
+            2..4 => Some(Err(Rejection::Rejected(()))),
+            _ => Some(Ok(())),
+        };
+        let authentication_ms = one_of(self.dice, &[0, 0, 1, 1_000]);
+        let handler_ms = one_of(self.dice, &[0, 0, 1, 1_000, 5_000, MAX_WAIT_MS]);
+        let connection = self.target.clone();
+        self.target.peer.start("probe", async move {
+            let authenticate = connection.after(authentication_ms, authentication);
+            connection.submit(message, authenticate, connection.after(handler_ms, result)).await;
+        });
+    }
+
+    /// An earlier message, or one whose id differs from an earlier one in a single bit.
+    fn message(&mut self) -> Message {
+        let recent = &self.messages[self.messages.len().saturating_sub(4)..];
+        let mut id = self.dice.pick(recent).map_or(MessageId([0; 32]), |earlier| earlier.id);
+        if self.dice.per_mille(600) {
+            flip_bit(self.dice, &mut id.0);
+        }
+        if let Some(earlier) = self.messages.iter().find(|earlier| earlier.id == id) {
+            return *earlier;
+        }
+        let now_s = wall_s(&self.target.peer);
+        let expires_at_s = match self.dice.below(10) {
+            0 => one_of(self.dice, &[0, now_s.saturating_sub(1), now_s ^ (1 << 31), u32::MAX.into()]),
+            1..4 => now_s + self.target.lifetime_s + self.dice.below(2),
+            _ => now_s + self.dice.below(4),
+        };
+        let message = Message { id, expires_at_s: saturating_u32(expires_at_s) };
+        self.messages.push(message);
+        message
+    }
+
+    /// Differs from an earlier certificate in one bit of its signer, or in its number.
+    fn certificate(&mut self) -> Certificate {
+        let recent = &self.certificates[self.certificates.len().saturating_sub(3)..];
+        let mut certificate =
+            self.dice.pick(recent).copied().unwrap_or(Certificate { signer: [0; 32], number: 1 });
+        match self.dice.below(8) {
+            0..2 => {
+                flip_bit(self.dice, &mut certificate.signer);
+                certificate.number = self.dice.below(2);
+            }
+            2 => certificate.number = certificate.number.wrapping_sub(1),
+            3..5 => certificate.number = certificate.number.wrapping_add(2),
+            5 => certificate.number = near_width(self.dice, u64::BITS).wrapping_add(1),
+            _ => {}
+        }
+        self.certificates.push(certificate);
+        certificate
+    }
+
+    /// Often waits for the first or the last millisecond of the message's last second, or for the one after it.
+    async fn pause(&mut self, message: Message) {
+        let edge_ms = u64::from(message.expires_at_s) * 1_000 + one_of(self.dice, &[0, 999, 1_000]);
+        let until_edge_ms = edge_ms.saturating_sub(self.target.peer.host().wall_now().0);
+        let pause_ms = match self.dice.below(10) {
+            0..2 if until_edge_ms <= MAX_WAIT_MS => until_edge_ms,
+            0..6 => self.dice.below(300),
+            _ => 0,
+        };
+        self.target.after(pause_ms, ()).await;
+    }
+}
