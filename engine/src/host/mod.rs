@@ -19,6 +19,7 @@ use disk::{
 };
 use futures_util::future::BoxFuture;
 use observe::{CommitEvent, Reported};
+use std::num::NonZeroUsize;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,6 +64,10 @@ pub trait Machine: Send + Sync + 'static {
             operation: "use the unimplemented Machine::file_operation on",
             path: request.path(|_| None),
         })))
+    }
+    /// How many files a record store reads or writes at once. `None` selects the store's default.
+    fn concurrent_files(&self) -> Option<NonZeroUsize> {
+        None
     }
     /// Closes a handle without flushing it.
     fn close(&self, file: FileHandle);

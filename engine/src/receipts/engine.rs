@@ -16,6 +16,7 @@ use crate::host::Host;
 use crate::identity::Did;
 use bytes::Bytes;
 use futures_util::{FutureExt, select_biased};
+use std::num::NonZeroU32;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -95,8 +96,18 @@ impl std::fmt::Debug for Receipts {
 impl Receipts {
     /// Starts the protocol with empty tables.
     pub fn new(host: &Host, device: Arc<dyn Device>, config: ReceiptsConfig) -> Self {
+        Self::with_attempts(host, device, config, super::waits::ATTEMPTS)
+    }
+
+    /// Like [`new`](Self::new), but a send gives up after this many attempts instead of three.
+    pub fn with_attempts(
+        host: &Host,
+        device: Arc<dyn Device>,
+        config: ReceiptsConfig,
+        attempts: NonZeroU32,
+    ) -> Self {
         let tables = Tables {
-            waits: Waits::new(config.waits, config.bugs),
+            waits: Waits::with_attempts(config.waits, attempts, config.bugs),
             seen: Seen::new(config.seen_capacity, config.bugs),
             introductions: RateLimit::new(config.introductions_per_s, config.introduction_burst),
             deferred: Deferred::new(config),

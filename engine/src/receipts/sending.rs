@@ -29,7 +29,7 @@ pub enum Delivery {
 }
 
 impl Receipts {
-    /// Sends a message, with up to three attempts until a receipt arrives. Openings, and devices that cannot
+    /// Sends a message, by default with up to three attempts until a receipt arrives. Openings, and devices that cannot
     /// receive receipts, do not wait. Dropping the future cancels the send.
     ///
     /// # Errors

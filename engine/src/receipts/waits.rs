@@ -10,10 +10,14 @@ use crate::identity::Did;
 use crate::units::MonotonicNs;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::num::NonZeroU32;
 use std::time::Duration;
 
-/// How long a sender waits before its second attempt and before its third, which is the last, jitter apart.
+/// How long a sender waits before its second attempt and before its third, without jitter.
 pub const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(5)];
+
+/// The default number of attempts per send. Any further ones repeat the last delay and its jitter.
+pub const ATTEMPTS: NonZeroU32 = NonZeroU32::new(RETRY_DELAYS.len() as u32 + 1).unwrap();
 
 /// The longest jitter.
 pub const MAX_JITTER: Duration = Duration::from_millis(200);
@@ -74,6 +78,7 @@ struct Wait<T> {
 #[derive(Debug)]
 pub struct Waits<T> {
     limit: usize,
+    attempts: NonZeroU32,
     waits: BTreeMap<(Did, MessageId), Wait<T>>,
     bugs: Bugs,
 }
@@ -81,7 +86,11 @@ pub struct Waits<T> {
 impl<T> Waits<T> {
     /// An empty table with room for `limit` sends.
     pub const fn new(limit: usize, bugs: Bugs) -> Self {
-        Self { limit, waits: BTreeMap::new(), bugs }
+        Self::with_attempts(limit, ATTEMPTS, bugs)
+    }
+
+    pub(super) const fn with_attempts(limit: usize, attempts: NonZeroU32, bugs: Bugs) -> Self {
+        Self { limit, attempts, waits: BTreeMap::new(), bugs }
     }
 
     /// How many sends wait.
@@ -148,7 +157,7 @@ impl<T> Waits<T> {
             (wait.number, wait.is_open, wait.until) = (begins.number, true, begins.closes);
             return Some(Due::Again(begins));
         }
-        let next = delay(number, wait.jitter, self.bugs).map(|delay| now.plus(delay));
+        let next = delay(number, self.attempts, wait.jitter, self.bugs).map(|delay| now.plus(delay));
         match next {
             Some(next) => (wait.is_open, wait.until) = (false, next),
             None if self.bugs.has(Bug::WaitKeptAfterTimeout) => wait.until = MonotonicNs(u64::MAX),
@@ -170,14 +179,13 @@ impl<T> Waits<T> {
 }
 
 /// How long to wait after the end of an attempt; `None` after the last.
-fn delay(number: u32, Jitter(random): Jitter, bugs: Bugs) -> Option<Duration> {
-    let last = RETRY_DELAYS.len() - 1;
-    let mut retry = number as usize - 1;
-    if bugs.has(Bug::UnboundedRetries) {
-        retry = retry.min(last);
+fn delay(number: u32, attempts: NonZeroU32, Jitter(random): Jitter, bugs: Bugs) -> Option<Duration> {
+    if number >= attempts.get() && !bugs.has(Bug::UnboundedRetries) {
+        return None;
     }
+    let retry = (number as usize - 1).min(RETRY_DELAYS.len() - 1);
     let random = if bugs.has(Bug::NoJitter) { [0; _] } else { random };
-    let jitter = MAX_JITTER * u32::from(*random.get(retry)?) / u32::from(u16::MAX);
+    let jitter = MAX_JITTER * u32::from(random[retry]) / u32::from(u16::MAX);
     Some(RETRY_DELAYS[retry] + jitter)
 }
 

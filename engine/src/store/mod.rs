@@ -34,7 +34,7 @@ use std::sync::Arc;
 /// The budget of a store: 40 MiB of record files.
 pub const CAPACITY_BYTES: u64 = 40 * 1024 * 1024;
 
-/// How many files of one batch, or of the scan, are worked on at a time.
+/// How many files of one batch, or of the scan, are worked on at a time, unless the machine specifies another number.
 pub const CONCURRENT_FILES: usize = 32;
 
 /// One record: what it is filed under, and its value.

@@ -124,7 +124,7 @@ impl FileStore {
         let mut found = BTreeMap::new();
         let mut restored = Restored::default();
         let jobs = names.iter().map(|(name, kind)| self.read(*name, *kind));
-        each(jobs, |(name, file)| {
+        each(&self.host, jobs, |(name, file)| {
             let goes_on = file.is_ok();
             found.insert(name, file);
             goes_on
@@ -212,7 +212,7 @@ impl FileStore {
             let bytes = frame::encode(record.generation, restored.durable, &record.record);
             self.write_temporary(temporary(record.name), bytes)
         });
-        all(rewritten).await?;
+        all(&self.host, rewritten).await?;
         for record in &uncertain {
             self.host.rename(&temporary(record.name), &record_path(&self.root, record.name)).await?;
             self.step(Step::OpenRewritten, self.next_batch, Roles::default());

@@ -48,7 +48,7 @@ impl FileStore {
         if !matches!(source, StoreError::StorageRootMissing { .. }) {
             // Best effort: what stays is removed by the next open.
             let left = &temporaries[renamed.unwrap_or(0)..];
-            each(left.iter().map(|path| self.host.remove(path)), |_| true).await;
+            each(&self.host, left.iter().map(|path| self.host.remove(path)), |_| true).await;
         }
         Err(BatchError { batch, landed, source })
     }
@@ -67,7 +67,7 @@ impl FileStore {
             }
             true
         };
-        each(gone.into_iter().map(unlink), ended).await;
+        each(&self.host, gone.into_iter().map(unlink), ended).await;
         self.unremoved = left;
     }
 
@@ -101,7 +101,7 @@ impl FileStore {
             return Ok(());
         }
         let written = puts.iter().zip(temporaries).map(|(put, path)| self.write_put(batch, put, path));
-        all(written).await.map_err(|error| self.named(error))?;
+        all(&self.host, written).await.map_err(|error| self.named(error))?;
         *renamed = Some(0);
         let redone = self.redo_unknown_markers(&removed).await?;
         for name in &removed {
@@ -194,7 +194,7 @@ impl FileStore {
             if created.is_ok() { &mut fresh } else { &mut unknown }.push(name);
             true
         };
-        each(unmarked.into_iter().map(|(name, roles)| self.mark(name, roles)), ended).await;
+        each(&self.host, unmarked.into_iter().map(|(name, roles)| self.mark(name, roles)), ended).await;
         self.fresh_markers.extend(fresh);
         self.unknown_markers.extend(unknown);
     }

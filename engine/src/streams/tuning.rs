@@ -1,6 +1,7 @@
 //! Limits of streams that most nodes leave at their defaults.
 
 use super::SEQUENCE_LEASE;
+use super::lanes::LANE_WINDOW;
 use super::record::CUSTODY_MAX_ENTRIES;
 use serde::{Deserialize, Serialize};
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -15,6 +16,9 @@ pub struct Tuning {
     /// Maximum number of mails in custody. A single stream never has more than [`CUSTODY_MAX_ENTRIES`], which is what its
     /// record can hold.
     pub custody_entries: NonZeroUsize,
+    /// Transfers in flight per lane. The owner of a connection passes it to
+    /// [`Outbound::with_window`](super::lanes::Outbound::with_window).
+    pub lane_window: NonZeroU64,
 }
 
 impl Default for Tuning {
@@ -22,6 +26,7 @@ impl Default for Tuning {
         Self {
             lease_length: SEQUENCE_LEASE,
             custody_entries: const { NonZeroUsize::new(CUSTODY_MAX_ENTRIES).unwrap() },
+            lane_window: const { NonZeroU64::new(LANE_WINDOW).unwrap() },
         }
     }
 }

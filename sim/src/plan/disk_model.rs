@@ -5,6 +5,7 @@
 use super::check::{MAX_WAIT_US, ensure, within};
 use super::{DiskLatency, Plan, PlanError, is_usual};
 use serde::{Deserialize, Serialize};
+use std::num::NonZeroUsize;
 
 /// The resolution of a quantile: the median is at half of this.
 pub(crate) const QUANTILES: u64 = 1_000_000;
@@ -30,6 +31,8 @@ pub(crate) struct DiskModel {
     pub garbage_appends: bool,
     #[serde(skip_serializing_if = "is_usual")]
     pub evict_failed_pages: Eviction,
+    #[serde(skip_serializing_if = "is_usual")]
+    pub concurrent_files: Option<NonZeroUsize>,
 }
 
 /// When the pages of a failed flush leave the page cache.

@@ -3,6 +3,7 @@
 use super::disk_model::Percentiles;
 use super::{DiskLatency, Plan, Profile};
 use groundhog_engine::store::CONCURRENT_FILES;
+use std::num::NonZero;
 
 /// How often each byte of a message is hashed, encoded or decoded between its sender and the application.
 const PASSES_OVER_BYTES: u64 = 6;
@@ -25,13 +26,16 @@ impl Plan {
     pub fn disk_latency_bound(&self) -> DiskLatency {
         let latency = self.profile.disk_latency;
         let Some(model) = self.disk_model() else { return latency };
-        let in_flight = CONCURRENT_FILES as u64;
-        let turns = |depth: u32| if depth == 0 { 1 } else { in_flight.div_ceil(depth.into()) };
+        let in_flight = model.concurrent_files.map_or(CONCURRENT_FILES, NonZero::get) as u64;
+        // With fewer files at once, the same number of records takes more rounds.
+        let rounds = (CONCURRENT_FILES as u64).div_ceil(in_flight);
+        let turns = |depth: u32| if depth == 0 { rounds } else { rounds * in_flight.div_ceil(depth.into()) };
         let flush_ns = |percentiles: &Percentiles, minimum_ns: u64| {
             let alone_ns = percentiles.highest_ns().unwrap_or(minimum_ns);
             if model.merge_flushes {
                 // It waits for the flush in progress, and is part of the next.
-                alone_ns.saturating_mul(2).saturating_add(model.merged_flush_ns.saturating_mul(in_flight))
+                let merged_ns = model.merged_flush_ns.saturating_mul(in_flight);
+                alone_ns.saturating_mul(2).saturating_add(merged_ns).saturating_mul(rounds)
             } else {
                 alone_ns.saturating_mul(turns(model.flush_depth))
             }

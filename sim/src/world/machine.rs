@@ -15,6 +15,7 @@ use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskRequest, FileHandl
 use groundhog_engine::host::observe::{CommitEvent, Reported};
 use groundhog_engine::host::{Machine, Unscheduled, Work};
 use groundhog_engine::units::{MonotonicNs, WallMs};
+use std::num::NonZeroUsize;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
@@ -84,6 +85,10 @@ impl Machine for SimMachine {
 
     fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         self.submit(Request::File(request))
+    }
+
+    fn concurrent_files(&self) -> Option<NonZeroUsize> {
+        self.shared.try_with(|world| world.plan.disk_model()?.concurrent_files).flatten()
     }
 
     fn close(&self, file: FileHandle) {

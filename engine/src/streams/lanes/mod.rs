@@ -15,6 +15,14 @@ use smallvec::SmallVec;
 /// whole transfer. Below the 32 slots of the replay window.
 pub const LANE_WINDOW: u64 = 8;
 
+/// The widest window of [`Outbound::with_window`]. Its receive credit equals the replay window.
+pub const MAX_LANE_WINDOW: u64 = super::window::WINDOW_SLOTS / 2;
+
+/// The receive credit of a lane, which grows in proportion to its window.
+pub const fn credit_frames(window: u64) -> u32 {
+    (window * RECEIVE_CREDIT_FRAMES as u64 / LANE_WINDOW) as u32
+}
+
 /// Control frames in a row while a lower class is runnable.
 pub const CONTROL_BURST: u8 = 4;
 
@@ -103,6 +111,15 @@ impl<T> Outbound<T> {
     /// When the pool is not of 1 to [`POOL_MAX_CHANNELS`] channels, or a queue takes no frame: both come from the
     /// node's own configuration.
     pub fn new(config: LanesConfig) -> Self {
+        Self::with_window(config, LANE_WINDOW)
+    }
+
+    /// Like [`new`](Self::new), with `window` transfers in flight per lane and the receive credit of [`credit_frames`].
+    ///
+    /// # Panics
+    /// As [`new`](Self::new), or if `window` is not from 1 to [`MAX_LANE_WINDOW`].
+    pub fn with_window(config: LanesConfig, window: u64) -> Self {
+        assert!((1..=MAX_LANE_WINDOW).contains(&window), "a lane window of {window}");
         let LanesConfig { pool_channels, queue_max_frames, bugs } = config;
         assert!((1..=POOL_MAX_CHANNELS).contains(&pool_channels), "a pool of {pool_channels} channels");
         assert!(queue_max_frames > 0, "a queue of no frames");
@@ -110,7 +127,7 @@ impl<T> Outbound<T> {
         let (window, credit) = if bugs.has(Bug::LaneWindow64) {
             (lane::WINDOW_MAX, 4 * RECEIVE_CREDIT_FRAMES)
         } else {
-            (LANE_WINDOW, RECEIVE_CREDIT_FRAMES)
+            (window, credit_frames(window))
         };
         Self {
             lanes: Class::ALL.map(|class| Lane::new(class, window, credit, queue_max_frames)),

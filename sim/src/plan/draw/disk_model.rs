@@ -3,12 +3,16 @@
 use super::Draft;
 use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
 use crate::plan::{Key, is_usual};
+use groundhog_engine::store::CONCURRENT_FILES;
+use std::num::NonZeroUsize;
 
 crate::section! {
     /// Disk queues and latency distributions.
     DISK_MODEL DiskModelKeys machines {
         /// Number of disk operations other than flushes that a node serves at once; 0 is unlimited.
         queue_depth = 0, 0..=1_024;
+        /// Number of record files that a store writes or reads at once. A larger batch takes several rounds of flushes.
+        concurrent_files = 32, 1..=1_024;
         /// Number of flushes that a node serves at once; 0 is unlimited, or one if flushes are merged.
         flush_depth = 0, 0..=1_024;
         /// If 1, all waiting file flushes are served as one flush, and so are all waiting directory flushes.
@@ -46,7 +50,7 @@ crate::section! {
     }
 }
 
-/// Samples the model; `None` if every key is zero.
+/// Samples the model; `None` if every key has its default.
 pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
     let value = |key: &Key| draft.roll::<u32>(key, &mut draft.dice(key.path, 0));
     let ns = |key| u64::from(value(key)) * 1_000;
@@ -74,6 +78,8 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         },
         garbage_appends: value(&keys.garbage_appends) == 1,
         evict_failed_pages: Eviction::ALL[value(&keys.evict_failed_pages) as usize],
+        concurrent_files: NonZeroUsize::new(value(&keys.concurrent_files) as usize)
+            .filter(|files| files.get() != CONCURRENT_FILES),
     };
     if is_usual(&model) { None } else { Some(model) }
 }

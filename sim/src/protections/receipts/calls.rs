@@ -14,6 +14,7 @@ use groundhog_engine::receipts::{
     Attempt, Cause, Counters, Delivery, Device, Dropped, Handled, Jitter, Message, MessageId, Receipts,
     ReceiptsConfig, Received, SendError, Sender,
 };
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -134,9 +135,15 @@ pub(super) struct ObservedReceipts {
 }
 
 impl ObservedReceipts {
-    pub fn new(host: &Host, observer: Observer, device: impl Device, config: ReceiptsConfig) -> Self {
+    pub fn new(
+        host: &Host,
+        observer: Observer,
+        device: impl Device,
+        config: ReceiptsConfig,
+        attempts: NonZeroU32,
+    ) -> Self {
         let device = ObservedDevice { observer: observer.clone(), device };
-        Self { observer, receipts: Receipts::new(host, Arc::new(device), config) }
+        Self { observer, receipts: Receipts::with_attempts(host, Arc::new(device), config, attempts) }
     }
 
     pub fn show_counters(&self) {

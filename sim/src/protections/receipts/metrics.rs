@@ -102,6 +102,7 @@ impl Instrument for ReceiptsInstrument {
         }
         metrics.limit(&RECEIPTS.handlers, handlers.into());
         metrics.limit(&RECEIPTS.introductions_per_s, introductions_per_s.get().into());
+        metrics.limit(&TIMING.attempts, timing.attempts.get().into());
         metrics.limit(&TIMING.introduction_window_ms, timing.introduction_window_ms);
         metrics.limit(&TIMING.ordinary_window_ms, timing.ordinary_window_ms);
         metrics.limit(&TIMING.deferred_ceiling_ms, timing.deferred_ceiling_ms);

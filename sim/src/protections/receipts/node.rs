@@ -26,8 +26,13 @@ pub(super) async fn live(peer: Peer) {
     let faults = Arc::new(FaultInjector::new(peer.clone(), config.faults));
     let device = Device { peer: peer.clone(), config, faults, desk: Arc::default() };
     let observer = Observer::new(&peer, Instance::Workload);
-    let receipts =
-        Arc::new(ObservedReceipts::new(peer.host(), observer, device.clone(), config.limits(&peer)));
+    let receipts = Arc::new(ObservedReceipts::new(
+        peer.host(),
+        observer,
+        device.clone(),
+        config.limits(&peer),
+        config.timing.attempts,
+    ));
     peer.start("listener", device.clone().listen(receipts.clone()));
     let says = receipts.clone();
     peer.ready_to_say(move || says.counters());

@@ -13,6 +13,8 @@ crate::section! {
         introduction_window_ms = 10_000, 1_000..=600_000;
         /// How long the sender of an ordinary message waits for the receipt of one attempt, in milliseconds.
         ordinary_window_ms = 5_000, 1_000..=600_000;
+        /// Attempts per send. The second follows 2 s after the first window closes, and each later one after 5 s.
+        attempts = 3, 1..=16;
         /// Introductions that a node accepts at once after a pause.
         introduction_burst = 32, 1..=1_000_000;
         /// How long a node holds a message whose sender is not introduced yet, in milliseconds.
@@ -28,6 +30,7 @@ crate::section! {
 pub(super) struct Timing {
     pub introduction_window_ms: u64,
     pub ordinary_window_ms: u64,
+    pub attempts: NonZeroU32,
     pub introduction_burst: NonZeroU32,
     pub deferred_ceiling_ms: u64,
     receipt_after_handler: u8,
@@ -37,10 +40,12 @@ pub(super) struct Timing {
 impl Default for Timing {
     fn default() -> Self {
         let specified = |key: &Key| key.default.unsigned_abs();
+        let attempts = NonZeroU32::new(specified(&TIMING.attempts) as u32);
         let burst = NonZeroU32::new(specified(&TIMING.introduction_burst) as u32);
         Self {
             introduction_window_ms: specified(&TIMING.introduction_window_ms),
             ordinary_window_ms: specified(&TIMING.ordinary_window_ms),
+            attempts: attempts.expect("the range starts at 1"),
             introduction_burst: burst.expect("the range starts at 1"),
             deferred_ceiling_ms: specified(&TIMING.deferred_ceiling_ms),
             receipt_after_handler: 0,

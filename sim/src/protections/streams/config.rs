@@ -9,6 +9,7 @@ use crate::plan::check::within;
 use crate::plan::draw::clocks::TOLERANCE_MS;
 use crate::plan::{Entry, PlanError};
 use groundhog_engine::streams::Tuning;
+use groundhog_engine::streams::lanes::MAX_LANE_WINDOW;
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
 use groundhog_engine::streams::slots::SlotLimits;
 use serde::{Deserialize, Serialize};
@@ -144,6 +145,14 @@ section! {
     }
 }
 
+section! {
+    /// The limits of lanes.
+    LANES LaneKeys config {
+        /// Transfers in flight per lane. A lane's receive credit is twice as many frames.
+        lane_window = 8, 1..=MAX_LANE_WINDOW as i64;
+    }
+}
+
 /// The limits of one seed.
 pub(super) fn draw(draft: &plan::Draft) -> Config {
     let mut dice = draft.dice("engines", 0);
@@ -167,14 +176,20 @@ pub(super) fn draw(draft: &plan::Draft) -> Config {
 struct Options {
     lease_length: NonZero<u64>,
     custody_entries: NonZero<usize>,
+    #[serde(skip_serializing_if = "is_specified_window")]
+    lane_window: NonZero<u64>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     nodes_without_store: BTreeSet<NodeId>,
 }
 
+fn is_specified_window(window: &NonZero<u64>) -> bool {
+    *window == specified::tuning().lane_window
+}
+
 impl Default for Options {
     fn default() -> Self {
-        let Tuning { lease_length, custody_entries, .. } = specified::tuning();
-        Self { lease_length, custody_entries, nodes_without_store: BTreeSet::new() }
+        let Tuning { lease_length, custody_entries, lane_window, .. } = specified::tuning();
+        Self { lease_length, custody_entries, lane_window, nodes_without_store: BTreeSet::new() }
     }
 }
 
@@ -193,6 +208,7 @@ pub(super) fn entry(draft: &plan::Draft, config: &Config) -> Entry {
             .expect("its range excludes 0"),
         custody_entries: NonZero::new(draft.roll(&CONFIG.custody_entries, &mut dice))
             .expect("its range excludes 0"),
+        lane_window: NonZero::new(draft.roll(&LANES.lane_window, &mut dice)).expect("its range excludes 0"),
         nodes_without_store: pick_nodes_without_store(draft),
     };
     let entry = Entry::of(config);
@@ -214,11 +230,13 @@ fn pick_nodes_without_store(draft: &plan::Draft) -> BTreeSet<NodeId> {
 
 /// Reads and validates the tuning of a plan.
 pub(super) fn tuning_of(plan: &plan::Plan) -> Result<Tuning, PlanError> {
-    let Options { lease_length, custody_entries, .. } = Options::of(plan)?;
+    let Options { lease_length, custody_entries, lane_window, .. } = Options::of(plan)?;
     let check = |key: &Key, value| within(key.path, value, 1, key.range.end().unsigned_abs());
     check(&CONFIG.lease_length, lease_length.get())?;
     check(&CONFIG.custody_entries, custody_entries.get() as u64)?;
+    check(&LANES.lane_window, lane_window.get())?;
     let mut tuning = Tuning::default();
+    tuning.lane_window = lane_window;
     tuning.lease_length = lease_length;
     tuning.custody_entries = custody_entries;
     Ok(tuning)

@@ -52,6 +52,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         draw::Time::SECTION,
         draw::machines::Machines::SECTION,
         config::ConfigKeys::SECTION,
+        config::LaneKeys::SECTION,
         draw::links::Links::SECTION,
         workload::load::Load::SECTION,
         draw::crashes::Crashes::SECTION,
@@ -75,7 +76,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     instants: &["taken_us"],
     usual: &[("count", 1), ("copies", 1), ("mails", 1), ("stopped_us", 1)],
     config: Entry::of(&Config::default()),
-    settings: vec!["lease_length", "custody_entries", "nodes_without_store"],
+    settings: vec!["lease_length", "custody_entries", "nodes_without_store", "lane_window"],
     bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
     detected_by: Some(invariants::catalogue::detected_by),
     invariants: invariants::catalogue::INVARIANTS

@@ -147,7 +147,7 @@ impl Retries {
     fn wrong(&mut self, found: &Found<'_>, node: NodeId, copy: u32, last: SimTime) -> Option<String> {
         let gap_ns = found.at.0 - last.0;
         let ms = gap_ns / 1_000_000;
-        let Some(delay) = RETRY_DELAYS.get(copy as usize - 1) else {
+        let Some(delay) = self.timing.retry_after(copy).map(|retry| RETRY_DELAYS[retry]) else {
             return Some(format!("a message was sent {} times", copy + 1));
         };
         let is_after = |window_ms: u64| {

@@ -206,10 +206,16 @@ impl Timing {
         self.longest_window_ms() * 1_000_000
     }
 
-    /// The longest time that a send may take, in nanoseconds: three windows, and the longest delays between.
+    /// The index into [`RETRY_DELAYS`] of the delay after an attempt, counted from 1. The last attempt has none.
+    fn retry_after(&self, attempt: u32) -> Option<usize> {
+        (attempt < self.attempts.get()).then(|| (attempt as usize - 1).min(RETRY_DELAYS.len() - 1))
+    }
+
+    /// The longest time that a send may take, in nanoseconds: all windows, and the longest delays between.
     fn longest_send_ns(&self) -> u64 {
-        let delays_ns = RETRY_DELAYS[0].as_nanos() + RETRY_DELAYS[1].as_nanos() + 2 * MAX_JITTER.as_nanos();
-        3 * self.window_ns() + delays_ns as u64
+        let retries = (1..).map_while(|attempt| self.retry_after(attempt));
+        let delays: Duration = retries.map(|retry| RETRY_DELAYS[retry] + MAX_JITTER).sum();
+        u64::from(self.attempts.get()) * self.window_ns() + delays.as_nanos() as u64
     }
 }
 

@@ -29,7 +29,13 @@ const UNTIL_IDLE: Duration = Duration::from_secs(100);
 pub(super) async fn run(peer: Peer, config: Config) {
     let observer = Observer::new(&peer, Instance::Probed);
     let device = ProbeDevice::new(&peer, observer.clone());
-    let receipts = ObservedReceipts::new(&probe_host(&peer), observer, device.clone(), config.limits(&peer));
+    let receipts = ObservedReceipts::new(
+        &probe_host(&peer),
+        observer,
+        device.clone(),
+        config.limits(&peer),
+        config.timing.attempts,
+    );
     let mut prober = Prober {
         dice: probes::dice(&peer, "receipts probes"),
         receipts: Arc::new(receipts),

@@ -5,8 +5,7 @@ use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::{LanesConfig, Outbound, Outgoing, TransferId};
 use smallvec::SmallVec;
 
-const WINDOW_TRANSFERS: u64 = 8;
-const CREDIT_FRAMES: u32 = 16;
+const CREDIT_FRAMES_PER_TRANSFER: u64 = 2;
 const CONTROL_BURST: u32 = 4;
 
 #[derive(Debug, Default)]
@@ -21,10 +20,10 @@ struct LaneModel {
 }
 
 impl LaneModel {
-    fn may_send(&self) -> bool {
+    fn may_send(&self, window: u64) -> bool {
         self.queued_frames > 0
-            && self.uncredited_frames < CREDIT_FRAMES
-            && self.in_flight.first().is_none_or(|oldest| self.sent_transfers < oldest + WINDOW_TRANSFERS)
+            && u64::from(self.uncredited_frames) < CREDIT_FRAMES_PER_TRANSFER * window
+            && self.in_flight.first().is_none_or(|oldest| self.sent_transfers < oldest + window)
     }
 }
 
@@ -34,6 +33,7 @@ pub struct CheckedOutbound<T> {
     outbound: Outbound<T>,
     auditor: Auditor,
     lanes: [LaneModel; 4],
+    window: u64,
     channels: u8,
     queue_max_frames: u32,
     control_streak: u32,
@@ -42,9 +42,10 @@ pub struct CheckedOutbound<T> {
 }
 
 impl<T> CheckedOutbound<T> {
-    pub fn new(config: LanesConfig, auditor: Auditor) -> Self {
+    pub fn new(config: LanesConfig, window: u64, auditor: Auditor) -> Self {
         Self {
-            outbound: Outbound::new(config),
+            outbound: Outbound::with_window(config, window),
+            window,
             auditor,
             lanes: Default::default(),
             channels: config.pool_channels,
@@ -97,7 +98,7 @@ impl<T> CheckedOutbound<T> {
         } else {
             [first, second, third, Control]
         };
-        priority.into_iter().find(|class| self.lanes[class.index()].may_send())
+        priority.into_iter().find(|class| self.lanes[class.index()].may_send(self.window))
     }
 
     fn note_sent(&mut self, TransferId { class, number }: TransferId, ends_transfer: bool) {
@@ -145,7 +146,7 @@ impl<T> CheckedOutbound<T> {
     /// Recent and upcoming transfer numbers that a peer must not acknowledge now.
     pub fn not_in_flight(&self, class: Class) -> Vec<u64> {
         let lane = &self.lanes[class.index()];
-        let nearby = lane.sent_transfers.saturating_sub(WINDOW_TRANSFERS)..=lane.sent_transfers + 1;
+        let nearby = lane.sent_transfers.saturating_sub(self.window)..=lane.sent_transfers + 1;
         nearby.filter(|number| !lane.in_flight.contains(number)).collect()
     }
 
@@ -163,7 +164,7 @@ mod tests {
     fn saturate(bugs: Bugs) -> Vec<&'static str> {
         violated_by(Component::Scheduler, |auditor| {
             let config = LanesConfig { pool_channels: 4, queue_max_frames: 10, bugs };
-            let mut outbound = CheckedOutbound::new(config, auditor);
+            let mut outbound = CheckedOutbound::new(config, 8, auditor);
             for class in Class::ALL.repeat(11) {
                 _ = outbound.push(class, [()].into());
             }

@@ -131,10 +131,11 @@ fn largest_frame_bytes(plan: &Plan) -> u64 {
 fn bound_ns(plan: &Plan) -> u64 {
     let links = |node| plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count() as u64;
     let most_links = plan.nodes.iter().map(|node| links(node.id)).max().unwrap_or(0).max(1);
-    let in_flight = most_links * IN_FLIGHT_OF_A_LINK;
+    let link_frames = IN_FLIGHT_OF_A_LINK.max(Class::ALL.len() as u64 * plan.tuning.lane_window.get());
+    let in_flight = most_links * link_frames;
     let frame_bytes = largest_frame_bytes(plan);
     let way_us = plan.links.iter().map(|link| link.latency_us + link.jitter_us).max().unwrap_or(0);
-    let of_a_link = IN_FLIGHT_OF_A_LINK * frame_bytes * 1_000_000_000;
+    let of_a_link = link_frames * frame_bytes * 1_000_000_000;
     let wire = plan.links.iter().filter_map(|link| of_a_link.checked_div(link.bandwidth_bytes_per_s));
     let disk = plan.disk_latency_bound();
     let blocks = frame_bytes.div_ceil(4_096);

@@ -8,7 +8,7 @@ use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::token_bucket::TokenBucket;
 use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::protections::streams::Config;
-use crate::protections::streams::config::CONFIG;
+use crate::protections::streams::config::{CONFIG, LANES};
 use crate::protections::streams::event::Seen;
 use crate::protections::streams::event::link::LinkEvent;
 use crate::protections::streams::event::transaction::{Answer, MailStep};
@@ -73,6 +73,7 @@ impl StreamsInstrument {
         metrics.limit(&CONFIG.slot_pool, slots.pool.into());
         metrics.limit(&CONFIG.inbox_share, slots.inbox.into());
         metrics.limit(&CONFIG.self_share, slots.self_share.into());
+        metrics.limit(&LANES.lane_window, self.tuning.lane_window.get());
         metrics.limit(&CONFIG.lease_length, self.tuning.lease_length.get());
         metrics.limit(&CONFIG.custody_entries, self.tuning.custody_entries.get() as u64);
         let rate = config.quota.map_or(0, |quota| quota.messages_per_s);

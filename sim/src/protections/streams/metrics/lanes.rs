@@ -8,7 +8,7 @@ use crate::figures::{Figure, LimitUse, Shape};
 use crate::protections::streams::coverage::CoveragePoint;
 use crate::protections::streams::invariants::prelude::*;
 use crate::units::{FrameNumber, Lane as LaneNumber};
-use groundhog_engine::streams::lanes::{LANE_WINDOW, RECEIVE_CREDIT_FRAMES};
+use groundhog_engine::streams::lanes::credit_frames;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Lane {
@@ -60,7 +60,8 @@ impl Monitor for Lanes {
     fn figures(&mut self, now: &Now<'_>) -> Vec<(&'static str, Figure)> {
         // A transfer of many frames is bounded by the receive credit of its lane.
         let chunks = now.plan.config.links.chunks;
-        let limit = chunks.map_or(LANE_WINDOW, |_| RECEIVE_CREDIT_FRAMES.into());
+        let window = now.plan.tuning.lane_window.get();
+        let limit = chunks.map_or(window, |_| credit_frames(window).into());
         let used = LimitUse { most: self.most.into(), limit };
         let under_way = Shape::Limit { used, over_time: Vec::new() };
         vec![("busiest-lane", Figure::new("busiest lane", "frames", under_way))]

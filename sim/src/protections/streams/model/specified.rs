@@ -50,5 +50,6 @@ pub fn tuning() -> Tuning {
     let mut tuning = Tuning::default();
     tuning.lease_length = const { NonZero::new(64).unwrap() };
     tuning.custody_entries = const { NonZero::new(64).unwrap() };
+    tuning.lane_window = const { NonZero::new(8).unwrap() };
     tuning
 }

@@ -5,7 +5,7 @@ use crate::plan::LinkPlan;
 use crate::protections::streams::{Act, Action, Burst, Flood, Plan, RingPlan, Route};
 use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
-use groundhog_engine::streams::lanes::{FRAME_MAX_BYTES, LANE_WINDOW};
+use groundhog_engine::streams::lanes::FRAME_MAX_BYTES;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Streams of one node whose records wait for each other: one batch in flight and one that gathers on top of it.
@@ -119,7 +119,9 @@ impl Work<'_> {
                 let next = Some(*next).filter(|_| burst.route == Route::Links);
                 // A transfer leaves its lane's window when the sender knows that it came; the slowest of a window decides.
                 let round_trip_ns = self.passage_ns(*node, next).saturating_mul(2);
-                let passage_us = round_trip_ns.saturating_mul(frames.div_ceil(LANE_WINDOW)).div_ceil(1_000);
+                let passage_us = round_trip_ns
+                    .saturating_mul(frames.div_ceil(self.plan.tuning.lane_window.get()))
+                    .div_ceil(1_000);
                 self.takes(Queue::Lane(*node, next, class), at_us, passage_us);
             }
         }

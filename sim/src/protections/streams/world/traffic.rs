@@ -73,7 +73,11 @@ impl StreamsWorld<'_> {
             LanesConfig { pool_channels: channels, queue_max_frames: LANE_QUEUE_MAX_FRAMES, bugs: *bugs };
         let lanes = Sending {
             generation,
-            outbound: CheckedOutbound::new(config, audit.auditor(Component::Scheduler, node)),
+            outbound: CheckedOutbound::new(
+                config,
+                plan.tuning.lane_window.get(),
+                audit.auditor(Component::Scheduler, node),
+            ),
             waiting: Default::default(),
             references: plan.config.links.references.map(|plan| {
                 Box::new(CheckedSentReferences::new(

@@ -128,7 +128,7 @@ impl SenderModel {
             return Ok(());
         }
         send.window = Some((attempt, closes));
-        match RETRY_DELAYS.into_iter().zip(send.jitter.0).nth(attempt as usize - 1) {
+        match config.timing.retry_after(attempt).map(|retry| (RETRY_DELAYS[retry], send.jitter.0[retry])) {
             Some((delay, random)) => {
                 let jitter = MAX_JITTER * random.into() / u16::MAX.into();
                 send.schedule(SendStep::Write { attempt: attempt + 1 }, closes + delay + jitter);
