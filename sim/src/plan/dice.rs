@@ -2,13 +2,18 @@
 //!
 //! Promise: a draw depends on its key alone. One more draw for one purpose moves no draw for another.
 
+use super::series::Aim;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sha2::{Digest, Sha256};
 
 /// A stream of random integers.
 #[derive(Debug)]
-pub struct Dice(ChaCha8Rng);
+pub struct Dice {
+    rng: ChaCha8Rng,
+    /// With steady traffic: when and where the fault or burst of this stream strikes.
+    pub(crate) aim: Option<Aim>,
+}
 
 impl Dice {
     /// The stream of one purpose of one seed; `place` tells apart equal purposes.
@@ -19,12 +24,12 @@ impl Dice {
             .chain_update(place.to_le_bytes())
             .chain_update(purpose.as_bytes())
             .finalize();
-        Self(ChaCha8Rng::from_seed(key.into()))
+        Self { rng: ChaCha8Rng::from_seed(key.into()), aim: None }
     }
 
     /// Any 64 bits.
     pub fn bits(&mut self) -> u64 {
-        self.0.next_u64()
+        self.rng.next_u64()
     }
 
     /// An integer below `bound`, each as likely.

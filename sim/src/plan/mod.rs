@@ -21,6 +21,8 @@ mod options;
 mod pace;
 pub(crate) mod scenario;
 #[doc(hidden)]
+pub mod series;
+#[doc(hidden)]
 pub mod swarm;
 mod text;
 #[doc(hidden)]

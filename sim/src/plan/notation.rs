@@ -26,7 +26,8 @@ impl Key {
     pub fn notation(&self) -> Notation {
         // By identity, because a third-party key may have the same path.
         let found = NOTATIONS.iter().find(|(key, _)| std::ptr::eq(*key, self));
-        found.map_or(Notation::Integer, |(_, notation)| *notation)
+        let of_series = || super::series::words_of(self).map_or(Notation::Integer, Notation::Words);
+        found.map_or_else(of_series, |(_, notation)| *notation)
     }
 
     /// Formats a stored value the way `--set` accepts it, such as `5.55` or `poisson`.

@@ -1,4 +1,5 @@
 use super::*;
+use crate::plan::series::keys::SeriesKeys;
 use crate::plan::{Draw, Kind};
 use crate::protection::Protection;
 use crate::protections::streams::Streams;
@@ -75,7 +76,9 @@ const OF_FAULTS: [&str; 10] =
 
 #[test]
 fn every_key_of_a_fault_is_one_kind_or_says_how() {
-    for key in Streams.vocabulary().keys() {
+    let series_keys =
+        Vec::from_iter(SeriesKeys::all().iter().flat_map(|keys| keys.section.keys).map(|key| key.path));
+    for key in Streams.vocabulary().keys().filter(|key| !series_keys.contains(&key.path)) {
         let of_faults = OF_FAULTS.iter().any(|section| key.path.starts_with(section));
         let (kind, detail) = (key.kind.is_some(), DETAILS.contains(&key.path));
         assert!(

@@ -56,6 +56,8 @@ use crate::metrics::Instrument;
 use crate::plan::check::ensure;
 use crate::plan::fault::unknown_fault;
 use crate::plan::scenario::{Scenario, merged};
+use crate::plan::series::FIT_SECTION;
+use crate::plan::series::keys::with_series_keys;
 use crate::plan::traffic::{self, Traffic};
 use crate::plan::{Draft, FaultKind, Key, PlanError, draw};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
@@ -175,6 +177,7 @@ const WITHOUT_EFFECT: [&str; 2] = ["machines.handler_ns", "links.channels"];
 pub fn protected<P: Program>(program: P) -> Protected {
     let sections = [
         draw::Time::SECTION,
+        FIT_SECTION,
         draw::machines::Machines::SECTION,
         draw::links::Links::SECTION,
         workload::Load::SECTION,
@@ -188,6 +191,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
         let keys = section.keys.iter().filter(|key| !WITHOUT_EFFECT.contains(&key.path));
         Section { keys: keys.copied().collect::<Vec<_>>().leak(), ..*section }
     };
+    let sections = with_series_keys(&sections);
     let mut sections = [&sections, P::SECTIONS, P::OPTIONAL_SECTIONS].concat();
     if sections.iter().all(|section| section.name != traffic::SECTION.name) {
         sections.push(traffic::SECTION);

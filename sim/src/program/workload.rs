@@ -229,7 +229,7 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> BurstsByR
         draft.actions.push(Action { id: ActionId(0), at_us, node, act });
     }
     for (purpose, key) in [("bursts", &LOAD.bursts), ("after-quiesce", &LOAD.after_quiesce_bursts)] {
-        for mut dice in draft.each(draft.count(key, purpose), purpose) {
+        for mut dice in draft.occurrences(key, draft.count(key, purpose), purpose) {
             let (node, to) = draft.busy_link(&mut dice);
             let burst = Burst {
                 to,
@@ -238,7 +238,11 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> BurstsByR
                 bytes: draft.roll(&LOAD.bytes, &mut dice),
             };
             let after_us = draft.chaos_us + settle_us / 4 + dice.below(settle_us / 4 + 1);
-            let at_us = if key.path == LOAD.bursts.path { dice.below(draft.chaos_us) } else { after_us };
+            let at_us = if key.path == LOAD.bursts.path {
+                draft.start_us(&mut dice, draft.chaos_us, 0)
+            } else {
+                after_us
+            };
             if at_us < draft.chaos_us {
                 sent.entry((node, to)).or_default().push((at_us, burst.clone()));
             }
@@ -253,10 +257,15 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> BurstsByR
 pub(super) fn sample_packet(bursts: &[(u64, Burst)], dice: &mut Dice) -> (u64, u64) {
     let (start_us, burst) = dice.pick(bursts).expect("a route has at least one burst");
     let sent_us = start_us + burst.every_us * dice.below(burst.count.into());
-    let sent_earlier = |(start_us, burst): &(u64, Burst)| {
-        sent_us.saturating_sub(*start_us).div_ceil(burst.every_us.max(1)).min(burst.count.into())
+    (sent_before(bursts, sent_us), sent_us)
+}
+
+/// The expected number of packets that a route has carried before a time.
+fn sent_before(bursts: &[(u64, Burst)], at_us: u64) -> u64 {
+    let sent = |(start_us, burst): &(u64, Burst)| {
+        at_us.saturating_sub(*start_us).div_ceil(burst.every_us.max(1)).min(burst.count.into())
     };
-    (bursts.iter().map(sent_earlier).sum(), sent_us)
+    bursts.iter().map(sent).sum()
 }
 
 /// Whether any seed of the scenario can have replays.
@@ -267,7 +276,7 @@ pub(crate) fn has_replays(scenario: &crate::plan::Scenario) -> bool {
 
 /// Generates the replays of `[load]`.
 pub(super) fn generate_replays(draft: &mut Draft, routes: &BurstsByRoute) {
-    for mut dice in draft.each(draft.faults_of(&LOAD.replays, "replays"), "replay") {
+    for mut dice in draft.occurrences(&LOAD.replays, draft.faults_of(&LOAD.replays, "replays"), "replay") {
         let Some(((from, to), sent)) = dice.pick(routes) else {
             return draft.unused(&[LOAD.replays.path], "set load.bursts");
         };
@@ -276,6 +285,11 @@ pub(super) fn generate_replays(draft: &mut Draft, routes: &BurstsByRoute) {
         let first_us = sent.iter().map(|(began_us, _)| *began_us).min().unwrap_or_default();
         let mut at_us = dice.between(first_us, draft.chaos_us - 1);
         let mut number = dice.below(sent.iter().map(|(_, burst)| u64::from(burst.count)).sum());
+        if let Some(aim) = dice.aim {
+            at_us = aim.at_us;
+            // The older half has been sent by then, even if arrivals are random.
+            number = dice.below(sent_before(sent, at_us) / 2 + 1);
+        }
         let after_us = draft.roll::<u64>(&LOAD.replay_after_ms, &mut dice) * 1_000;
         if after_us > 0 {
             let (sampled, sent_us) = sample_packet(sent, &mut dice);
@@ -320,7 +334,8 @@ pub(super) fn generate_store_faults(draft: &mut Draft) {
     }
     for mut dice in draft.each_fault(&STORES.put_backs, "put-back") {
         let node = draft.busy_node(&mut dice);
-        let at_us = dice.between(draft.chaos_us / 8, draft.chaos_us - 1);
+        let at_us =
+            dice.aim.map_or_else(|| dice.between(draft.chaos_us / 8, draft.chaos_us - 1), |aim| aim.at_us);
         let age_ms: u64 = draft.roll(&STORES.put_back_ms, &mut dice);
         let taken_us = at_us.saturating_sub(age_ms * 1_000);
         draft.adjusted(&STORES.put_back_ms, age_ms, (at_us - taken_us) / 1_000, LONGER_CHAOS);

@@ -8,6 +8,8 @@ use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 use groundhog_sim::protection::Vocabulary;
 
+const FIT_FAULTS: &str = "time.fit_faults";
+
 /// The most sections that one run changes, and the most keys in each.
 const MAX_SECTIONS: u64 = 4;
 const MAX_KEYS_PER_SECTION: u64 = 4;
@@ -35,6 +37,10 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     scenario.nodes = dice.between(2, MAX_NODES.min(u64::from(base.nodes) + 2)) as u32;
     settings.push(setting("nodes", scenario.nodes));
     settings.push(setting("crypto", "keyed-hash"));
+    // A long fault must not lengthen the run beyond the budget.
+    if base.protection.vocabulary().keys().any(|key| key.path == FIT_FAULTS) {
+        settings.push(setting(FIT_FAULTS, 0));
+    }
     let budget = work(&generate(&scenario, seed)).saturating_add(MAX_ADDED_WORK);
     for key in keys(base.protection.vocabulary(), &mut dice) {
         let original: i64 = scenario.roll(key, &mut dice);

@@ -13,7 +13,7 @@ pub use reader::{ScenarioError, Setting, nearest};
 
 use super::quantity::Unit;
 use groundhog_reports::threshold_names;
-use groundhog_sim::plan::{Crypto, DiskProfile, MAX_NODES, Scenario};
+use groundhog_sim::plan::{Crypto, DiskProfile, MAX_NODES, Scenario, series};
 use groundhog_sim::protection::Protected;
 use groundhog_sim::{protection, traffic};
 use reader::{Reader, Value};
@@ -168,6 +168,7 @@ pub fn read_among(
         scenario.may_rise_percent.extend(percent.map(|percent| (label.to_owned(), percent.cast_unsigned())));
     }
     replace_traffic_amount(&mut scenario, settings);
+    series::fit_given_durations(&mut scenario, |key| settings.iter().any(|setting| setting.key == key));
     if let Some((key, what)) = conflict(&scenario) {
         let at_default = ScenarioError { place: format!("{file}: {key}"), what: what.clone() };
         return Err(reader.error_at(key, what).unwrap_or(at_default));

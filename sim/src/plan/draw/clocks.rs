@@ -4,6 +4,7 @@
 use super::machines::MACHINES;
 use super::{Draft, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
+use crate::plan::series::keys::Target;
 use crate::plan::{ClockFault, ClockPlan, Death, Dice, FaultKind, Key, NodePlan, When};
 use crate::units::{EPOCH_MS, MAX_DRIFT_PPM, NodeId};
 use std::ops::RangeInclusive;
@@ -72,7 +73,7 @@ impl Allowance {
         let mut paths = draft.scenario.protection.vocabulary().keys().map(|key| key.path);
         let key = paths.find(|path| path.ends_with(TOLERANCE)).unwrap_or(TOLERANCE);
         Self {
-            left_ms: vec![per_node_ms; draft.scenario.nodes as usize],
+            left_ms: vec![per_node_ms; draft.scenario.nodes as usize + draft.more.len()],
             remedy: format!("raise {key} above twice the sum of a node's clock errors"),
         }
     }
@@ -107,8 +108,13 @@ pub(super) fn draw(draft: &mut Draft) -> Vec<NodePlan> {
     let nodes = (0..draft.scenario.nodes as u16).map(NodeId);
     let mut nodes: Vec<NodePlan> = nodes.map(|node| node_plan(draft, node, &mut allowance)).collect();
     for (like, id) in draft.more.iter().zip(draft.scenario.nodes as u16..) {
-        allowance.left_ms.push(allowance.left_ms[like.index()]);
-        nodes.push(NodePlan { id: NodeId(id), ..nodes[like.index()].clone() });
+        let id = NodeId(id);
+        if *like == id {
+            nodes.push(node_plan(draft, id, &mut allowance));
+        } else {
+            allowance.left_ms[id.index()] = allowance.left_ms[like.index()];
+            nodes.push(NodePlan { id, ..nodes[like.index()].clone() });
+        }
     }
     faults(draft, &mut allowance);
     nodes
@@ -118,7 +124,8 @@ fn node_plan(draft: &Draft, node: NodeId, allowance: &mut Allowance) -> NodePlan
     let mut dice = draft.dice("node", u64::from(node.0));
     let cores = draft.roll(&MACHINES.cores, &mut dice);
     let mut clock = ClockPlan::default();
-    if draft.chance(&CLOCKS.skewed_per_mille, &mut dice) {
+    let per_mille = draft.roll(&CLOCKS.skewed_per_mille, &mut dice);
+    if draft.is_in_share(&CLOCKS.skewed_per_mille, per_mille, Target::Senders, node, &mut dice) {
         let offset_ms = draft.intensity(&CLOCKS.offset_ms).size(draft.roll(&CLOCKS.offset_ms, &mut dice));
         clock.offset_ms = allowance.cut(draft, &CLOCKS.offset_ms, node, offset_ms);
         let ppm = draft.intensity(&CLOCKS.drift_ppm).size(draft.roll(&CLOCKS.drift_ppm, &mut dice));
@@ -126,7 +133,7 @@ fn node_plan(draft: &Draft, node: NodeId, allowance: &mut Allowance) -> NodePlan
     }
     let wrong_at_boot = &CLOCKS.wrong_at_boot_per_mille;
     let per_mille = draft.intensity(wrong_at_boot).share(draft.roll(wrong_at_boot, &mut dice));
-    if dice.per_mille(per_mille) {
+    if draft.is_in_share(wrong_at_boot, per_mille, Target::Receiver, node, &mut dice) {
         clock.wrong_at_boot_ms = allowance.cut(
             draft,
             &CLOCKS.wrong_at_boot_ms,

@@ -36,14 +36,18 @@ pub(super) fn sample(draft: &mut Draft) {
         let FaultKind::Crash { node, .. } = draft.faults[index].kind else {
             unreachable!("only a crash has a trigger");
         };
+        if trigger.after.is_none() && draft.faults[index].until_us.is_some() {
+            // It is aimed at steady traffic.
+            continue;
+        }
         let (at, until_us) = if let Some(earlier) = trigger.after {
             let earlier = &draft.faults[earlier.0 as usize];
             (earlier.at, earlier.until_us)
         } else {
             let mut dice = draft.dice("crash-start", trigger.fault.0.into());
             let us = start_us(trigger, work.get(&node).unwrap_or(&idle), &mut dice);
-            let us = us.min(draft.chaos_us * 8 / 10);
-            let left_us = draft.chaos_us - us;
+            let us = us.min(draft.fault_horizon_us() * 8 / 10);
+            let left_us = draft.fault_horizon_us() - us;
             (When::Time { us }, Some(us + dice.between(left_us * 3 / 4, left_us * 9 / 10)))
         };
         draft.faults[index].at = at;

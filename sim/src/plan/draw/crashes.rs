@@ -3,6 +3,7 @@
 //! All but the timed ones wait for a [`Trigger`], whose start `crash_times` sets once the workload is known.
 
 use super::Draft;
+use super::adjust::LONGER_CHAOS;
 use super::crash_replays::CRASH_REPLAYS;
 use crate::plan::crash_model::{Point, Trigger};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_US};
@@ -68,7 +69,7 @@ pub(super) fn draw(draft: &mut Draft) {
     }
     for mut dice in draft.each_fault(&CRASHES.at_time, "at-time") {
         let node = draft.busy_node(&mut dice);
-        let us = dice.below(draft.chaos_us * 9 / 10 + 1);
+        let us = draft.start_us(&mut dice, draft.chaos_us * 9 / 10 + 1, 0);
         let death = draft.any_death(&mut dice);
         draft.die(When::Time { us }, node, death, &mut dice);
     }
@@ -95,10 +96,13 @@ fn in_commit(draft: &mut Draft) {
     draft.dice("deck", 0).shuffle(&mut deck);
     let hubs: Vec<NodeId> = draft.hubs.iter().map(|hub| hub.node).collect();
     let deaths = draft.each_fault(&CRASHES.in_commit, "in-commit");
-    for ((mut dice, node), (death, table, step)) in
+    for ((mut dice, hub), (death, table, step)) in
         deaths.into_iter().zip(hubs.iter().copied().cycle()).zip(deck.into_iter().cycle())
     {
-        let point = (Point::Step { step, table: Some(table) }, step_count(step, &mut dice));
+        let node = dice.aim.and_then(|aim| aim.node).unwrap_or(hub);
+        // A node of the steady traffic writes only one of the two tables.
+        let table = dice.aim.is_none().then_some(table);
+        let point = (Point::Step { step, table }, step_count(step, &mut dice));
         let crash = draft.die_on(point, None, node, death, &mut dice);
         // Only a record that was renamed in and never marked is marked by the next open: a rare chance, seldom let pass.
         let unmarked = death == Death::Process && step == Step::Renamed;
@@ -165,16 +169,23 @@ impl Draft {
         death: Death,
         dice: &mut Dice,
     ) -> FaultId {
-        self.die(When::Time { us: 0 }, node, death, dice);
-        let fault = self.faults.last().expect("a crash was just added").id;
+        self.die(When::Time { us: dice.aim.map_or(0, |aim| aim.at_us) }, node, death, dice);
+        let crash = self.faults.last_mut().expect("a crash was just added");
+        crash.until_us = dice.aim.map(|aim| aim.deadline_us);
+        let fault = crash.id;
         self.triggers.push(Trigger { fault, on, count, after });
         fault
     }
 
     /// Adds a death whose node is up again well before anything must arrive.
     pub fn die(&mut self, at: When, node: NodeId, death: Death, dice: &mut Dice) {
-        let longest = (self.chaos_us / 10).min((self.end_us - self.chaos_us) / 8).max(1);
-        let remedy = "raise time.chaos_ms to 10 times and time.settle_ms to 8 times the down time";
+        let (longest, remedy) = match at {
+            When::Time { us } if self.steady.is_some() || self.restart_margin_us.is_some() => {
+                (self.chaos_us.saturating_sub(us), LONGER_CHAOS)
+            }
+            _ => ((self.chaos_us / 10).min((self.end_us - self.chaos_us) / 8), "set time.fit_faults to 1"),
+        };
+        let longest = longest.max(1);
         let down_us =
             self.at_most(&CRASHES.down_us, self.roll(&CRASHES.down_us, dice), longest, remedy).max(1);
         self.uses_down_time = true;

@@ -54,7 +54,8 @@ impl Draft {
     /// A busy node, and a span that begins just before a wave where the node is a hub.
     fn disk_target(&self, dice: &mut Dice) -> (NodeId, Span) {
         let lasts_ms = self.roll(&DISKS.lasts_ms, dice);
-        if dice.per_mille(700)
+        if dice.aim.is_none()
+            && dice.per_mille(700)
             && let Some(hub) = dice.pick(&self.hubs)
             && let Some(wave) = dice.pick(&hub.waves_us)
         {
@@ -95,6 +96,10 @@ const SINGLE: [Single; 7] = {
             some(dice, node, DiskFault::FailedDirectoryFlush { read_only: false }, &[FlushDirectory])
         }),
         (&DISKS.stuck, "stuck", |dice, node| {
+            if dice.aim.is_some() {
+                // A stall that an operator sizes for holds every operation, and fails none.
+                return after(dice, node, DiskFault::Stuck { fails: false }, 1, 0);
+            }
             let fails = dice.per_mille(500);
             after(dice, node, DiskFault::Stuck { fails }, 6, 1)
         }),
@@ -114,7 +119,8 @@ fn some(dice: &mut Dice, node: NodeId, fault: DiskFault, among: &[DiskOperation]
 
 /// A fault that strikes so many operations, 0 for all, but not the first few.
 fn after(dice: &mut Dice, node: NodeId, fault: DiskFault, fewer_than: u64, count: u32) -> FaultKind {
-    FaultKind::Disk { node, fault, operations: Vec::new(), skip: dice.below(fewer_than) as u32, count }
+    let skip = if dice.aim.is_some() { 0 } else { dice.below(fewer_than) as u32 };
+    FaultKind::Disk { node, fault, operations: Vec::new(), skip, count }
 }
 
 pub(super) fn draw(draft: &mut Draft) {
@@ -146,8 +152,10 @@ fn failing_batches(draft: &mut Draft) {
     let power = draft.intensity(&DISKS.power_after_failure_per_mille);
     for mut dice in draft.each_fault(&DISKS.failing_batches, "failing-batch") {
         let Some(hub) = dice.pick(&draft.hubs) else { return };
-        let node = hub.node;
-        let wave = dice.pick(&draft.busy_times_us(hub)).copied().unwrap_or(0);
+        let (node, wave) = match dice.aim {
+            Some(aim) => (aim.node.unwrap_or(hub.node), aim.at_us),
+            None => (hub.node, dice.pick(&draft.busy_times_us(hub)).copied().unwrap_or(0)),
+        };
         let lasts_ms = draft.roll(&DISKS.lasts_ms, &mut dice);
         let span = draft.reported(&DISKS.lasts_ms, lasts_ms, draft.span_from(wave, lasts_ms));
         draft.slow_disk(node, span, &mut dice);

@@ -144,6 +144,10 @@ impl Draft {
         }
     }
 
+    pub(crate) fn are_linked(&self, one: NodeId, other: NodeId) -> bool {
+        self.links.binary_search_by_key(&(one.min(other), one.max(other)), |link| (link.a, link.b)).is_ok()
+    }
+
     /// Channels of the link between two nodes.
     pub fn channels(&self, (one, other): (NodeId, NodeId)) -> u8 {
         let ends = (one.min(other), one.max(other));
@@ -183,6 +187,9 @@ impl Draft {
 
     /// A link, of a hub more often than not.
     pub fn busy_link(&self, dice: &mut Dice) -> (NodeId, NodeId) {
+        if let Some(link) = dice.aim.and_then(|aim| aim.link) {
+            return link;
+        }
         if dice.per_mille(850)
             && let Some(hub) = dice.pick(&self.hubs)
             && let Some(spoke) = dice.pick(&hub.spokes)
@@ -219,13 +226,23 @@ pub(super) fn draw(draft: &mut Draft) {
         for mut dice in draft.each_fault(key, purpose) {
             let ends = draft.busy_link(&mut dice);
             let span = draft.span_of(&NETWORK.lasts_ms, &mut dice);
-            let one_way = draft.chance(&NETWORK.one_way_per_mille, &mut dice);
+            // Steady traffic is sized for the worse case, unless the scenario asks for one-way faults.
+            let may_be_one_way =
+                dice.aim.is_none() || draft.scenario.draws.contains_key(NETWORK.one_way_per_mille.path);
+            let one_way = draft.chance(&NETWORK.one_way_per_mille, &mut dice) && may_be_one_way;
             let fault = fault(draft, &mut dice);
             draft.link_fault(ends, one_way, span, fault);
         }
     }
     // Channels between a hub and a spoke stall from just before a wave on, so that frames pile up behind them.
     for mut dice in draft.each_fault(&NETWORK.stalled_channels, "stalled-channel") {
+        if let Some(lane) = dice.aim.and(draft.steady.as_ref()).map(|steady| steady.lane) {
+            let ends = draft.busy_link(&mut dice);
+            let span = draft.span_of(&NETWORK.lasts_ms, &mut dice);
+            let channel = lane % draft.channels(ends);
+            draft.link_fault(ends, true, span, LinkFault::StallChannel { channel });
+            continue;
+        }
         let lasts_ms = draft.roll(&NETWORK.lasts_ms, &mut dice);
         let Some(hub) = dice.pick(&draft.hubs) else { return };
         let Some(spoke) = dice.pick(&hub.spokes).copied() else { return };

@@ -16,6 +16,7 @@ pub mod machines;
 
 use super::check::MAX_RUN_US;
 use super::crash_model::{CrashModel, Trigger};
+use super::series::Steady;
 use super::swarm::{self, Intensity, Levels};
 use super::{Action, Adjustment, Dice, Entry, Fault, FaultKind, Key, LinkPlan, Plan, Scenario, When};
 use crate::units::{ActionId, FaultId, NodeId};
@@ -54,7 +55,7 @@ pub struct Draft {
     pub near: Vec<(NodeId, NodeId)>,
     /// Who begins each piece of work: faults strike these more often than others.
     pub busy: Vec<NodeId>,
-    /// Machines beyond the scenario's nodes: the node that each is like.
+    /// Machines beyond the scenario's nodes: the node that each is like, or itself if it is independent.
     pub more: Vec<NodeId>,
     /// What is done; ids are given in the end, in order of time.
     pub actions: Vec<Action>,
@@ -66,6 +67,10 @@ pub struct Draft {
     adjustments: Mutex<Vec<Adjustment>>,
     /// The triggers of the crashes in `faults`.
     triggers: Vec<Trigger>,
+    /// The traffic that faults and bursts are aimed at.
+    pub(crate) steady: Option<Steady>,
+    /// With `time.fit_faults`: the time at the end of the period with faults that is kept for the last restart.
+    pub(super) restart_margin_us: Option<u64>,
 }
 
 /// A node that many others talk to.
@@ -107,9 +112,9 @@ impl Draft {
         dice.per_mille(per_mille)
     }
 
-    /// How many of something this seed has, scaled to the number of nodes.
+    /// How many of something this seed has, scaled to the number of nodes and, for a rate, to the length of the run.
     pub fn count(&self, key: &Key, purpose: &str) -> u64 {
-        self.scaled(key, self.roll(key, &mut self.dice(purpose, u64::MAX)))
+        self.per_run(key, self.scaled(key, self.roll(key, &mut self.dice(purpose, u64::MAX))))
     }
 
     /// A stream for each of so many.
@@ -129,7 +134,7 @@ impl Draft {
 
     /// A stream for each fault of a kind, as many as this seed has.
     pub fn each_fault(&self, key: &Key, purpose: &str) -> Vec<Dice> {
-        self.each(self.faults_of(key, purpose), purpose)
+        self.occurrences(key, self.faults_of(key, purpose), purpose)
     }
 
     /// Adds a fault; ids are given in the end, in order of begin.
@@ -145,13 +150,26 @@ impl Draft {
 
     /// A span of about `lasts_ms` that begins and ends within the chaos.
     pub fn span(&self, dice: &mut Dice, lasts_ms: u64) -> Span {
-        let from_us = dice.below(self.chaos_us * 9 / 10 + 1);
+        let from_us = self.start_us(dice, self.chaos_us * 9 / 10 + 1, lasts_ms.saturating_mul(1_000));
         self.span_from(from_us, lasts_ms)
+    }
+
+    /// The start of a fault or burst that lasts `lasts_us`: the time that it is aimed at, or a random one before `bound_us`.
+    pub(crate) fn start_us(&self, dice: &mut Dice, bound_us: u64, lasts_us: u64) -> u64 {
+        match dice.aim {
+            Some(aim) => aim.at_us,
+            None if self.restart_margin_us.is_none() => dice.below(bound_us),
+            None => dice.below(bound_us.min(self.fault_horizon_us().saturating_sub(lasts_us).max(1))),
+        }
     }
 
     /// The same from a time on.
     pub fn span_from(&self, from_us: u64, lasts_ms: u64) -> Span {
-        let from_us = from_us.min(self.chaos_us - 1);
+        let mut from_us = from_us.min(self.chaos_us - 1);
+        if self.restart_margin_us.is_some() {
+            from_us =
+                from_us.min(self.fault_horizon_us().saturating_sub(lasts_ms.saturating_mul(1_000).max(1)));
+        }
         let until_us =
             from_us.saturating_add(lasts_ms.saturating_mul(1_000)).clamp(from_us + 1, self.chaos_us);
         Span { from_us, until_us }
@@ -159,6 +177,9 @@ impl Draft {
 
     /// A node that takes part in the work; a hub more often than not.
     pub fn busy_node(&self, dice: &mut Dice) -> NodeId {
+        if let Some(node) = dice.aim.and_then(|aim| aim.node) {
+            return node;
+        }
         if dice.per_mille(700)
             && let Some(hub) = dice.pick(&self.hubs)
         {
@@ -221,8 +242,11 @@ pub(crate) fn with_levels(scenario: &Scenario, seed: u64, levels: impl FnOnce(&S
         uses_down_time: false,
         adjustments: Mutex::default(),
         triggers: Vec::new(),
+        steady: None,
+        restart_margin_us: None,
     };
     draft.compare_with(requested);
+    draft.fit_faults();
     protection.draw(&mut draft);
     finish(draft)
 }
@@ -235,6 +259,7 @@ fn finish(mut draft: Draft) -> Plan {
     let triggers = std::mem::take(&mut draft.triggers);
     draft.own.crash_model = Some(CrashModel::current(crashes::recent_replays(&draft), triggers).into());
     draft.check_kinds();
+    draft.check_series_keys();
     draft.check_dependencies(dependencies::DEPENDENCIES);
     crashes::check_down_time(&draft);
     draft.own.adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner).into();

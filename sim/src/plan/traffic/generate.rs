@@ -4,10 +4,13 @@ use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, MAX_MESSAGES, TRAFFIC};
 use crate::plan::draw::TIME;
 use crate::plan::draw::adjust::Dependency;
+use crate::plan::series::{self, Steady};
 use crate::plan::{Draft, Entry, Key, Notation, Scenario};
 use crate::units::NodeId;
 use crate::words::count;
+use std::collections::BTreeMap;
 
+const US_PER_S: u64 = 1_000_000;
 const NS_PER_S: u128 = 1_000_000_000;
 
 /// The steady load of one seed.
@@ -70,17 +73,21 @@ impl Traffic {
             0 => 0,
             _ => (u128::from(senders) * NS_PER_S * Notation::ONE as u128).div_ceil(rate.into()),
         };
+        let requested_ms = value(&TRAFFIC.duration_ms);
+        let duration_us = series::fitted_duration_us(&draft.scenario, requested_ms * 1_000);
+        let remedy = "the measured time was lengthened to fit its faults and bursts";
+        draft.changed(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, remedy);
         let schedule = Schedule {
             arrivals,
             interval_ns: u64::try_from(interval_ns).unwrap_or(u64::MAX),
             phase_ns: 0,
             jitter_us: value(&TRAFFIC.jitter_us),
             warmup_us: value(&TRAFFIC.warmup_ms) * 1_000,
-            duration_us: value(&TRAFFIC.duration_ms) * 1_000,
+            duration_us,
             salt: 0,
         };
         let start_us = value(&TRAFFIC.start_ms) * 1_000;
-        draft.extend_chaos(start_us + schedule.length_us());
+        draft.extend_chaos(start_us + schedule.length_us() + series::longest_us(&draft.scenario));
         Some(Self { senders, in_flight, start_us, schedule })
     }
 
@@ -119,7 +126,24 @@ impl Traffic {
             "raise the rate or traffic.duration_ms"
         };
         draft.adjusted(&TRAFFIC.senders, self.senders, senders.len() as u64, remedy);
+        if !senders.is_empty() {
+            draft.steady = Some(self.steady(to, &senders));
+        }
         senders
+    }
+
+    fn steady(&self, receiver: NodeId, senders: &[Sender]) -> Steady {
+        // Whole seconds matter too, because ids and timestamps expire by them.
+        let cycle_us = US_PER_S.next_multiple_of((self.schedule.interval_ns / 1_000).max(1));
+        Steady {
+            receiver,
+            senders: senders.iter().map(|sender| sender.node).collect(),
+            relays: BTreeMap::new(),
+            lane: 0,
+            start_us: self.start_us,
+            window_us: self.start_us + self.schedule.warmup_us..self.start_us + self.schedule.length_us(),
+            cycle_us,
+        }
     }
 }
 
@@ -133,11 +157,12 @@ impl Draft {
         self.end_us += added_us;
     }
 
-    /// Adds a node with the cores and clock of one of the scenario's nodes, taken in turn.
+    /// Adds a node to those of the scenario. It has its own cores and clock.
     pub(crate) fn add_node(&mut self) -> NodeId {
         let index = self.scenario.nodes as usize + self.more.len();
-        self.more.push(NodeId((index % self.scenario.nodes as usize) as u16));
-        NodeId(index as u16)
+        let node = NodeId(index as u16);
+        self.more.push(node);
+        node
     }
 
     /// Links a node to the receiver of the traffic, as a spoke, so that link faults affect the traffic.
@@ -159,8 +184,11 @@ fn has_section(scenario: &Scenario) -> bool {
     scenario.protection.vocabulary().keys().any(|key| std::ptr::eq(key, &TRAFFIC.rate_per_s))
 }
 
-/// Finds `[traffic]` keys that cannot be used together. Returns the key at fault and an explanation.
+/// Finds keys of traffic, faults and bursts that cannot be used together. Returns the key at fault and an explanation.
 pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    if let Some(conflict) = series::conflict(scenario) {
+        return Some(conflict);
+    }
     if !is_used(scenario) {
         return None;
     }
@@ -179,12 +207,19 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
         ));
     }
     let rate = max(&TRAFFIC.rate_per_s) + max(&TRAFFIC.senders) * max(&TRAFFIC.sender_rate_per_s);
-    let length_ms = max(&TRAFFIC.warmup_ms) + max(&TRAFFIC.duration_ms);
+    let requested_us = max(&TRAFFIC.duration_ms) as u64 * 1_000;
+    let duration_us = series::fitted_duration_us(scenario, requested_us);
+    let length_ms = max(&TRAFFIC.warmup_ms) + u128::from(duration_us / 1_000);
     let messages = u64::try_from(rate * length_ms / 1_000 / Notation::ONE as u128).unwrap_or(u64::MAX);
     if messages <= MAX_MESSAGES {
         return None;
     }
     let what =
         format!("expected at most {} messages in a run, found {}", count(MAX_MESSAGES), count(messages));
-    Some((amount, format!("{what}: lower the rate or traffic.duration_ms")))
+    let length = if duration_us > requested_us {
+        "the period or duration of the faults"
+    } else {
+        "traffic.duration_ms"
+    };
+    Some((amount, format!("{what}: lower the rate or {length}")))
 }

@@ -82,7 +82,7 @@ const PRECISION: u32 = 24;
 const LN_2: u128 = 11_629_080;
 
 /// Maps uniform bits to an exponential distribution: `-mean * ln(bits / 2^64)`.
-fn exponential(mean: u64, bits: u64) -> u64 {
+pub(crate) fn exponential(mean: u64, bits: u64) -> u64 {
     let bits = bits.max(1);
     let zeros = bits.leading_zeros();
     // The mantissa is in [1, 2) with 31 fractional bits. Each squaring yields one bit of its binary logarithm.

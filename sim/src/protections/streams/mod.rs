@@ -33,6 +33,8 @@ pub use workload::store_acts::{RecordOf, StoreAct};
 
 use crate::plan::fault::unknown_fault;
 use crate::plan::scenario::merged;
+use crate::plan::series::FIT_SECTION;
+use crate::plan::series::keys::with_series_keys;
 use crate::plan::{Entry, Fault, FaultKind, PlanError, draw};
 use crate::protection::Vocabulary;
 use crate::recovery::{READY, RESOURCES};
@@ -48,8 +50,9 @@ use std::sync::{Arc, LazyLock};
 pub struct Streams;
 
 static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
-    sections: merged([
+    sections: merged(with_series_keys(&[
         draw::Time::SECTION,
+        FIT_SECTION,
         draw::machines::Machines::SECTION,
         config::ConfigKeys::SECTION,
         config::LaneKeys::SECTION,
@@ -71,7 +74,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         workload::store_acts::Store::SECTION,
         crate::plan::traffic::SECTION,
         workload::steady::RelayKeys::SECTION,
-    ]),
+    ])),
     nodes: &["node", "to", "via", "origin", "destination", "peer", "of", "outside"],
     instants: &["taken_us"],
     usual: &[("count", 1), ("copies", 1), ("mails", 1), ("stopped_us", 1)],

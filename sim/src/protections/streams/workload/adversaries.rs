@@ -61,22 +61,27 @@ section! {
 /// Recorded frames that an adversary sends again.
 pub(crate) fn replays(draft: &mut Draft<'_>) {
     let recorded = recorded(draft);
-    for mut dice in draft.each(draft.faults_of(&ADVERSARIES.replays, "replays"), "replay") {
+    for mut dice in
+        draft.occurrences(&ADVERSARIES.replays, draft.faults_of(&ADVERSARIES.replays, "replays"), "replay")
+    {
         let Some((Sent { at_us, from, burst }, first)) = dice.pick(&recorded) else {
             return draft.unused(&[ADVERSARIES.replays.path], "set load.bursts");
         };
         let other_lane = draft.chance(&ADVERSARIES.other_lane_per_mille, &mut dice);
         let lane = other_lane.then(|| any_class(&mut dice));
+        // With steady traffic the time is given, so pick among the older half of the frames that were sent by then.
+        let sent_by = |until_us: u64| until_us.saturating_sub(*at_us) / burst.every_us.max(1) / 2 + 1;
+        let candidates = dice.aim.map_or(u64::MAX, |aim| sent_by(aim.at_us)).min(burst.count.into());
         let frame = FrameName {
             origin: *from,
             destination: burst.to,
             class: burst.class,
-            sequence: first + dice.below(u64::from(burst.count)),
+            sequence: first + dice.below(candidates),
             copy: dice.below(u64::from(burst.copies)) as u32,
         };
         let neighbour = dice.pick(&draft.neighbours(burst.to)).copied();
         let node = neighbour.unwrap_or_else(|| draft.other_than(burst.to, &mut dice));
-        let at_us = dice.between(*at_us, draft.chaos_us - 1);
+        let at_us = dice.aim.map_or_else(|| dice.between(*at_us, draft.chaos_us - 1), |aim| aim.at_us);
         let mut others = draft.neighbours(node);
         others.retain(|other| {
             *other != burst.to && draft.chance(&ADVERSARIES.readdressed_per_mille, &mut dice)
@@ -102,10 +107,14 @@ fn recorded(draft: &Draft<'_>) -> Vec<(Sent, u64)> {
 
 /// Honest connections are closed and opened again, those of hubs more often than not.
 pub(crate) fn reconnects(draft: &mut Draft<'_>) {
-    for mut dice in draft.each(draft.faults_of(&ADVERSARIES.reconnects, "reconnects"), "reconnect") {
+    for mut dice in draft.occurrences(
+        &ADVERSARIES.reconnects,
+        draft.faults_of(&ADVERSARIES.reconnects, "reconnects"),
+        "reconnect",
+    ) {
         let (node, peer) = draft.busy_link(&mut dice);
         let after_us = draft.roll(&ADVERSARIES.away_us, &mut dice);
-        let at_us = dice.below(draft.chaos_us);
+        let at_us = draft.start_us(&mut dice, draft.chaos_us, after_us);
         retire(draft, (at_us, after_us), node, peer);
     }
 }
@@ -118,9 +127,14 @@ pub(crate) fn retire(draft: &mut Draft<'_>, (at_us, after_us): (u64, u64), node:
 }
 
 pub(crate) fn put_backs(draft: &mut Draft<'_>) {
-    for mut dice in draft.each(draft.faults_of(&ADVERSARIES.put_backs, "put-backs"), "put-back") {
+    for mut dice in draft.occurrences(
+        &ADVERSARIES.put_backs,
+        draft.faults_of(&ADVERSARIES.put_backs, "put-backs"),
+        "put-back",
+    ) {
         let node = draft.busy_node(&mut dice);
-        let at_us = dice.between(draft.chaos_us / 4, draft.chaos_us - 1);
+        let horizon_us = draft.fault_horizon_us();
+        let at_us = dice.aim.map_or_else(|| dice.between(horizon_us / 4, horizon_us - 1), |aim| aim.at_us);
         let taken_us = dice.between(at_us / 8, at_us);
         let down_us = draft.roll(&CRASHES.down_us, &mut dice);
         draft.uses_down_time = true;

@@ -50,8 +50,11 @@ impl DerefMut for Draft<'_> {
     }
 }
 
-/// One of the classes, each as likely.
+/// The class of the steady traffic for a fault or burst that is aimed at it, and otherwise a random one.
 pub(crate) fn any_class(dice: &mut Dice) -> Class {
+    if dice.aim.is_some_and(|aim| aim.node.is_some()) {
+        return steady::CLASS;
+    }
     *dice.pick(&Class::ALL).expect("there are four classes")
 }
 
@@ -126,6 +129,8 @@ pub(crate) fn draw(world: &mut plan::Draft) {
     world.config = config::entry(world, &config);
     let mut draft = Draft { world, config, ring, streams, acts: Vec::new() };
     let draft = &mut draft;
+    // This comes first, because bursts are aimed at its senders.
+    let senders = traffic.map(|traffic| steady::draw(draft, &traffic)).unwrap_or_default();
     load::draw(draft);
     ring::membership(draft);
     overtaking::draw(draft);
@@ -134,7 +139,6 @@ pub(crate) fn draw(world: &mut plan::Draft) {
     if let Some(lost_mail) = lost_mail {
         lost_mail.draw(draft);
     }
-    let senders = traffic.map(|traffic| steady::draw(draft, &traffic)).unwrap_or_default();
     adversaries::replays(draft);
     flooders::draw(draft);
     adversaries::second_runtimes(draft);

@@ -4,6 +4,7 @@
 use super::adversaries::{ADVERSARIES, put_backs, reconnects, retire};
 use super::draft::prelude::*;
 use super::flood_episodes;
+use crate::plan::traffic::TRAFFIC;
 use crate::protections::streams::{Flood, Forgery};
 use std::collections::BTreeSet;
 
@@ -39,7 +40,7 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
     }
 }
 
-fn parties(draft: &Draft<'_>) -> Vec<Party> {
+fn parties(draft: &mut Draft<'_>) -> Vec<Party> {
     let mut dice = draft.dice("parties", 0);
     let count = draft.roll(&ADVERSARIES.parties, &mut dice);
     let honest = draft.hubs.iter().flat_map(|hub| hub.spokes.iter().chain([&hub.node]));
@@ -49,12 +50,19 @@ fn parties(draft: &Draft<'_>) -> Vec<Party> {
     dice.shuffle(&mut free);
     let mut size: usize = draft.roll(&ADVERSARIES.party_slots, &mut dice);
     let factor: usize = draft.roll(&ADVERSARIES.party_factor, &mut dice);
-    let mut hubs = draft.hubs.iter().map(|hub| (hub.node, hub.spokes.clone()));
+    let hubs: Vec<_> = draft.hubs.iter().map(|hub| (hub.node, hub.spokes.clone())).collect();
+    let mut hubs = hubs.into_iter();
     let mut parties = Vec::new();
     for number in 0..count {
         let victim =
             if draft.ring.is_some() { free.pop().map(|node| (node, Vec::new())) } else { hubs.next() };
         let Some((victim, relays)) = victim else { break };
+        if number == 0 && draft.steady.is_some() && draft.ring.is_none() {
+            // Like the senders of steady traffic, its attacker needs no nodes of the scenario.
+            while free.len() < size {
+                free.push(draft.add_node());
+            }
+        }
         let nodes = free.split_off(free.len() - size.min(free.len()));
         draft.changed(ADVERSARIES.party_slots.path, size, nodes.len(), MORE_NODES);
         size = size.saturating_mul(factor);
@@ -69,12 +77,9 @@ fn parties(draft: &Draft<'_>) -> Vec<Party> {
 
 fn floods(draft: &mut Draft<'_>, party: &Party) {
     let mut dice = draft.dice("flood-of-party", party.number.into());
-    let waves: u32 = draft.roll(&ADVERSARIES.flood_waves, &mut dice);
-    let wave_us = draft.roll::<u64>(&ADVERSARIES.flood_wave_ms, &mut dice) * 1_000;
-    // After the rotation that falls into the same part of the run.
-    let begin_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
-    for wave in 0..waves {
-        let at_us = begin_us.saturating_add(wave_us.saturating_mul(wave.into()));
+    let starts_us = wave_starts_us(draft, &mut dice);
+    let waves = starts_us.len() as u32;
+    for (wave, at_us) in (0..).zip(starts_us) {
         if at_us >= draft.chaos_us {
             return draft.adjusted(&ADVERSARIES.flood_waves, waves, wave, LONGER_CHAOS);
         }
@@ -84,6 +89,29 @@ fn floods(draft: &mut Draft<'_>, party: &Party) {
         }
         flood_episodes::draw(draft, party.victim, &party.relays, at_us, wave);
     }
+}
+
+fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
+    let key = &ADVERSARIES.flood_waves;
+    let waves = draft.per_run(key, draft.roll(key, dice));
+    let wave_us = draft.roll::<u64>(&ADVERSARIES.flood_wave_ms, dice) * 1_000;
+    // After the rotation that falls into the same part of the run.
+    let mut begin_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
+    let is_given = |key: &Key| draft.scenario.draws.contains_key(key.path);
+    // A scenario that delays its traffic asks what a flood leaves for later senders.
+    if let Some(steady) = &draft.steady
+        && !(is_given(&TRAFFIC.start_ms) && begin_us < steady.start_us)
+    {
+        if !is_given(&ADVERSARIES.flood_wave_ms) {
+            return draft
+                .occurrences(key, waves, "flood-wave")
+                .iter()
+                .filter_map(|dice| Some(dice.aim?.at_us))
+                .collect();
+        }
+        begin_us = steady.window_us.start;
+    }
+    (0..waves).map(|wave| begin_us.saturating_add(wave_us.saturating_mul(wave))).collect()
 }
 
 /// One wave of one node: its accounts, and those of them that send again through somebody honest.
@@ -145,7 +173,7 @@ fn flood(draft: &mut Draft<'_>, party: &Party, (node, place): (NodeId, u32), at_
 
 fn signals(draft: &mut Draft<'_>, party: &Party) {
     let mut dice = draft.dice("signals", party.number.into());
-    let drawn = draft.roll(&ADVERSARIES.signals, &mut dice);
+    let drawn = draft.per_run(&ADVERSARIES.signals, draft.roll(&ADVERSARIES.signals, &mut dice));
     let count = u32::try_from(draft.intensity(&ADVERSARIES.signals).count(drawn)).unwrap_or(u32::MAX);
     if count > 0 {
         let every_us = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
@@ -159,7 +187,7 @@ fn signals(draft: &mut Draft<'_>, party: &Party) {
 fn rotations(draft: &mut Draft<'_>, parties: &[Party]) {
     // As many whatever the number of nodes, as there are parties.
     let drawn = draft.roll(&ADVERSARIES.rotations, &mut draft.dice("rotations", 0));
-    let count = draft.intensity(&ADVERSARIES.rotations).count(drawn);
+    let count = draft.intensity(&ADVERSARIES.rotations).count(draft.per_run(&ADVERSARIES.rotations, drawn));
     for (place, party) in (0..count).zip(parties.iter().cycle()) {
         let mut dice = draft.dice("rotation-of-party", place);
         let part_us = draft.chaos_us / (count + 1);

@@ -85,7 +85,7 @@ pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
         if !hostile.applies_to(&draft.config) {
             continue;
         }
-        for mut dice in draft.each(draft.count(key, key.path), key.path) {
+        for mut dice in draft.occurrences(key, draft.count(key, key.path), key.path) {
             let (node, to) = draft.busy_link(&mut dice);
             let mut flood = Flood::one(to, Class::Application, actions.len() as u32);
             flood.count = draft.roll(&HOSTILE.hostile_messages, &mut dice);
@@ -100,7 +100,7 @@ pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
             let act = Entry::from(Act::Flood(flood)).with_options(&FloodOptions { hostile });
             actions.push(plan::Action {
                 id: ActionId(0),
-                at_us: dice.below(draft.chaos_us / 2 + 1),
+                at_us: draft.start_us(&mut dice, draft.chaos_us / 2 + 1, 0),
                 node,
                 act,
             });

@@ -137,7 +137,11 @@ pub(crate) fn plan(draft: &plan::Draft) -> LinksPlan {
 /// Payloads of the namespace, over their origin's own connection or over a relay; and messages that do not fit a frame.
 pub(crate) fn draw(draft: &mut Draft<'_>) {
     let latest_us = draft.chaos_us * 3 / 4;
-    for mut dice in draft.each(draft.count(&PEERS.namespace_bursts, "namespace"), "namespace") {
+    for mut dice in draft.occurrences(
+        &PEERS.namespace_bursts,
+        draft.count(&PEERS.namespace_bursts, "namespace"),
+        "namespace",
+    ) {
         let (from, to) = draft.busy_link(&mut dice);
         let relayed_per_mille = draft.roll(&PEERS.namespace_relayed_per_mille, &mut dice);
         let neighbours = draft.neighbours(from);
@@ -153,9 +157,14 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
             envelopes: draft.roll(&PEERS.envelopes, &mut dice),
             ..draft.one_message(to, Class::Application)
         };
-        draft.act(dice.below(latest_us + 1), from, Act::Send(burst));
+        let at_us = draft.start_us(&mut dice, latest_us + 1, 0);
+        draft.act(at_us, from, Act::Send(burst));
     }
-    for mut dice in draft.each(draft.count(&PEERS.long_bursts, "long-messages"), "long-messages") {
+    for mut dice in draft.occurrences(
+        &PEERS.long_bursts,
+        draft.count(&PEERS.long_bursts, "long-messages"),
+        "long-messages",
+    ) {
         let (from, to) = draft.busy_link(&mut dice);
         let burst = Burst {
             count: draft.roll(&PEERS.long_messages, &mut dice),
@@ -165,7 +174,8 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
             copy_every_us: draft.roll(&PEERS.long_copy_every_us, &mut dice),
             ..draft.one_message(to, any_class(&mut dice))
         };
-        draft.act(dice.below(latest_us + 1), from, Act::Send(burst));
+        let at_us = draft.start_us(&mut dice, latest_us + 1, 0);
+        draft.act(at_us, from, Act::Send(burst));
     }
 }
 

@@ -72,13 +72,13 @@ pub(crate) fn streams(draft: &mut plan::Draft) -> Vec<Vec<(NodeId, NodeId, Class
 }
 
 pub(crate) fn draw(draft: &mut Draft<'_>) {
-    let bursts = draft.each(draft.count(&LOAD.bursts, "bursts"), "burst");
+    let bursts = draft.occurrences(&LOAD.bursts, draft.count(&LOAD.bursts, "bursts"), "burst");
     for (mut dice, place) in bursts.into_iter().zip(0..) {
         let (from, way, wave_us) = way(draft, &mut dice, place);
         let spread: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
         let at_us = match wave_us {
-            Some(wave) => wave.saturating_add(dice.below(spread + 1)),
-            None => dice.below(draft.chaos_us),
+            Some(wave) if dice.aim.is_none() => wave.saturating_add(dice.below(spread + 1)),
+            _ => draft.start_us(&mut dice, draft.chaos_us, 0),
         };
         let burst = burst(draft, &mut dice, way);
         draft.act_in_chaos(at_us, from, Act::Send(burst));
@@ -91,6 +91,12 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
 
 /// Who sends a burst, one that has only its way yet, and the wave that it belongs to; `None` for any time.
 fn way(draft: &Draft<'_>, dice: &mut Dice, place: u64) -> (NodeId, Burst, Option<u64>) {
+    if let Some((sender, steady)) = dice.aim.and_then(|aim| aim.node).zip(draft.steady.as_ref()) {
+        let ways = ["load.hub_per_mille", "load.relayed_per_mille", "load.streams", "load.wave*"];
+        draft.unused(&ways, "bursts take the way of the steady traffic; set load.target to any");
+        let via = steady.relays.get(&sender).copied();
+        return (sender, Burst { via, ..Burst::one(steady.receiver, super::steady::CLASS) }, None);
+    }
     let hub_per_mille = draft.roll(&LOAD.hub_per_mille, dice);
     let relayed_per_mille = draft.roll(&LOAD.relayed_per_mille, dice);
     if !draft.hubs.is_empty() && dice.per_mille(hub_per_mille) {

@@ -68,7 +68,7 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
     }
     for mut dice in draft.each_fault(&SCENES.floods, "flood") {
         let (from, to) = draft.busy_link(&mut dice);
-        let at_us = dice.below(draft.chaos_us * 3 / 4 + 1);
+        let at_us = draft.start_us(&mut dice, draft.chaos_us * 3 / 4 + 1, 0);
         let class = any_class(&mut dice);
         let count = draft.roll(&SCENES.flood, &mut dice);
         let every_us = draft.roll(&SCENES.every_us, &mut dice);
@@ -83,7 +83,7 @@ fn scene(draft: &mut Draft<'_>, mut dice: Dice, behind: &Key, still: fn(u8) -> O
     let (from, to) = draft.busy_link(&mut dice);
     let lasts_ms: u64 = draft.roll(&SCENES.lasts_ms, &mut dice);
     // Not too late: what stood still needs time to arrive among the rest.
-    let begin_us = dice.below(draft.chaos_us / 2 + 1);
+    let begin_us = draft.start_us(&mut dice, draft.chaos_us / 2 + 1, lasts_ms * 1_000);
     let span = draft.reported(&SCENES.lasts_ms, lasts_ms, draft.span_from(begin_us, lasts_ms));
     let class = any_class(&mut dice);
     let channel = (class.index() % usize::from(draft.channels((from, to)))) as u8;

@@ -14,6 +14,9 @@ section! {
     }
 }
 
+/// The class of all steady traffic.
+pub(crate) const CLASS: Class = Class::Application;
+
 /// Adds the senders and their actions. [`attach_schedules`] completes the actions.
 pub(crate) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
     let senders = traffic.add_senders(draft);
@@ -22,6 +25,10 @@ pub(crate) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
     let relays = if route == Route::Links { relay_count(draft, receiver, senders.len()) } else { 0 };
     let relays: Vec<NodeId> = (0..relays).map(|_| draft.add_node()).collect();
     relays.iter().for_each(|relay| draft.add_spoke(*relay, receiver));
+    if let Some(steady) = &mut draft.steady {
+        steady.lane = CLASS.index() as u8;
+        steady.relays = steady.senders.iter().copied().zip(relays.iter().copied().cycle()).collect();
+    }
     let mut turns = relays.iter().copied().cycle();
     for &Sender { node, at_us, count, every_us, bytes, .. } in &senders {
         let via = turns.next();
@@ -30,7 +37,7 @@ pub(crate) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
             None if route == Route::Links => draft.add_spoke(node, receiver),
             None => {}
         }
-        let burst = Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, Class::Application) };
+        let burst = Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, CLASS) };
         draft.act(at_us, node, Act::Send(burst));
     }
     // This comes last, because the schedule belongs to the first action of each sender.

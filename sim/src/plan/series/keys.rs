@@ -1,0 +1,99 @@
+//! The keys that every section of faults and bursts has: a period, a target and an arrival process.
+
+use crate::plan::scenario::TIME_MS;
+use crate::plan::{Key, Section};
+
+/// The values of a `target` key, in the order of [`Target::ALL`].
+pub(crate) const TARGETS: &[&str] = &["auto", "receiver", "senders", "all-senders", "any"];
+
+/// Which nodes of the steady traffic a fault or burst is aimed at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Target {
+    /// The default of the kind.
+    Auto,
+    Receiver,
+    /// One sender at a time, in turn.
+    Senders,
+    /// Every sender at once.
+    AllSenders,
+    /// A random node or link, as without steady traffic.
+    Any,
+}
+
+impl Target {
+    pub const ALL: [Self; 5] = [Self::Auto, Self::Receiver, Self::Senders, Self::AllSenders, Self::Any];
+}
+
+/// The keys of one section. A section whose faults choose their own place and time has only a period.
+pub(crate) struct SeriesKeys {
+    pub section: Section,
+    pub period_ms: &'static Key,
+    pub target: Option<&'static Key>,
+    pub arrivals: Option<&'static Key>,
+}
+
+macro_rules! series_keys {
+    (aimed: $($aimed:ident)*; unaimed: $($unaimed:ident)*;) => {
+        $(mod $aimed {
+            crate::section! {
+                /// The rate, target and timing of a section's faults or bursts.
+                KEYS Keys $aimed {
+                    /// If not 0, the counts of this section are rates: that many in each period of this many milliseconds.
+                    period_ms = 0, super::TIME_MS;
+                    /// With steady traffic, what this section's faults or bursts are aimed at.
+                    target = 0, 0..=4;
+                    /// With steady traffic, whether this section's faults or bursts are evenly spaced or independent.
+                    arrivals = 0, 0..=1;
+                }
+            }
+        })*
+        $(mod $unaimed {
+            crate::section! {
+                /// The rate of a section's faults.
+                KEYS Keys $unaimed {
+                    /// If not 0, the fault counts of this section are rates: that many in each period of this many milliseconds.
+                    period_ms = 0, super::TIME_MS;
+                }
+            }
+        })*
+
+        static ALL: &[SeriesKeys] = &[
+            $(SeriesKeys {
+                section: $aimed::Keys::SECTION,
+                period_ms: &$aimed::KEYS.period_ms,
+                target: Some(&$aimed::KEYS.target),
+                arrivals: Some(&$aimed::KEYS.arrivals),
+            },)*
+            $(SeriesKeys {
+                section: $unaimed::Keys::SECTION,
+                period_ms: &$unaimed::KEYS.period_ms,
+                target: None,
+                arrivals: None,
+            },)*
+        ];
+    };
+}
+
+series_keys! {
+    aimed: crashes disks network clocks load stores handlers scenes peers adversaries;
+    unaimed: store mail ring;
+}
+
+impl SeriesKeys {
+    pub fn all() -> &'static [Self] {
+        ALL
+    }
+
+    /// The keys of the section that `path` belongs to.
+    pub fn of(path: &str) -> Option<&'static Self> {
+        let name = path.split('.').next()?;
+        ALL.iter().find(|keys| keys.section.name == name)
+    }
+}
+
+/// `sections`, followed by the keys that extend them.
+pub(crate) fn with_series_keys(sections: &[Section]) -> Vec<Section> {
+    let is_listed = |added: &Section| sections.iter().any(|section| section.name == added.name);
+    let added = ALL.iter().map(|keys| keys.section).filter(is_listed);
+    sections.iter().copied().chain(added).collect()
+}
