@@ -10,7 +10,7 @@ use crate::report::{PointRate, ScenarioFacts, Standing};
 use crate::totals::{DeviationUse, FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
-use groundhog_sim::metrics::{FOOTPRINT, STEADY_LATENCY};
+use groundhog_sim::metrics::{BACKLOG_TROUGHS, FOOTPRINT, MET_TRAFFIC, RECOVERY, STEADY_LATENCY};
 use groundhog_sim::outcome::FaultSpan;
 use groundhog_sim::plan::swarm::Level;
 use groundhog_sim::units::SimTime;
@@ -169,14 +169,14 @@ fn limit(FigureTotal { figure, seed }: &FigureTotal, seeds: u64) -> Option<Vec<S
 fn of_figure(id: &'static str, FigureTotal { figure, .. }: &FigureTotal) -> Option<Section> {
     let section = match &figure.shape {
         _ if cases::shows(id) || overview::shows(id, figure) => return None,
-        _ if id == crate::totals::adjusted::ENTRY => return None,
+        _ if [crate::totals::adjusted::ENTRY, MET_TRAFFIC, BACKLOG_TROUGHS].contains(&id) => return None,
         Shape::Limit { .. } | Shape::Rates(_) | Shape::Longest(_) => return None,
         Shape::Counts(all) if PARTITIONS.contains(&id) => counts(figure.unit, all),
         Shape::Counts(all) => unrelated_counts(figure.unit, all),
         Shape::Sizes(sizes) => Section::styled(vec![figure.unit, "times", "share"], doublings(sizes)),
         Shape::Latency(latencies) => latency_table(latencies, |latency| &latency.from_intended),
         Shape::Spans(all) => spans(figure.unit, all.iter().map(|span| (&span.label, span.from, span.until))),
-        Shape::Table { columns, rows } if id == FOOTPRINT => {
+        Shape::Table { columns, rows } if id == FOOTPRINT || (id == RECOVERY && figure.unit.is_empty()) => {
             Section::of(columns.to_vec(), rows.values().map(|row| row.iter().map(cell).collect()).collect())
         }
         Shape::Table { columns, rows } => {
@@ -186,7 +186,8 @@ fn of_figure(id: &'static str, FigureTotal { figure, .. }: &FigureTotal) -> Opti
             Section::of([&[figure.unit], *columns].concat(), rows.iter().map(row).collect())
         }
     };
-    let is_main = matches!(figure.shape, Shape::Latency(_) | Shape::Table { .. }) && id != FOOTPRINT;
+    let is_main = matches!(figure.shape, Shape::Latency(_) | Shape::Table { .. })
+        && ![FOOTPRINT, RECOVERY].contains(&id);
     Some(Section { is_main, ..section.named(id, figure.title).noted(figure.note) })
 }
 

@@ -23,6 +23,12 @@ impl Totals {
         spans.iter().filter_map(|span| serde_json::from_str(&span.label).ok()).collect()
     }
 
+    /// Drops the record of changed settings.
+    #[doc(hidden)]
+    pub fn clear_adjustments(&mut self) {
+        self.figures.shift_remove(ENTRY);
+    }
+
     pub(crate) fn add_adjustments(&mut self, more: Vec<Adjustment>) {
         if more.is_empty() {
             return;

@@ -3,6 +3,7 @@
 //! A protection's [`Instrument`] translates its events into calls on [`Metrics`]. The results are added to
 //! [`Outcome::figures`]. Measuring records no events, so it does not affect fingerprints.
 
+mod capacity;
 mod gauge;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
@@ -13,6 +14,10 @@ pub(crate) mod slices;
 pub(crate) mod token_bucket;
 
 pub use crate::ledger::totals::{BYTES, DISK_OPERATIONS};
+pub(crate) use capacity::CapacityMeter;
+#[doc(hidden)]
+pub use capacity::{BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS};
+pub use capacity::{RECOVERY, UTILISATION};
 pub use gauge::Gauge;
 pub(crate) use messages::Settled;
 pub use slices::MAX_SLICES;

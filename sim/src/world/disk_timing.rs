@@ -100,6 +100,7 @@ impl World {
         let factors = group.iter().filter_map(|key| Some(self.disk_answers.meta(*key)?.effect.slow_factor));
         let slow_factor = factors.max().unwrap_or(1);
         let first = self.disk_answers.meta(group[0]).expect("the slot is open");
+        let node = first.node;
         let first_ns = first.latency_ns(&self.plan, &self.disks[first.node.index()]);
         let merged_ns = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
         let mut latency_ns = first_ns + merged_ns * (group.len() as u64 - 1);
@@ -109,6 +110,7 @@ impl World {
             latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
         }
         let done = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
+        self.capacity.use_disk(node, self.timeline.now()..done);
         for key in group {
             let call = self.disk_answers.meta(*key).expect("the slot is open");
             call.queued = false;

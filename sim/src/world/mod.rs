@@ -67,7 +67,7 @@ use crate::ledger::actor::Doer;
 use crate::ledger::effects::Explanation;
 use crate::ledger::event::{Event, Seen};
 use crate::ledger::{Ledger, LedgerOptions};
-use crate::metrics::{Gauge, Meter};
+use crate::metrics::{CapacityMeter, Gauge, Meter};
 use crate::outcome::{Cut, Outcome};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::{Protected, Setup};
@@ -136,6 +136,7 @@ pub struct World {
     faults: ActiveFaults,
     ledger: Ledger,
     meter: Option<Meter>,
+    capacity: CapacityMeter,
     pacer: Pacer,
     /// How often a clock was adjusted, which invalidates predictions of wall time.
     clock_changes: u64,
@@ -199,6 +200,7 @@ impl World {
                 faults: ActiveFaults::new(&plan),
                 ledger,
                 meter,
+                capacity: CapacityMeter::new(&plan, pacer.window.clone()),
                 pacer,
                 clock_changes: 0,
                 disk_answers: Slots::default(),
@@ -304,8 +306,11 @@ impl World {
         let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
             .with_record(&self.link_delays, &self.explanations);
         self.ledger.record(self.timeline.now(), event, &self.doer, &view);
+        let wall_now = |node: NodeId| self.nodes[node.index()].clock.wall_now(self.timeline.now());
+        self.capacity.event(self.timeline.now(), event, |one, other| wall_now(one) != wall_now(other));
         if let Some(meter) = &mut self.meter {
             for settled in meter.event(self.timeline.now(), event) {
+                self.capacity.settle(self.timeline.now());
                 self.pacer.replace(settled, &mut self.timeline);
             }
         }
@@ -360,6 +365,7 @@ impl World {
                 footprint::figure(&self.disks, &self.store_root, per_record)
             });
         }
+        self.capacity.finish(&self.plan, self.timeline.now(), &self.faults.idle, &mut outcome.figures);
         outcome
     }
 

@@ -119,7 +119,7 @@ impl Processor {
         self.factor() > 1
     }
 
-    fn factor(&self) -> u64 {
+    pub(super) fn factor(&self) -> u64 {
         self.slow.iter().fold(1, |factor, (_, by)| u64::saturating_mul(factor, u64::from(*by)))
     }
 }

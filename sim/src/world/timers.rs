@@ -3,7 +3,7 @@
 use super::World;
 use super::completions::SlotKey;
 use super::timeline::Due;
-use crate::units::{Life, NodeId};
+use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::time::Duration;
 
@@ -72,6 +72,8 @@ impl World {
         }
         let state = &mut self.nodes[node.index()];
         let until = state.processor.occupy(key, self.timeline.now(), ns);
+        let begins = SimTime(until.0.saturating_sub(ns.saturating_mul(state.processor.factor())));
+        self.capacity.use_core(node, begins..until);
         if state.processor.is_slowed() {
             state.record.delays.extend(until);
         }

@@ -373,6 +373,12 @@ impl<'a> Results<'a> {
         } else {
             let (width, colour) = (text::width() as u16, text::colour());
             let look = Look { width, colour, verbose: self.shown.verbose };
+            let mut facts = report.scenarios.to_vec();
+            // What a shipped scenario adjusts is not the user's concern.
+            if !look.verbose && self.targets.iter().all(|target| target.pristine) {
+                facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
+            }
+            let report = &Report { scenarios: &facts, ..*report };
             if self.share.is_some() && !look.verbose {
                 text::out(&terminal_nightly(report, look));
             } else {

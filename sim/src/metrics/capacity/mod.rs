@@ -1,0 +1,113 @@
+//! The measurements that capacity questions rest on: recovery time, utilisation, overload, and whether faults met the traffic.
+
+mod exposure;
+mod restarts;
+mod troughs;
+mod utilisation;
+
+use crate::figures::{ByName, Figure};
+use crate::ledger::event::Event;
+use crate::plan::Plan;
+use crate::units::{FaultId, NodeId, SimTime};
+use exposure::Exposure;
+use restarts::Restarts;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use troughs::Troughs;
+use utilisation::Utilisation;
+
+/// A table with one row: the number of `restarts`, and the `longest` time from a restart until the node was ready.
+pub const RECOVERY: &str = "recovery";
+
+/// Gauges of the busiest node or link, in percent of the measured time. Only runs with `[traffic]` have them.
+pub const UTILISATION: [&str; 3] = ["disk-utilisation", "cpu-utilisation", "link-utilisation"];
+
+/// For each kind of fault or burst in a plan with `[traffic]`, how many met the measured traffic. The count may be zero.
+#[doc(hidden)]
+pub const MET_TRAFFIC: &str = "groundhog-met-traffic";
+
+/// The lowest backlog in each of the [`QUARTERS`] of the measured time.
+#[doc(hidden)]
+pub const BACKLOG_TROUGHS: &str = "groundhog-backlog-troughs";
+
+/// The names of the counts of [`BACKLOG_TROUGHS`], in order of time.
+#[doc(hidden)]
+pub const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];
+
+/// Reads the events of a run. It records none, so it does not affect the fingerprint.
+pub(crate) struct CapacityMeter {
+    restarts: Restarts,
+    steady: Option<Box<SteadyMeters>>,
+}
+
+struct SteadyMeters {
+    exposure: Exposure,
+    troughs: Troughs,
+    utilisation: Utilisation,
+}
+
+impl CapacityMeter {
+    /// `window` is the measured time, if the plan has steady traffic.
+    pub fn new(plan: &Plan, window: Option<Range<SimTime>>) -> Self {
+        let steady = window.map(|window| SteadyMeters {
+            exposure: Exposure::new(plan, window.clone()),
+            troughs: Troughs::new(window.clone()),
+            utilisation: Utilisation::new(plan, window),
+        });
+        Self { restarts: Restarts::default(), steady: steady.map(Box::new) }
+    }
+
+    /// `clocks_differ` returns whether the wall clocks of two nodes show different times now.
+    #[inline]
+    pub fn event(&mut self, now: SimTime, event: &Event<'_>, clocks_differ: impl Fn(NodeId, NodeId) -> bool) {
+        self.restarts.event(now, event);
+        let Some(steady) = &mut self.steady else { return };
+        steady.exposure.event(now, event, &clocks_differ);
+        match *event {
+            Event::Intended { .. } => steady.troughs.offer(now),
+            Event::FrameSent { from, to, bytes, .. } => steady.utilisation.send(now, (from, to), bytes),
+            _ => {}
+        }
+    }
+
+    /// A message has left the backlog.
+    pub fn settle(&mut self, now: SimTime) {
+        if let Some(steady) = &mut self.steady {
+            steady.troughs.settle(now);
+        }
+    }
+
+    /// A node's disk serves an operation during `time`. Calls must be in order of its start.
+    pub fn use_disk(&mut self, node: NodeId, time: Range<SimTime>) {
+        if let Some(steady) = &mut self.steady {
+            steady.utilisation.use_disk(node, time);
+        }
+    }
+
+    /// One of a node's cores works during `time`.
+    pub fn use_core(&mut self, node: NodeId, time: Range<SimTime>) {
+        if let Some(steady) = &mut self.steady {
+            steady.utilisation.use_core(node, time);
+        }
+    }
+
+    /// Adds the figures. `idle` are the disk faults that struck no operation.
+    pub fn finish(
+        &mut self,
+        plan: &Plan,
+        end: SimTime,
+        idle: &BTreeSet<FaultId>,
+        figures: &mut ByName<Figure>,
+    ) {
+        let mut all = Vec::from_iter(self.restarts.figure(end).map(|figure| (RECOVERY, figure)));
+        if let Some(steady) = self.steady.take() {
+            all.extend(steady.utilisation.figures(plan));
+            all.push((BACKLOG_TROUGHS, steady.troughs.figure()));
+            all.push((MET_TRAFFIC, steady.exposure.figure(idle)));
+        }
+        for (id, figure) in all {
+            // A third-party protection's own figure keeps its id.
+            figures.entry(id).or_insert(figure);
+        }
+    }
+}
