@@ -1,26 +1,17 @@
-//! Interprets the trials of one search: the answer, the binding limit, and the reasons to distrust the answer.
+//! Interprets the trials of one search: the answer, what it assumes, and the reasons to distrust it.
 
-use super::experiment::{Experiment, Values, assignment};
+use super::experiment::{Experiment, Values, assignments};
 use super::trials::{Series, Trial};
+use super::{assumptions, bottleneck, objections};
 use crate::support::sizing::column::Unit;
 use crate::support::sizing::metrics::Metric;
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
-use groundhog_reports::{count, counted};
-use groundhog_sim::figures::LimitUse;
+use groundhog_reports::{adjustment_lines, counted};
 use serde::Serialize;
-
-/// A confirmation that moves the answer by more than this, beyond the precision, shows that the trials are too short.
-const MAX_SHIFT_PERCENT: u128 = 5;
 
 /// A peak that grows by less than this in a longer run is noise.
 const MIN_GROWTH: f64 = 10.0;
-
-/// The share of the offered rate below which goodput is worth a mention.
-const KEEPING_UP: f64 = 0.995;
-
-/// Gauges that fill up in healthy runs and refuse nothing when they do.
-const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
 
 /// How a search ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -29,6 +20,8 @@ pub enum Status {
     Bracketed,
     AllPass,
     NonePass,
+    /// Values passed, but their trials do not answer the question.
+    Inconclusive,
     /// There was no requirement.
     Measured,
     Stopped,
@@ -45,20 +38,26 @@ pub struct Warning {
 pub struct Answer {
     pub status: Status,
     pub boundary: Option<Boundary>,
+    /// The other end of the interval whose safe end is the answer.
+    pub clearly_bad: Option<i64>,
     pub sentence: String,
+    /// The interval in words, if noise makes it wider than the precision.
+    interval: Option<String>,
+    pub assumptions: Option<String>,
     /// What fails at the first bad value, and which limit is reached there.
     pub binding_limit: Option<String>,
     /// How the answer was confirmed.
-    pub confirmation: Option<String>,
+    confirmation: Option<String>,
     pub warnings: Vec<Warning>,
 }
 
 impl Answer {
     pub fn new(experiment: &Experiment<'_>, checks: &[Check], series: &Series) -> Self {
-        let analysis = Analysis { experiment, checks, trials: &series.trials };
-        let verdicts = series.finding.as_ref().map(Finding::decisive);
-        let boundary = verdicts.and_then(|verdicts| verdicts.boundary());
-        let status = match verdicts {
+        let analysis = Analysis { experiment, checks, series, trials: &series.trials };
+        let finding = series.finding.as_ref();
+        let verdicts = finding.map(Finding::decisive);
+        let mut boundary = verdicts.and_then(|verdicts| verdicts.boundary());
+        let mut status = match verdicts {
             None => Status::Stopped,
             Some(_) if checks.is_empty() => Status::Measured,
             Some(_) if boundary.is_some() => Status::Bracketed,
@@ -66,46 +65,51 @@ impl Answer {
             Some(_) => Status::NonePass,
         };
         let mut sentence = analysis.sentence(status, boundary);
-        match &series.case {
-            Some(case) => sentence = format!("With {}, {sentence}", assignment(case)),
-            None => sentence[..1].make_ascii_uppercase(),
+        let assumptions = analysis.assumptions(boundary);
+        if matches!(status, Status::Bracketed | Status::AllPass)
+            && let Some(objection) = finding.and_then(|finding| objections::find(experiment, series, finding))
+        {
+            status = Status::Inconclusive;
+            boundary = None;
+            sentence = format!("there is no answer: {objection}.");
         }
-        let binding_limit = match (status, boundary) {
-            (_, Some(boundary)) => Some(analysis.binding_limit(analysis.last_trial(boundary.bad))),
-            // The direction is unknown, and the two ends of the range can fail for different reasons.
-            (Status::NonePass, _) => {
-                let failed = || series.trials.iter().filter(|trial| !trial.passed);
-                let ends =
-                    [failed().min_by_key(|trial| trial.value), failed().max_by_key(|trial| trial.value)];
-                let mut texts: Vec<String> =
-                    ends.into_iter().flatten().map(|trial| analysis.binding_limit(trial)).collect();
-                texts.dedup();
-                Some(texts.join(" "))
-            }
-            _ => None,
-        };
+        if series.case.is_empty() {
+            sentence[..1].make_ascii_uppercase();
+        } else {
+            sentence = format!("With {}, {sentence}", assignments(&series.case));
+        }
+        let clearly_bad = boundary.and_then(|_| finding?.clearly_bad);
+        let finding = finding.filter(|_| status != Status::Inconclusive);
         Self {
             status,
             boundary,
+            clearly_bad,
             sentence,
-            binding_limit,
-            confirmation: series.finding.as_ref().and_then(|_| analysis.confirmation()),
-            warnings: series.finding.iter().flat_map(|finding| analysis.warnings(finding)).collect(),
+            interval: boundary.and_then(|boundary| analysis.interval(boundary, clearly_bad)),
+            assumptions,
+            binding_limit: analysis.binding_limit(status, boundary),
+            confirmation: finding.and_then(|_| analysis.confirmation()),
+            warnings: finding.iter().flat_map(|finding| analysis.warnings(finding)).collect(),
         }
     }
 
     /// What follows the sentence, as labels and texts.
     pub fn details(&self) -> Vec<(&'static str, &str)> {
-        let limit = self.binding_limit.iter().map(|text| ("binding limit", text.as_str()));
-        let confirmation = self.confirmation.iter().map(|text| ("confirmed", text.as_str()));
-        let warnings = self.warnings.iter().map(|warning| ("warning", warning.message.as_str()));
-        limit.chain(confirmation).chain(warnings).collect()
+        let texts = [
+            ("interval", &self.interval),
+            ("assumes", &self.assumptions),
+            ("binding limit", &self.binding_limit),
+            ("confirmed", &self.confirmation),
+        ];
+        let texts = texts.into_iter().filter_map(|(label, text)| Some((label, text.as_deref()?)));
+        texts.chain(self.warnings.iter().map(|warning| ("warning", warning.message.as_str()))).collect()
     }
 }
 
 struct Analysis<'a> {
     experiment: &'a Experiment<'a>,
     checks: &'a [Check],
+    series: &'a Series,
     trials: &'a [Trial],
 }
 
@@ -116,7 +120,7 @@ impl Analysis<'_> {
     }
 
     fn format(&self, value: i64) -> String {
-        self.experiment.varied.format(value)
+        self.experiment.varied.readable(value)
     }
 
     fn sentence(&self, status: Status, boundary: Option<Boundary>) -> String {
@@ -138,102 +142,133 @@ impl Analysis<'_> {
             (Status::Measured, _) => format!("the table has the measurements for each {key}."),
             (_, Some(Boundary { good, bad })) => {
                 let extreme = if good < bad { "highest" } else { "lowest" };
+                let failed = self.series.trial(bad, false);
+                let is_seen =
+                    failed.fails_clearly() || self.checks.iter().any(|check| !check.holds(&failed.metrics));
+                let verb = if is_seen { "fails" } else { "may fail" };
                 let [good, bad] = [good, bad].map(|value| self.format(value));
-                format!("the {extreme} {adjective}{key} that meets {required} is {good}; {bad} fails.")
+                format!("the {extreme} {adjective}{key} that meets {required} is {good}; {bad} {verb}.")
             }
             (Status::AllPass, _) => format!("every tested {key} {values} meets {required}: {UNBRACKETED}."),
             _ => format!("no tested {key} {values} meets {required}: {UNBRACKETED}."),
         }
     }
 
-    fn binding_limit(&self, trial: &Trial) -> String {
-        let metrics = &trial.metrics;
-        let missed = self.checks.iter().filter(|check| !check.holds(metrics));
-        let mut symptoms: Vec<String> = missed.map(|check| check.observed(metrics)).collect();
-        symptoms.extend(trial.violated.map(|invariant| format!("{invariant} is violated")));
-        let mut text = format!("At {}, {}.", self.format(trial.value), symptoms.join(" and "));
-
-        let full = self.full_limits(trial);
-        if full.is_empty() {
-            text += " No table or quota is exhausted.";
-        } else {
-            text += &format!(" Full: {}.", full.join(", "));
+    fn interval(&self, Boundary { good, bad }: Boundary, clearly_bad: Option<i64>) -> Option<String> {
+        let is_list = matches!(self.experiment.values, Values::List(_));
+        if is_list || clearly_bad == Some(bad) && !self.series.is_random() {
+            return None;
         }
-        let reasons = metrics.iter().filter_map(|(name, metric)| match metric {
-            Metric::Count { count, .. } if count > 0.0 => {
-                Some((name.strip_prefix("refused-messages.")?, count))
+        let seeds = counted(self.series.trial(good, true).seeds, "seed");
+        let other_end =
+            clearly_bad.map_or_else(|| "the end of the range".to_owned(), |value| self.format(value));
+        let good = self.format(good);
+        Some(if self.checks.iter().any(Check::is_worst_case) {
+            format!(
+                "{good} to {other_end}. The answer is the safe end, which held in each of {seeds}. A rarer coincidence can \
+                 still exceed it."
+            )
+        } else {
+            format!(
+                "{good} to {other_end}. The answer is the safe end, which holds with 99% confidence over {seeds}."
+            )
+        })
+    }
+
+    fn assumptions(&self, boundary: Option<Boundary>) -> Option<String> {
+        if self.checks.is_empty() {
+            return None;
+        }
+        let highest = || self.trials.iter().max_by_key(|trial| trial.value);
+        let trial = boundary.map(|boundary| self.last_trial(boundary.good)).or_else(highest)?;
+        assumptions::describe(trial)
+    }
+
+    fn binding_limit(&self, status: Status, boundary: Option<Boundary>) -> Option<String> {
+        let describe =
+            |trial: &Trial| bottleneck::describe(trial, &self.format(trial.value), self.checks, self.trials);
+        match (status, boundary) {
+            (_, Some(boundary)) => Some(describe(self.series.trial(boundary.bad, false))),
+            // The direction is unknown, and the two ends of the range can fail for different reasons.
+            (Status::NonePass, _) => {
+                let failed = || self.trials.iter().filter(|trial| !trial.passed());
+                let ends =
+                    [failed().min_by_key(|trial| trial.value), failed().max_by_key(|trial| trial.value)];
+                let mut texts: Vec<String> = ends.into_iter().flatten().map(describe).collect();
+                texts.dedup();
+                Some(texts.join(" "))
             }
             _ => None,
-        });
-        if let Some((reason, _)) = reasons.max_by(|one, other| one.1.total_cmp(&other.1)) {
-            text += &format!(" Most refusals: {reason}.");
         }
-        let rates = (metrics.get("offered"), metrics.get("goodput"));
-        if let (Some(Metric::Rate(offered)), Some(Metric::Rate(goodput))) = rates
-            && full.is_empty()
-            && goodput < offered * KEEPING_UP
-        {
-            let [offered, goodput] = [offered, goodput].map(|rate| Unit::PerSecond.format(Some(rate)));
-            text += &format!(" Goodput is {goodput} of {offered} offered.");
-        }
-        text
-    }
-
-    /// The limits that a trial reaches. If some of them have room in a passing trial, only those explain the failure.
-    fn full_limits(&self, trial: &Trial) -> Vec<String> {
-        let is_full = |used: LimitUse| used.most >= used.limit.max(1);
-        let has_room_when_passing = |name: &str| {
-            let passing = self.trials.iter().filter(|trial| trial.passed);
-            passing
-                .flat_map(|trial| trial.metrics.gauges())
-                .any(|(gauge, used)| gauge == name && !is_full(used))
-        };
-        let mut full = Vec::from_iter(trial.metrics.gauges());
-        full.retain(|(name, used)| is_full(*used) && self.can_bind(name));
-        if full.iter().any(|(name, _)| has_room_when_passing(name)) {
-            full.retain(|(name, _)| has_room_when_passing(name));
-        }
-        full.iter()
-            .map(|(name, used)| format!("{name} ({} of {})", count(used.most), count(used.limit)))
-            .collect()
-    }
-
-    fn can_bind(&self, gauge: &str) -> bool {
-        !FULL_BY_DESIGN.contains(&gauge) || self.checks.iter().any(|check| check.column.name == gauge)
     }
 
     fn confirmation(&self) -> Option<String> {
-        let trial = self.trials.iter().rfind(|trial| trial.phase == Phase::Confirm)?;
+        let confirmed = self.trials.iter().filter(|trial| trial.phase == Phase::Confirm && trial.passed());
+        let trial = confirmed.max_by_key(|trial| trial.seeds)?;
         let seeds = counted(trial.seeds, "seed");
         if trial.longer.is_empty() {
             return Some(format!("with {seeds} of the same length; steady state was not checked"));
         }
-        let longer: Vec<String> = trial.longer.iter().map(assignment).collect();
-        Some(format!("with {seeds} and {}", longer.join(" and ")))
+        Some(format!("with {seeds} and {}", assignments(&trial.longer)))
     }
 
     fn warnings(&self, finding: &Finding) -> Vec<Warning> {
         let warnings = [
             ("adjusted", self.adjusted(finding)),
+            ("missed-traffic", self.missed_traffic()),
             ("not-monotonic", self.reversals(finding)),
-            ("not-steady", self.growth().or_else(|| self.shift(finding))),
-            ("few-samples", self.few_samples(finding)),
+            ("not-steady", self.growth()),
+            ("few-samples", self.few_samples(finding).or_else(|| self.one_seed())),
             ("never-counted", self.never_counted()),
         ];
         warnings.into_iter().filter_map(|(kind, message)| Some(Warning { kind, message: message? })).collect()
     }
 
-    /// A trial whose settings were cut or unused did not test the value that it is listed under.
+    /// Changed settings that do not invalidate the answer, such as a longer run.
     fn adjusted(&self, finding: &Finding) -> Option<String> {
-        let answer = finding.decisive().boundary().map(|boundary| self.last_trial(boundary.good));
-        let trial =
-            answer.into_iter().chain(self.trials.iter().rev()).find(|trial| !trial.adjusted.is_empty())?;
+        let trial = match finding.decisive().boundary() {
+            Some(boundary) => self.trials.iter().find(|trial| trial.value == boundary.good)?,
+            None => self.trials.iter().rfind(|trial| !trial.adjustments.is_empty())?,
+        };
+        let lines = adjustment_lines(&trial.adjustments);
         let value = self.format(trial.value);
-        Some(format!("At {value}, settings were not applied as requested: {}.", trial.adjusted.join("; ")))
+        (!lines.is_empty())
+            .then(|| format!("At {value}, settings were not applied as requested: {}.", lines.join("; ")))
+    }
+
+    /// A table without requirements has no answer to withhold.
+    fn missed_traffic(&self) -> Option<String> {
+        if !self.checks.is_empty() {
+            return None;
+        }
+        self.trials.iter().find_map(|trial| {
+            let (kind, _) = trial.metrics.met_traffic.iter().find(|(_, has_met)| !**has_met)?;
+            Some(format!(
+                "At {}, no {} touched the measured traffic.",
+                self.format(trial.value),
+                kind.replace('-', " ")
+            ))
+        })
+    }
+
+    fn one_seed(&self) -> Option<String> {
+        let mut decisive = self.trials.iter().filter(|trial| self.experiment.is_decisive(trial.phase));
+        let is_unchecked =
+            !self.checks.is_empty() && decisive.any(|trial| trial.seeds == 1 && trial.randomness.is_random());
+        is_unchecked.then(|| {
+            "The trials are random, and one seed does not show their spread. Leave out --seeds.".to_owned()
+        })
     }
 
     fn reversals(&self, finding: &Finding) -> Option<String> {
         let boundaries = finding.searched.boundaries();
+        // Inside the interval, noise is expected to reverse verdicts.
+        if let Some((answer, clearly_bad)) = finding.decisive().boundary().zip(finding.clearly_bad) {
+            let interval = answer.good.min(clearly_bad)..=answer.good.max(clearly_bad);
+            if boundaries.iter().all(|one| interval.contains(&one.good) || interval.contains(&one.bad)) {
+                return None;
+            }
+        }
         if boundaries.len() < 2 {
             return None;
         }
@@ -251,16 +286,18 @@ impl Analysis<'_> {
         for long in self.trials.iter().rev() {
             let Some(duration) = long.longer.first() else { continue };
             let is_twin =
-                |short: &&Trial| short.phase == Phase::Search && short.value == long.value && short.passed;
+                |short: &&Trial| short.phase == Phase::Search && short.value == long.value && short.passed();
             let Some(short) = self.trials.iter().find(is_twin) else { continue };
             let added_load = long.metrics.messages / short.metrics.messages - 1.0;
-            for (name, metric) in short.metrics.iter().filter(|(name, _)| self.can_bind(name)) {
+            for (name, metric) in
+                short.metrics.iter().filter(|(name, _)| bottleneck::can_bind(name, self.checks))
+            {
                 let (before, after) = match (metric, long.metrics.get(name)) {
                     (Metric::Gauge(before), Some(Metric::Gauge(after))) => {
                         (before.most as f64, after.most as f64)
                     }
                     (Metric::Level(before), Some(Metric::Level(after)))
-                        if name == "backlog" && long.passed =>
+                        if name == "backlog" && long.passed() =>
                     {
                         (before, after)
                     }
@@ -278,28 +315,6 @@ impl Analysis<'_> {
             }
         }
         None
-    }
-
-    fn shift(&self, finding: &Finding) -> Option<String> {
-        let [before, after] =
-            [&finding.searched, finding.decisive()].map(|verdicts| verdicts.boundary().map(|one| one.good));
-        let allowed_percent = MAX_SHIFT_PERCENT + u128::from(self.experiment.options.precision_percent);
-        let is_stable = match before.zip(after) {
-            Some((before, after)) => {
-                u128::from(before.abs_diff(after)) * 100
-                    <= u128::from(before.unsigned_abs()) * allowed_percent
-            }
-            None => before == after,
-        };
-        if is_stable {
-            return None;
-        }
-        let [before, after] =
-            [before, after].map(|good| good.map_or("outside the range".to_owned(), |good| self.format(good)));
-        Some(format!(
-            "The trials are too short to reach steady state, or too noisy: the confirmation moved the answer from {before} \
-             to {after}. Lengthen the load or raise --seeds."
-        ))
     }
 
     fn few_samples(&self, finding: &Finding) -> Option<String> {

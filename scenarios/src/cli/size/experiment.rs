@@ -1,33 +1,28 @@
 //! A question checked against its scenario, and the scenario settings of each trial.
 
 use super::Arguments;
+use super::sampling::Sampling;
 use crate::runner::options::{Drawing, enough_seeds};
 use crate::support::Result;
 use crate::support::catalogue::{CATALOGUE, questions};
+use crate::support::quantity::Unit;
 use crate::support::scenario_file::question::Question;
 use crate::support::scenario_file::{Setting, nearest};
 use crate::support::sizing::axis::Axis;
 use crate::support::sizing::requirement::Requirement;
-use crate::support::sizing::search::{Options, PRECISION_PERCENT};
+use crate::support::sizing::search::{Options, PRECISION_PERCENT, Phase};
 use crate::support::target::{self, Target};
 use clap::Args;
+use groundhog_reports::count;
 use groundhog_reports::input::has_extension;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
 use groundhog_sim::program::REFUSED_NEW;
-use groundhog_sim::traffic::AMOUNT_KEYS;
 use std::path::Path;
 
 /// The only numeric key that is not in a protection's vocabulary.
 const NODES: &str = "nodes";
 
 const REFUSAL_BOUND: &str = "guarantee.max_refused_percent";
-
-/// How many times longer a confirmation runs, and by default how many times more seeds it has.
-const CONFIRMATION_FACTOR: u32 = 2;
-
-/// Each key that sets the duration of a steady load, with the keys that switch that load on.
-const DURATIONS: [(&str, &[&str]); 2] =
-    [("traffic.duration_ms", &AMOUNT_KEYS), ("mail.lost_for_days", &["mail.lost_per_day"])];
 
 /// The values to try, as the scenario stores them.
 pub enum Values {
@@ -41,11 +36,10 @@ pub struct Experiment<'a> {
     pub name: &'a str,
     pub varied: VariedKey,
     pub values: Values,
-    pub by: Option<Axis>,
+    pub by: Vec<Axis>,
     pub requirements: Vec<Requirement>,
     pub show: Vec<String>,
-    pub seeds: u64,
-    pub confirm_seeds: u64,
+    pub sampling: Sampling,
     pub options: Options,
     /// Whether the scenario's bound on refusals is checked as a requirement instead of an invariant.
     lifts_refusal_bound: bool,
@@ -75,12 +69,14 @@ impl<'a> Experiment<'a> {
             }
             taken.push(key.clone());
         }
-        let seeds = question.seeds.unwrap_or(1);
-        let confirm_seeds = question.confirm_seeds.unwrap_or(seeds * CONFIRMATION_FACTOR);
-        enough_seeds(arguments.from, seeds.max(confirm_seeds).into())?;
+        let sampling = Sampling {
+            seeds: question.seeds.map(u64::from),
+            confirm_seeds: question.confirm_seeds.map(u64::from),
+        };
+        enough_seeds(arguments.from, sampling.most_seeds())?;
 
-        let (varied, values) = read_values(name, arguments, &vary, question.by.as_ref())?;
-        let refusal_bound = refusal_bound(name, arguments, &vary, question.by.as_ref())?;
+        let (varied, values) = read_values(name, arguments, &vary, &question.by)?;
+        let refusal_bound = refusal_bound(name, arguments, &vary, &question.by)?;
         let lifts_refusal_bound = refusal_bound.is_some();
         let mut requirements = question.require;
         requirements.extend(refusal_bound);
@@ -98,17 +94,19 @@ impl<'a> Experiment<'a> {
             requirements,
             lifts_refusal_bound,
             show: question.show,
-            seeds: seeds.into(),
-            confirm_seeds: confirm_seeds.into(),
-            options: Options { precision_percent, confirm: confirm_seeds > 0 },
+            sampling,
+            options: Options {
+                precision_percent,
+                confirm: vary.is_range && sampling.confirm_seeds != Some(0),
+            },
             drawing,
             first_seed: arguments.from,
         })
     }
 
-    /// The `--by` setting of each search.
-    pub fn cases(&self) -> Vec<Option<Setting>> {
-        cases(self.by.as_ref())
+    /// The `--by` settings of each search.
+    pub fn cases(&self) -> Vec<Vec<Setting>> {
+        cases(&self.by)
     }
 
     /// The scenario with the settings of one trial.
@@ -120,24 +118,16 @@ impl<'a> Experiment<'a> {
         target_with(self.name, self.drawing, &settings, self.first_seed)
     }
 
-    /// The settings that lengthen the steady loads of a trial, except those whose duration the trial itself sets.
-    pub fn longer(&self, settings: &[Setting]) -> Result<Vec<Setting>> {
-        let target = self.target(settings)?;
-        let scenario = scenario_of(&target);
-        let largest = |key: &Key| scenario.draw(key).bounds().1;
-        let mut longer = Vec::new();
-        for (path, switches) in DURATIONS {
-            let is_on = switches.iter().filter_map(|path| key_of(scenario, path)).any(|key| largest(key) > 0);
-            let is_free = settings.iter().all(|setting| setting.key != path);
-            if is_on
-                && is_free
-                && let Some(key) = key_of(scenario, path)
-            {
-                let value = largest(key).saturating_mul(CONFIRMATION_FACTOR.into()).min(*key.range.end());
-                longer.push(Setting { key: path.to_owned(), value: key.format(value) });
-            }
-        }
-        Ok(longer)
+    /// Whether the command line or the question sets a key, as opposed to the scenario.
+    pub fn sets(&self, key: &str) -> bool {
+        key == self.varied.path()
+            || self.by.iter().any(|by| by.key == key)
+            || self.drawing.set.iter().any(|setting| setting.key == key)
+    }
+
+    /// Whether the verdicts of a phase are the ones that the answer rests on.
+    pub fn is_decisive(&self, phase: Phase) -> bool {
+        phase == Phase::Confirm || !self.options.confirm
     }
 }
 
@@ -161,6 +151,24 @@ impl VariedKey {
         match self {
             Self::Nodes => value.to_string(),
             Self::Section(key) => key.format(value),
+        }
+    }
+
+    /// A stored value with its unit, such as `1.285 s`. It is exact, because rounding could make an answer unsafe.
+    pub fn readable(self, value: i64) -> String {
+        let is_decimal = matches!(self, Self::Section(key) if key.notation() == Notation::Decimal);
+        let sign = if value < 0 { "-" } else { "" };
+        let number =
+            if is_decimal { self.format(value) } else { format!("{sign}{}", count(value.unsigned_abs())) };
+        match Unit::of(self.path()) {
+            Unit::CountPerSecond => format!("{number}/s"),
+            Unit::BytesPerSecond => format!("{number} B/s"),
+            Unit::Bytes(1) => format!("{number} B"),
+            Unit::Time(unit_ns) if !is_decimal => {
+                format!("{sign}{}", exact_time(u128::from(value.unsigned_abs()) * unit_ns.unsigned_abs()))
+            }
+            Unit::PER_MILLE if !is_decimal => format!("{}%", value as f64 / 10.0),
+            _ => number,
         }
     }
 
@@ -214,19 +222,14 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
         arguments.drawing.targets(name)?;
     }
     // Setting or varying the file's `by` key replaces the file's list of values.
-    let mut overridden =
-        settings.iter().map(|setting| &setting.key).chain(given.vary.iter().map(|vary| &vary.key));
-    defaults.by.take_if(|by| overridden.any(|key| *key == by.key));
+    let overridden: Vec<&String> =
+        settings.iter().map(|setting| &setting.key).chain(given.vary.iter().map(|vary| &vary.key)).collect();
+    defaults.by.retain(|by| !overridden.contains(&&by.key));
     Ok(given.or(defaults))
 }
 
 /// Has the scenario reader check every combination of values before anything runs.
-fn read_values(
-    name: &str,
-    arguments: &Arguments,
-    vary: &Axis,
-    by: Option<&Axis>,
-) -> Result<(VariedKey, Values)> {
+fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> Result<(VariedKey, Values)> {
     let mut varied = VariedKey::Nodes;
     let mut values = Vec::new();
     for case in cases(by) {
@@ -249,14 +252,8 @@ fn read_values(
 }
 
 /// The scenario's bound on refused new messages. A search has to cross it, so it must not count as a violation.
-fn refusal_bound(
-    name: &str,
-    arguments: &Arguments,
-    vary: &Axis,
-    by: Option<&Axis>,
-) -> Result<Option<Requirement>> {
-    let settings: Vec<Setting> =
-        by.into_iter().chain([vary]).flat_map(|axis| axis.settings().take(1)).collect();
+fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> Result<Option<Requirement>> {
+    let settings: Vec<Setting> = by.iter().chain([vary]).flat_map(|axis| axis.settings().take(1)).collect();
     let target = target_with(name, &arguments.drawing, &settings, arguments.from)?;
     let scenario = scenario_of(&target);
     let Some(key) = key_of(scenario, REFUSAL_BOUND) else { return Ok(None) };
@@ -273,28 +270,68 @@ fn refusal_bound(
     }
 }
 
-fn cases(by: Option<&Axis>) -> Vec<Option<Setting>> {
-    by.map_or_else(|| vec![None], |by| by.settings().map(Some).collect())
+/// Every combination of the values of `by`. The last key changes fastest.
+fn cases(by: &[Axis]) -> Vec<Vec<Setting>> {
+    let Some((last, others)) = by.split_last() else { return vec![Vec::new()] };
+    let extended =
+        |case: Vec<Setting>| last.settings().map(move |setting| [case.clone(), vec![setting]].concat());
+    cases(others).into_iter().flat_map(extended).collect()
 }
 
 fn target_with(name: &str, drawing: &Drawing, settings: &[Setting], seed: u64) -> Result<Target> {
     let mut drawing = drawing.clone();
     drawing.set.extend_from_slice(settings);
-    drawing.target(name, seed).map_err(|error| {
-        let settings: Vec<String> = settings.iter().map(assignment).collect();
-        format!("trial with {}: {error}", settings.join(" and ")).into()
-    })
+    drawing
+        .target(name, seed)
+        .map_err(|error| format!("trial with {}: {error}", assignments(settings)).into())
 }
 
-fn scenario_of(target: &Target) -> &Scenario {
+pub fn scenario_of(target: &Target) -> &Scenario {
     target.drawn().expect("a plan accepts no settings")
 }
 
-fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
+/// The largest value that a key can have, or 0 if the protection has no such key.
+pub fn largest(scenario: &Scenario, path: &str) -> i64 {
+    key_of(scenario, path).map_or(0, |key| scenario.draw(key).bounds().1)
+}
+
+pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     scenario.protection.vocabulary().keys().find(|key| key.path == path)
 }
 
 /// `KEY=VALUE`.
 pub fn assignment(setting: &Setting) -> String {
     format!("{}={}", setting.key, setting.value)
+}
+
+/// `KEY=VALUE and KEY=VALUE`.
+pub fn assignments(settings: &[Setting]) -> String {
+    Vec::from_iter(settings.iter().map(assignment)).join(" and ")
+}
+
+/// A duration without rounding. Minutes and longer units are used only for whole numbers of them.
+pub fn exact_time(ns: u128) -> String {
+    const SECOND: u128 = 1_000_000_000;
+    let long_units = [(86_400 * SECOND, "d"), (3_600 * SECOND, "h"), (60 * SECOND, "min")];
+    if let Some((size, unit)) =
+        long_units.into_iter().find(|(size, _)| ns >= *size && ns.is_multiple_of(*size))
+    {
+        return format!("{} {unit}", ns / size);
+    }
+    let units = [(SECOND, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];
+    let (size, unit) = units.into_iter().find(|(size, _)| ns >= *size).unwrap_or(units[0]);
+    let number = format!("{}.{:02$}", ns / size, ns % size, size.ilog10() as usize);
+    format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_readable_and_exact() {
+        let texts =
+            [0, 7, 500_000, 10_000_000, 1_285_000_000, 90_000_000_000, 300_000_000_000].map(exact_time);
+        assert_eq!(texts, ["0 s", "7 ns", "500 us", "10 ms", "1.285 s", "90 s", "5 min"]);
+    }
 }

@@ -3,8 +3,15 @@
 //! Simulated metrics are exact, so the same command always gives the same answer.
 
 mod answer;
+mod assumptions;
+mod bottleneck;
+mod confirmation;
 mod experiment;
+mod metric_list;
+mod objections;
 mod output;
+mod runs;
+mod sampling;
 mod summary;
 mod trials;
 
@@ -18,8 +25,8 @@ use clap::Args;
 use experiment::Experiment;
 use groundhog_reports::Exit;
 use output::Results;
+use runs::{Runner, stopped};
 use std::path::PathBuf;
-use trials::{Runner, stopped};
 
 #[derive(Args)]
 #[command(
@@ -77,7 +84,8 @@ fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
     let is_machine_readable = arguments.json || arguments.csv;
     let monitor = Monitor::listen(arguments.limits)?;
     let give_up = || print_failures(&[stopped(&monitor, name)], is_machine_readable);
-    let record = monitor.during(&give_up, || Runner::new(arguments, &monitor).conduct(&experiment))?;
+    let record =
+        monitor.during(&give_up, || trials::conduct(&Runner::new(arguments, &monitor), &experiment))?;
 
     let mut results = Results::new(&experiment, record);
     let mut unwritten = Unwritten::default();
@@ -103,6 +111,6 @@ fn list_metrics(name: &str, arguments: &Arguments) -> Result<Exit> {
     let monitor = Monitor::listen(arguments.limits)?;
     let give_up = || print_failures(&[stopped(&monitor, name)], false);
     let (metrics, failures) = monitor.during(&give_up, || Runner::new(arguments, &monitor).sample(target));
-    text::out(&output::metrics_table(&metrics));
+    text::out(&metric_list::render(&metrics));
     Ok(print_failures(&failures, false))
 }

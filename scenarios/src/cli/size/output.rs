@@ -1,17 +1,16 @@
 //! Presents the results of `size` on the terminal, as CSV and as an HTML report.
 
 use super::answer::{Answer, Status};
-use super::experiment::{Experiment, assignment};
+use super::experiment::{Experiment, assignments};
 use super::summary;
 use super::trials::{Record, Series, Trial};
 use crate::support::invocation::this_call;
 use crate::support::print::text;
-use crate::support::sizing::column::{Column, Selector, Unit};
-use crate::support::sizing::metrics::{Metric, Metrics};
+use crate::support::sizing::column::{Column, Unit};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
 use groundhog_reports::sizing::{self as report, SearchReport};
-use groundhog_reports::{Exit, Failure, ReportError, count, csv, labelled, table, write_files};
+use groundhog_reports::{Exit, Failure, ReportError, csv, labelled, table, write_files};
 use std::path::Path;
 
 /// The width of a label with its indent, as in the output of `run`.
@@ -32,8 +31,12 @@ impl<'a> Results<'a> {
         let mut searches = Vec::new();
         for series in series {
             let answer = Answer::new(experiment, &checks, &series);
-            if answer.status == Status::NonePass {
-                failures.push(Failure::new(Exit::Slow, "requirements", &answer.sentence));
+            match answer.status {
+                Status::NonePass => failures.push(Failure::new(Exit::Slow, "requirements", &answer.sentence)),
+                Status::Inconclusive => {
+                    failures.push(Failure::new(Exit::NothingChecked, "question", &answer.sentence))
+                }
+                _ => {}
             }
             searches.push((series, answer));
         }
@@ -78,8 +81,8 @@ impl<'a> Results<'a> {
     pub fn terminal(&self) -> String {
         let mut out = self.answers_text();
         for (series, _) in self.searches.iter().filter(|(series, _)| !series.trials.is_empty()) {
-            if let Some(case) = &series.case {
-                out += &text::wrapped(&assignment(case), text::width(), 0);
+            if !series.case.is_empty() {
+                out += &text::wrapped(&assignments(&series.case), text::width(), 0);
                 out.push('\n');
             }
             out += &self.trials_table(series);
@@ -96,16 +99,23 @@ impl<'a> Results<'a> {
         if has_verdicts {
             head.push("result");
         }
+        let has_seeds = series.trials.iter().any(|trial| trial.seeds > 2);
+        if has_seeds {
+            head.push("seeds");
+        }
         head.extend(self.columns.iter().map(|column| column.label.as_str()));
         let mut trials = Vec::from_iter(&series.trials);
         trials.sort_by_key(|trial| trial.value);
         let mut rows = Vec::new();
         let mut footnote = "";
         for trial in trials {
-            let mut row = vec![varied.format(trial.value)];
+            let mut row = vec![varied.readable(trial.value)];
             if has_verdicts {
                 let phase = if trial.phase == Phase::Confirm { "confirm: " } else { "" };
                 row.push(format!("{phase}{}", verdict(trial)));
+            }
+            if has_seeds {
+                row.push(trial.seeds.to_string());
             }
             for column in &self.columns {
                 let mut cell = column.format(&trial.metrics);
@@ -152,30 +162,38 @@ impl<'a> Results<'a> {
         self.report().write(folder).map(drop)
     }
 
+    /// The `--by` keys, separated by commas.
+    pub fn by_keys(&self) -> Option<String> {
+        self.experiment.by.iter().map(|by| by.key.clone()).reduce(|all, key| format!("{all},{key}"))
+    }
+
     fn keys(&self) -> impl Iterator<Item = &str> {
         self.experiment.by.iter().map(|by| by.key.as_str()).chain([self.experiment.varied.path()])
     }
 
     fn report(&self) -> SearchReport {
-        let Experiment { name, varied, by, .. } = self.experiment;
+        let Experiment { name, varied, .. } = self.experiment;
         let position = |value| varied.number(value).as_f64().unwrap_or_default();
         let mut page =
             SearchReport::new(&format!("Sizing {name}"), &self.answer(), varied.path(), &this_call());
-        page.by = by.as_ref().map(|by| by.key.clone());
+        page.by = self.by_keys();
         page.metrics = self.columns.iter().map(|column| self.charted(column)).collect();
         for Failure { exit, what, saw, .. } in &self.failures {
             page.notes.push(format!("{} {what}: {saw}", exit.verdict()));
         }
         for (series, answer) in &self.searches {
-            let case =
-                series.case.as_ref().map(|case| format!(" ({})", assignment(case))).unwrap_or_default();
+            let case = if series.case.is_empty() {
+                String::new()
+            } else {
+                format!(" ({})", assignments(&series.case))
+            };
             page.notes.extend(answer.details().iter().map(|(label, text)| format!("{label}{case}: {text}")));
-            let mut search = report::Search::new(series.case.as_ref().map_or("", |case| &case.value));
+            let mut search = report::Search::new(&series.by_values().unwrap_or_default());
             search.last_good = answer.boundary.map(|boundary| position(boundary.good));
             search.first_bad = answer.boundary.map(|boundary| position(boundary.bad));
             for trial in &series.trials {
                 let measured = |column: &Column| Some((column.label.clone(), column.value(&trial.metrics)?));
-                let mut point = report::Trial::new(position(trial.value), trial.passed);
+                let mut point = report::Trial::new(position(trial.value), trial.passed());
                 point.is_confirmation = trial.phase == Phase::Confirm;
                 point.measured = self.columns.iter().filter_map(measured).collect();
                 search.trials.push(point);
@@ -201,19 +219,5 @@ impl<'a> Results<'a> {
 }
 
 fn verdict(trial: &Trial) -> &'static str {
-    if trial.passed { "pass" } else { "fail" }
-}
-
-/// Every metric that a run measured, with its value.
-pub fn metrics_table(metrics: &Metrics) -> String {
-    let row = |(name, metric): (&str, Metric)| {
-        let column = Selector { name: name.to_owned(), unit: None }.resolve(&[metrics]).ok()?;
-        let mut value = column.unit.format(Some(column.value(metrics)?));
-        if let Metric::Gauge(used) = metric {
-            value += &format!(" of {}", count(used.limit));
-        }
-        Some(vec![name.to_owned(), value])
-    };
-    let rows: Vec<_> = metrics.iter().filter_map(row).collect();
-    table(&["metric", "value"], &rows, text::width())
+    if trial.passed() { "pass" } else { "fail" }
 }

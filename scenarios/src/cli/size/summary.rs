@@ -18,7 +18,7 @@ pub fn of_search(results: &Results<'_>) -> Value {
         "question": experiment.name,
         "answer": results.answer(),
         "vary": experiment.varied.path(),
-        "by": experiment.by.as_ref().map(|by| &by.key),
+        "by": results.by_keys(),
         "requirements": Vec::from_iter(experiment.requirements.iter().map(|requirement| &requirement.text)),
         "units": Map::from_iter(units),
         "last_good": only["last_good"],
@@ -32,11 +32,13 @@ pub fn of_search(results: &Results<'_>) -> Value {
 fn search(results: &Results<'_>, series: &Series, answer: &Answer) -> Value {
     let varied = results.experiment.varied;
     json!({
-        "by": series.case.as_ref().map(|case| &case.value),
+        "by": series.by_values(),
         "status": answer.status,
         "answer": answer.sentence,
         "last_good": answer.boundary.map(|boundary| varied.number(boundary.good)),
         "first_bad": answer.boundary.map(|boundary| varied.number(boundary.bad)),
+        "clearly_bad": answer.clearly_bad.map(|value| varied.number(value)),
+        "assumes": answer.assumptions,
         "binding_limit": answer.binding_limit,
         "warnings": answer.warnings,
         "trials": Vec::from_iter(series.trials.iter().map(|one| trial(results, one))),
@@ -56,7 +58,7 @@ fn trial(results: &Results<'_>, trial: &Trial) -> Value {
         "value": results.experiment.varied.number(trial.value),
         "phase": trial.phase,
         "seeds": trial.seeds,
-        "passed": trial.passed,
+        "passed": trial.passed(),
         "metrics": Map::from_iter(metrics),
         "repeat": trial.repeat,
     })

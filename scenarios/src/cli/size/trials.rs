@@ -1,55 +1,98 @@
-//! Runs the trials that a search asks for, with every invariant checked, and records what they measured.
+//! Runs the trials that a search asks for, each with as many seeds as its verdict needs, and records what they measured.
 
-use super::Arguments;
-use super::experiment::{Experiment, Values, assignment};
-use crate::runner::campaign::Campaign;
-use crate::runner::campaign::monitor::{Monitor, Reason};
-use crate::runner::campaign::tally::{Lane, Tally};
-use crate::runner::results::{causes, failures};
-use crate::support::external::with_program;
-use crate::support::invocation::{command, given, quote, this_call};
-use crate::support::print::progress::Progress;
+use super::confirmation;
+use super::experiment::{Experiment, Values, scenario_of};
+use super::runs::{Runner, run_command};
+use super::sampling::{Randomness, SeedRange};
+use crate::runner::campaign::tally::Lane;
+use crate::support::invocation::given;
 use crate::support::scenario_file::Setting;
-use crate::support::simulate::Manner;
 use crate::support::sizing::column::{Column, Selector};
+use crate::support::sizing::confidence::{Assessment, Sample};
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::Check;
-use crate::support::sizing::search::{self, Finding, Oracle, Phase};
+use crate::support::sizing::search::{self, Boundary, Finding, Oracle, Phase};
 use crate::support::target::Target;
 use crate::support::{CallError, Result};
-use groundhog_reports::{Exit, Failure, adjustment_lines};
-use std::sync::Mutex;
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::plan::{Adjustment, Scenario};
 
 /// The metrics that are reported unless the question names others.
 const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
 
-/// The options of `size` that `run` needs to repeat a trial.
-const RUN_OPTIONS: [&str; 6] = ["set", "bug", "swarm", "max-polls", "max-memory", "watchdog"];
+/// A question about only these metrics may be about an overloaded system. In any other, overload fails a trial.
+const OVERLOAD_METRICS: [&str; 3] = ["offered", "goodput", "backlog"];
+
+/// The most seeds of one trial whose results are held separately at a time.
+const BATCH_SEEDS: u64 = 256;
 
 /// The runs of one value.
 pub struct Trial {
     pub value: i64,
     pub phase: Phase,
     pub seeds: u64,
+    pub scenario: Scenario,
+    pub randomness: Randomness,
     /// The settings that made a confirmation longer.
     pub longer: Vec<Setting>,
     pub metrics: Metrics,
-    /// Describes the settings that were not applied as requested.
-    pub adjusted: Vec<String>,
+    /// The verdict on each requirement.
+    pub assessments: Vec<Assessment>,
+    /// The settings that were not applied as requested.
+    pub adjustments: Vec<Adjustment>,
     /// An invariant that a run violated. Such a trial fails whatever it measured.
     pub violated: Option<&'static str>,
-    pub passed: bool,
+    /// Whether it fails because its backlog kept growing.
+    pub is_overloaded: bool,
     /// The `run` command that repeats the trial.
     pub repeat: String,
 }
 
-/// The trials for one value of `--by`.
+impl Trial {
+    pub fn passed(&self) -> bool {
+        self.violated.is_none() && !self.is_overloaded && self.assessments.iter().all(|verdict| verdict.holds)
+    }
+
+    /// Whether it fails by more than noise can explain.
+    pub fn fails_clearly(&self) -> bool {
+        self.violated.is_some()
+            || self.is_overloaded
+            || self.assessments.iter().any(|verdict| verdict.fails_clearly)
+    }
+
+    fn needs_more_seeds(&self, range: SeedRange) -> bool {
+        let is_lost = self.assessments.iter().any(|verdict| !verdict.holds && verdict.is_settled);
+        let is_in_doubt =
+            self.seeds < range.to_pass || self.assessments.iter().any(|verdict| !verdict.is_settled);
+        self.seeds < range.first
+            || (self.seeds < range.most && is_in_doubt && !is_lost && !self.fails_clearly())
+    }
+}
+
+/// The trials for one combination of `--by` values.
 pub struct Series {
-    pub case: Option<Setting>,
+    pub case: Vec<Setting>,
     /// In the order in which they ran.
     pub trials: Vec<Trial>,
     /// `None` if the search was stopped.
     pub finding: Option<Finding>,
+}
+
+impl Series {
+    /// The most thorough trial of a value that had this verdict.
+    pub fn trial(&self, value: i64, passed: bool) -> &Trial {
+        let found = self.trials.iter().rfind(|trial| trial.value == value && trial.passed() == passed);
+        found.expect("every verdict comes from a trial")
+    }
+
+    /// Its `--by` values, separated by commas.
+    pub fn by_values(&self) -> Option<String> {
+        self.case.iter().map(|setting| setting.value.clone()).reduce(|all, value| format!("{all},{value}"))
+    }
+
+    pub fn is_random(&self) -> bool {
+        self.trials.iter().any(|trial| trial.randomness.is_random())
+    }
 }
 
 /// Everything that an experiment measured.
@@ -97,94 +140,31 @@ impl Record {
     }
 }
 
-/// Runs scenarios under the limits of the command line.
-pub struct Runner<'a> {
-    arguments: &'a Arguments,
-    monitor: &'a Monitor,
-    progress: Progress,
-}
-
-impl<'a> Runner<'a> {
-    pub fn new(arguments: &'a Arguments, monitor: &'a Monitor) -> Self {
-        Self { arguments, monitor, progress: Progress::new(None, "runs") }
-    }
-
-    /// Runs every search of the experiment. If one is stopped, the record keeps the trials up to there.
-    pub fn conduct(self, experiment: &Experiment<'_>) -> Result<Record> {
-        let mut record = Record::default();
-        for case in experiment.cases() {
-            let series = Series { case, trials: Vec::new(), finding: None };
-            let mut oracle = Simulation { runner: &self, experiment, record: &mut record, series };
-            let finding = match &experiment.values {
-                Values::Range { low, high } => search::search(&mut oracle, *low, *high, experiment.options),
-                Values::List(values) => search::tabulate(&mut oracle, values),
-            };
-            let series = Series { finding: finding.as_ref().ok().cloned(), ..oracle.series };
-            record.series.push(series);
-            match finding {
-                Ok(_) => continue,
-                Err(Stop::Invalid(error)) if record.columns.is_empty() => return Err(error),
-                Err(Stop::Invalid(error)) => {
-                    record.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
-                }
-                Err(Stop::Incomplete) => {}
-            }
-            break;
-        }
-        Ok(record)
-    }
-
-    /// Runs one seed of a target.
-    pub fn sample(self, target: Target) -> (Metrics, Vec<Failure>) {
-        let name = target.spelled.clone();
-        let lane = self.run(vec![target], 1).remove(0);
-        (Metrics::of(&lane.totals), self.failures(&lane, &name, &[]))
-    }
-
-    fn run(&self, targets: Vec<Target>, seeds: u64) -> Vec<Lane> {
-        let Arguments { drawing, jobs, polls, from, .. } = self.arguments;
-        let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario), false));
-        let runs = (0..targets.len()).flat_map(|target| (0..seeds).map(move |seed| (from + seed, target)));
-        let campaign = Campaign {
-            targets,
-            bugs: drawing.bug.clone(),
-            jobs: jobs.threads(),
-            manner: Manner { max_polls: polls.max_polls, ..Manner::stopped_by(&self.monitor.stop) },
-            check_every: None,
+/// Runs every search of the experiment. If one is stopped, the record keeps the trials up to there.
+pub fn conduct(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Result<Record> {
+    let mut record = Record::default();
+    for case in experiment.cases() {
+        let series = Series { case, trials: Vec::new(), finding: None };
+        let mut oracle = Simulation { runner, experiment, record: &mut record, series };
+        let finding = match &experiment.values {
+            Values::Range { low, high } => search::search(&mut oracle, *low, *high, experiment.options),
+            Values::List(values) => search::tabulate(&mut oracle, values),
         };
-        campaign.run(runs, &tally, self.monitor, || self.progress.step(|| 0));
-        tally.into_inner().expect("no worker panics while it holds the tally").lanes
-    }
-
-    fn failures(&self, lane: &Lane, name: &str, settings: &[Setting]) -> Vec<Failure> {
-        let repeat = |seed| run_command(name, settings, &format!(" --seed {seed}"));
-        let is_stopped = self.monitor.is_stopped();
-        let mut found = failures::of_lane(lane, is_stopped, &repeat);
-        for cause in causes::of(std::slice::from_ref(lane), None) {
-            found.push(failures::also_broke(
-                failures::of_violation(&cause.violation, repeat(cause.seed)),
-                &cause.also,
-            ));
+        let series = Series { finding: finding.as_ref().ok().cloned(), ..oracle.series };
+        record.series.push(series);
+        match finding {
+            Ok(_) => continue,
+            Err(Stop::Invalid(error)) if record.series.iter().all(|series| series.trials.is_empty()) => {
+                return Err(error);
+            }
+            Err(Stop::Invalid(error)) => {
+                record.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
+            }
+            Err(Stop::Incomplete) => {}
         }
-        if is_stopped {
-            found.push(stopped(self.monitor, name));
-        }
-        found
+        break;
     }
-}
-
-/// Why the monitor stopped the runs.
-pub fn stopped(monitor: &Monitor, name: &str) -> Failure {
-    let (what, saw) = monitor.reason().unwrap_or(Reason::Stuck).words("part of the trials", |_| name);
-    Failure::new(Exit::Incomplete, what, saw).repeat(this_call())
-}
-
-fn run_command(name: &str, settings: &[Setting], seed_options: &str) -> String {
-    let mut line = command(["run", name]) + &given(&RUN_OPTIONS);
-    for setting in settings {
-        line += &format!(" --set {}", quote(&assignment(setting)));
-    }
-    with_program(line + seed_options)
+    Ok(record)
 }
 
 /// Why a search ended without an answer.
@@ -203,22 +183,133 @@ struct Simulation<'a> {
     series: Series,
 }
 
-/// The settings of a trial, and those among them that lengthen it.
-struct Setup {
-    value: i64,
+/// A trial that may need more seeds.
+struct OpenTrial {
+    trial: Trial,
     settings: Vec<Setting>,
-    longer: Vec<Setting>,
+    target: Target,
+    /// The results of its seeds so far.
+    pooled: Option<Lane>,
+    /// For each requirement, what each seed measured.
+    samples: Vec<Vec<Sample>>,
 }
 
 impl Simulation<'_> {
-    fn setup(&self, value: i64, phase: Phase) -> Result<(Setup, Target)> {
-        let mut settings = Vec::from_iter(self.series.case.clone());
+    fn open(&self, value: i64, phase: Phase) -> Result<OpenTrial> {
+        let mut settings = self.series.case.clone();
         settings.push(self.experiment.varied.setting(value));
-        let is_longer = phase == Phase::Confirm && !self.record.checks.iter().any(Check::depends_on_duration);
-        let longer = if is_longer { self.experiment.longer(&settings)? } else { Vec::new() };
-        settings.extend_from_slice(&longer);
-        let target = self.experiment.target(&settings)?;
-        Ok((Setup { value, settings, longer }, target))
+        let mut target = self.experiment.target(&settings)?;
+        let scenario = scenario_of(&target).clone();
+        let mut longer = Vec::new();
+        if phase == Phase::Confirm {
+            longer = confirmation::longer(&scenario, &settings, &self.record.checks);
+            settings.extend_from_slice(&longer);
+            target = self.experiment.target(&settings)?;
+        }
+        let trial = Trial {
+            value,
+            phase,
+            seeds: 0,
+            randomness: Randomness::of(&scenario, target.swarm),
+            scenario,
+            longer,
+            metrics: Metrics::default(),
+            assessments: Vec::new(),
+            adjustments: Vec::new(),
+            violated: None,
+            is_overloaded: false,
+            repeat: String::new(),
+        };
+        Ok(OpenTrial {
+            trial,
+            settings,
+            target,
+            pooled: None,
+            samples: vec![Vec::new(); self.experiment.requirements.len()],
+        })
+    }
+
+    /// The seeds that a trial runs next, which are none once it has its verdict.
+    fn next_seeds(&self, trial: &Trial) -> std::ops::Range<u64> {
+        let has_verdict =
+            self.experiment.is_decisive(trial.phase) && !self.experiment.requirements.is_empty();
+        let checks = has_verdict.then_some(&self.record.checks[..]);
+        let range = self.experiment.sampling.range(trial.phase, trial.randomness, checks);
+        let goal =
+            if trial.needs_more_seeds(range) { (2 * trial.seeds).clamp(range.first, range.most) } else { 0 };
+        trial.seeds..goal.clamp(trial.seeds, trial.seeds + BATCH_SEEDS)
+    }
+
+    /// Runs the next seeds of all trials together. Returns whether any trial had some.
+    fn advance(&mut self, open: &mut [OpenTrial]) -> Result<bool, Stop> {
+        let mut owners = Vec::new();
+        let mut runs = Vec::new();
+        for (index, one) in open.iter().enumerate() {
+            for seed in self.next_seeds(&one.trial) {
+                owners.push(index);
+                runs.push((one.target.clone(), seed));
+            }
+        }
+        if runs.is_empty() {
+            return Ok(false);
+        }
+        let lanes = self.runner.run(runs);
+        let is_complete = lanes.iter().all(|lane| lane.totals.seeds == 1 && lane.totals.cuts.is_empty());
+        let measured: Vec<Metrics> = lanes.iter().map(|lane| Metrics::of(&lane.totals)).collect();
+        for (owner, lane) in owners.iter().zip(lanes) {
+            match &mut open[*owner].pooled {
+                Some(pooled) => pooled.add(lane),
+                none => *none = Some(lane),
+            }
+        }
+        for OpenTrial { pooled, settings, .. } in open.iter() {
+            let failures =
+                pooled.iter().flat_map(|lane| self.runner.failures(lane, self.experiment.name, settings));
+            self.record.add_failures(failures.collect());
+        }
+        if !is_complete {
+            return Err(Stop::Incomplete);
+        }
+        if self.record.columns.is_empty() {
+            self.record.resolve(self.experiment, &Vec::from_iter(&measured)).map_err(Stop::Invalid)?;
+        }
+        for (owner, metrics) in owners.into_iter().zip(&measured) {
+            for (samples, check) in open[owner].samples.iter_mut().zip(&self.record.checks) {
+                samples.extend(Sample::of(check, metrics));
+            }
+        }
+        open.iter_mut().try_for_each(|one| self.assess(one)).map_err(Stop::Invalid)?;
+        Ok(true)
+    }
+
+    fn assess(&self, OpenTrial { trial, settings, pooled, samples, .. }: &mut OpenTrial) -> Result<()> {
+        let totals = &pooled.as_ref().expect("every trial runs at least one seed").totals;
+        let checks = &self.record.checks;
+        trial.seeds = totals.seeds;
+        trial.metrics = Metrics::of(totals);
+        trial.adjustments = totals.adjustments();
+        trial.violated = totals.causes.keys().next().copied();
+        trial.is_overloaded = trial.metrics.is_overloaded
+            && checks.iter().any(|check| !OVERLOAD_METRICS.contains(&check.column.name.as_str()));
+        trial.repeat = run_command(
+            self.experiment.name,
+            settings,
+            &format!("{} --seeds {}", given(&["from"]), trial.seeds),
+        );
+        trial.assessments.clear();
+        for (check, samples) in checks.iter().zip(samples) {
+            confirmation::check_undiluted(&trial.scenario, check)
+                .map_err(|why| format!("--require {why}"))?;
+            // A trial that only guides the search takes its metrics at face value.
+            let samples = if self.experiment.is_decisive(trial.phase) { &samples[..] } else { &[] };
+            trial.assessments.push(Assessment::new(
+                check,
+                &trial.metrics,
+                samples,
+                trial.randomness.per_message,
+            ));
+        }
+        Ok(())
     }
 
     fn show_progress(&self, values: &[i64], phase: Phase) {
@@ -233,45 +324,12 @@ impl Oracle for Simulation<'_> {
     type Error = Stop;
 
     fn test(&mut self, values: &[i64], phase: Phase) -> Result<Vec<bool>, Stop> {
-        let experiment = self.experiment;
-        let seeds = if phase == Phase::Confirm { experiment.confirm_seeds } else { experiment.seeds };
-        let setups = values.iter().map(|value| self.setup(*value, phase));
-        let (setups, targets): (Vec<Setup>, Vec<Target>) =
-            setups.collect::<Result<_>>().map_err(Stop::Invalid)?;
+        let open = values.iter().map(|value| self.open(*value, phase));
+        let mut open: Vec<OpenTrial> = open.collect::<Result<_>>().map_err(Stop::Invalid)?;
         self.show_progress(values, phase);
-        let lanes = self.runner.run(targets, seeds);
-        for (lane, setup) in lanes.iter().zip(&setups) {
-            self.record.add_failures(self.runner.failures(lane, experiment.name, &setup.settings));
-        }
-        if lanes.iter().any(|lane| lane.totals.seeds < seeds || !lane.totals.cuts.is_empty()) {
-            return Err(Stop::Incomplete);
-        }
-        let measured: Vec<Metrics> = lanes.iter().map(|lane| Metrics::of(&lane.totals)).collect();
-        if self.record.columns.is_empty() {
-            self.record.resolve(experiment, &Vec::from_iter(&measured)).map_err(Stop::Invalid)?;
-        }
-        let mut verdicts = Vec::new();
-        for ((Setup { value, settings, longer }, lane), metrics) in
-            setups.into_iter().zip(lanes).zip(measured)
-        {
-            let violated = lane.totals.causes.keys().next().copied();
-            let passed = violated.is_none() && self.record.checks.iter().all(|check| check.holds(&metrics));
-            let repeat =
-                run_command(experiment.name, &settings, &format!("{} --seeds {seeds}", given(&["from"])));
-            let adjusted = adjustment_lines(&lane.totals.adjustments());
-            verdicts.push(passed);
-            self.series.trials.push(Trial {
-                value,
-                phase,
-                seeds,
-                longer,
-                metrics,
-                adjusted,
-                violated,
-                passed,
-                repeat,
-            });
-        }
+        while self.advance(&mut open)? {}
+        let verdicts = open.iter().map(|one| one.trial.passed()).collect();
+        self.series.trials.extend(open.into_iter().map(|one| one.trial));
         Ok(verdicts)
     }
 
@@ -288,5 +346,22 @@ impl Oracle for Simulation<'_> {
         let trial = trials.iter().find(|trial| trial.value == value)?;
         let gauges = trial.metrics.gauges().filter(|(name, _)| tracks_key(name));
         gauges.map(|(_, used)| used.most.cast_signed()).max()
+    }
+
+    fn fails_clearly(&mut self, value: i64, phase: Phase) -> Result<bool, Stop> {
+        let is_enough =
+            |trial: &Trial| trial.phase == phase || !(trial.randomness.is_random() || trial.passed());
+        if let Some(trial) = self.series.trials.iter().rfind(|trial| trial.value == value && is_enough(trial))
+        {
+            return Ok(trial.fails_clearly());
+        }
+        self.test(&[value], phase)?;
+        Ok(self.series.trials.last().is_some_and(Trial::fails_clearly))
+    }
+
+    fn worst_case_seeds(&self, Boundary { good, bad }: Boundary) -> Option<u64> {
+        let mut verdicts = self.record.checks.iter().zip(&self.series.trial(bad, false).assessments);
+        let is_worst_case = verdicts.any(|(check, verdict)| !verdict.holds && check.is_worst_case());
+        is_worst_case.then(|| self.series.trial(good, true).seeds)
     }
 }

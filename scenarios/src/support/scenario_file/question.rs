@@ -31,16 +31,16 @@ pub struct Question {
     /// A requirement that a trial must meet, such as 'p99<100ms' or 'undelivered<=0.1%'; repeatable
     #[arg(long, value_name = "EXPR", value_parser = Requirement::parse)]
     pub require: Vec<Requirement>,
-    /// Answer once for each value of a second key
+    /// Answer once for each value of another key; repeat it for every combination of several keys
     #[arg(long, value_name = "KEY=a,b,c", value_parser = Axis::parse_list)]
-    pub by: Option<Axis>,
+    pub by: Vec<Axis>,
     /// Metrics to report besides the required ones [default: goodput,p50,p99,refused%]
     #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     pub show: Vec<String>,
-    /// Seeds per trial [default: 1]
+    /// Seeds per trial [default: chosen from the spread between seeds]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MAX_SEEDS))]
     pub seeds: Option<u32>,
-    /// Seeds per confirmation trial; 0 skips the confirmation [default: twice --seeds]
+    /// Seeds per confirmation trial; 0 skips the confirmation [default: at least twice --seeds, and more if they differ]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=MAX_SEEDS))]
     pub confirm_seeds: Option<u32>,
     /// Bisect until the answer is known to this many percent; 0 for the exact value [default: 1]
@@ -59,10 +59,11 @@ impl Question {
     pub(super) fn read(reader: &Reader<'_>) -> Result<Self, ScenarioError> {
         let [vary, require, by, show, seeds, confirm_seeds, precision] = KEYS;
         let requirement = |value: &Value<'_>| parsed(value, Requirement::parse);
+        let axis = |value: &Value<'_>| parsed(value, Axis::parse_list);
         Ok(Self {
             vary: reader.read(vary, |value| parsed(value, Axis::parse))?,
             require: reader.read(require, |value| list(value, requirement))?.unwrap_or_default(),
-            by: reader.read(by, |value| parsed(value, Axis::parse_list))?,
+            by: reader.read(by, |value| list(value, axis))?.unwrap_or_default(),
             show: reader.read(show, |value| list(value, string))?.unwrap_or_default(),
             seeds: reader.read(seeds, whole(1..=MAX_SEEDS))?.map(|seeds| seeds as u32),
             confirm_seeds: reader.read(confirm_seeds, whole(0..=MAX_SEEDS))?.map(|seeds| seeds as u32),
@@ -77,7 +78,7 @@ impl Question {
         Self {
             vary: self.vary.or(defaults.vary),
             require: if self.require.is_empty() { defaults.require } else { self.require },
-            by: self.by.or(defaults.by),
+            by: if self.by.is_empty() { defaults.by } else { self.by },
             show: if self.show.is_empty() { defaults.show } else { self.show },
             seeds: self.seeds.or(defaults.seeds),
             confirm_seeds: self.confirm_seeds.or(defaults.confirm_seeds),

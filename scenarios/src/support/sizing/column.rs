@@ -79,7 +79,15 @@ impl Selector {
             _ => "",
         };
         let is_total = unit == Unit::Number && matches!(metric, Metric::Count { .. });
-        Ok(Column { label: format!("{name}{suffix}"), name: name.clone(), unit, is_total })
+        let aggregate = match metric {
+            Metric::Count { .. } | Metric::Rate(_) => Aggregate::Mean,
+            Metric::Level(_) if name == "backlog" || name.ends_with(".mean") => Aggregate::Mean,
+            Metric::Time { .. } if samples.iter().any(|metrics| metrics.is_percentile(name)) => {
+                Aggregate::Percentile
+            }
+            _ => Aggregate::Peak,
+        };
+        Ok(Column { label: format!("{name}{suffix}"), name: name.clone(), unit, is_total, aggregate })
     }
 }
 
@@ -123,6 +131,15 @@ fn word_kinds(counter: &str) -> &'static [&'static str] {
     }
 }
 
+/// How the values of several seeds are combined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Aggregate {
+    Mean,
+    /// The percentile of all their samples.
+    Percentile,
+    Peak,
+}
+
 /// A metric that exists, in a unit that it supports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
@@ -132,9 +149,22 @@ pub struct Column {
     pub unit: Unit,
     /// Whether the value accumulates, and so depends on the length of the run.
     pub is_total: bool,
+    pub aggregate: Aggregate,
 }
 
 impl Column {
+    /// Whether it is a share, rate or percentile of the whole run, which any time without faults dilutes.
+    pub fn is_whole_run_ratio(&self) -> bool {
+        const MEASURED: [&str; 7] =
+            ["offered", "goodput", "delivered", "undelivered", "refused", "refused-messages", "backlog"];
+        let figure = self.name.split('.').next().unwrap_or_default();
+        match self.aggregate {
+            Aggregate::Mean => self.unit != Unit::Number && !MEASURED.contains(&figure),
+            Aggregate::Percentile => !figure.starts_with('p'),
+            Aggregate::Peak => false,
+        }
+    }
+
     /// The measured value, or `None` if there was nothing to measure.
     pub fn value(&self, metrics: &Metrics) -> Option<f64> {
         let Some(metric) = metrics.get(&self.name) else {

@@ -5,15 +5,23 @@
 use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
 use groundhog_sim::latency::{LADDER, Latency, allowed};
-use groundhog_sim::metrics::{BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
+use groundhog_sim::metrics::{
+    BACKLOG, BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES, SETTING, STEADY_LATENCY,
+    THROUGHPUT,
+};
 use hdrhistogram::Histogram;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The denominator of a percentile.
 const ALL_PARTS: u64 = 100_000;
 
 /// Figures with such an id carry bookkeeping, not measurements.
 const RESERVED_PREFIX: &str = "groundhog-";
+
+/// The least that the backlog's trough must rise per quarter of the measured time to show overload, in messages and as a share.
+const MIN_BACKLOG_RISE: f64 = 2.0;
+const MIN_BACKLOG_RISE_SHARE: f64 = 0.05;
 
 /// One measured number.
 #[derive(Clone, Copy, Debug)]
@@ -37,6 +45,33 @@ pub struct Metrics {
     /// Figures that count by name. They omit the names that they never counted.
     counters: BTreeSet<&'static str>,
     /// Messages per run, including the warm-up.
+    pub messages: f64,
+    /// The length of the measured time per run.
+    pub measured_s: f64,
+    /// Whether the backlog kept growing throughout the measured time.
+    pub is_overloaded: bool,
+    /// The kinds of fault and burst that the runs had, and whether any of each met the measured traffic.
+    pub met_traffic: BTreeMap<&'static str, bool>,
+    percentiles: BTreeMap<String, Percentile>,
+    /// The heading of each figure.
+    titles: BTreeMap<&'static str, &'static str>,
+    seeds: f64,
+}
+
+/// What a percentile was computed from.
+#[derive(Clone, Debug)]
+struct Percentile {
+    /// Each latency in nanoseconds, and how often it occurred.
+    delivered: Arc<[(u64, u64)]>,
+    undelivered: u64,
+    parts: u64,
+}
+
+/// A requirement on a percentile, restated as one on the share of late messages.
+pub struct Lateness {
+    pub percent: f64,
+    pub allowed_percent: f64,
+    /// Per run.
     pub messages: f64,
 }
 
@@ -90,8 +125,20 @@ impl Metrics {
         let window = Period { seeds, messages: offered, seconds: window_s };
         let run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
 
-        let mut metrics = Self { messages: totals.intended as f64 / seeds, ..Self::default() };
+        let mut metrics = Self {
+            messages: totals.intended as f64 / seeds,
+            measured_s: window_s / seeds,
+            is_overloaded: keeps_rising(
+                QUARTERS.map(|quarter| counted(BACKLOG_TROUGHS, quarter) as f64 / seeds),
+            ),
+            seeds,
+            ..Self::default()
+        };
+        if let Some(Shape::Counts(counts)) = shape(MET_TRAFFIC) {
+            metrics.met_traffic = counts.iter().map(|(kind, times)| (*kind, *times > 0)).collect();
+        }
         for (id, total) in &totals.figures {
+            metrics.titles.insert(id, total.figure.title);
             match *id {
                 // These two get short names below.
                 THROUGHPUT | STEADY_LATENCY => {}
@@ -109,6 +156,9 @@ impl Metrics {
         metrics.add_counts("losses", &totals.losses, run);
         metrics.add_counts("faults", &totals.faults, run);
 
+        if metrics.get(RECOVERY).is_none() {
+            metrics.add(RECOVERY, metrics.get("recovery.longest").unwrap_or(time(None)));
+        }
         metrics.add("delivered", window.count(delivered));
         metrics.add("undelivered", window.count(undelivered));
         if is_instrumented {
@@ -140,6 +190,29 @@ impl Metrics {
         self.iter().filter_map(|(name, metric)| match metric {
             Metric::Gauge(used) => Some((name, used)),
             _ => None,
+        })
+    }
+
+    /// The heading of the figure with this id.
+    pub fn title(&self, id: &str) -> Option<&'static str> {
+        self.titles.get(id).copied()
+    }
+
+    /// Whether a metric is a percentile other than the maximum.
+    pub fn is_percentile(&self, name: &str) -> bool {
+        self.percentiles.contains_key(name)
+    }
+
+    /// The messages behind a percentile whose latency `is_in_time` rejects. `None` if there were none at all.
+    pub fn lateness(&self, name: &str, is_in_time: impl Fn(f64) -> bool) -> Option<Lateness> {
+        let Percentile { delivered, undelivered, parts } = self.percentiles.get(name)?;
+        let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
+        let slow = delivered.iter().filter(|(ns, _)| !is_in_time(*ns as f64));
+        let late = undelivered + slow.map(|(_, times)| times).sum::<u64>();
+        (total > 0).then(|| Lateness {
+            percent: 100.0 * late as f64 / total as f64,
+            allowed_percent: 100.0 * (ALL_PARTS - parts) as f64 / ALL_PARTS as f64,
+            messages: total as f64 / self.seeds,
         })
     }
 
@@ -205,12 +278,26 @@ impl Metrics {
 
     fn add_percentiles(&mut self, prefix: &str, delivered: &Histogram<u64>, undelivered: u64) {
         let ladder = LADDER.iter().map(|step| (step.label, u64::from(step.per_100_000)));
+        let steps: Arc<[_]> =
+            delivered.iter_recorded().map(|step| (step.value_iterated_to(), step.count_at_value())).collect();
         for (label, parts) in ladder.chain([("p95", 95_000), ("max", ALL_PARTS)]) {
             let ns = percentile(delivered, undelivered, parts);
             let is_sparse = parts < ALL_PARTS && !allowed(delivered.len() + undelivered, parts, ALL_PARTS);
-            self.add(&format!("{prefix}{label}"), Metric::Time { ns, is_sparse });
+            let name = metric_name(&format!("{prefix}{label}"));
+            self.add(&name, Metric::Time { ns, is_sparse });
+            if parts < ALL_PARTS {
+                self.percentiles
+                    .insert(name, Percentile { delivered: Arc::clone(&steps), undelivered, parts });
+            }
         }
     }
+}
+
+/// Whether the lowest backlog rose by more than its noise in each quarter. The first quarter is left out, because the
+/// backlog of a healthy system also builds up at first.
+fn keeps_rising([_, troughs @ ..]: [f64; QUARTERS.len()]) -> bool {
+    let noise = MIN_BACKLOG_RISE.max(troughs[0] * MIN_BACKLOG_RISE_SHARE).max(troughs[0].sqrt());
+    troughs.windows(2).all(|pair| pair[1] - pair[0] >= noise)
 }
 
 /// A label as one word: `others: refused` becomes `others-refused`.

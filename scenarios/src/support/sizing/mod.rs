@@ -3,6 +3,7 @@
 
 pub mod axis;
 pub mod column;
+pub mod confidence;
 pub mod metrics;
 pub mod requirement;
 pub mod search;

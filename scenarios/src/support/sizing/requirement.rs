@@ -1,6 +1,6 @@
 //! Requirement expressions, such as `p99<100ms` and `undelivered<=0.1%`.
 
-use super::column::{Column, Selector, Unit};
+use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::Metrics;
 use crate::support::quantity::{self, Number};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
@@ -27,6 +27,13 @@ fn threshold_unit(metric: &str, suffix: &str) -> Option<(Unit, i128)> {
         _ if let Ok(ns) = quantity::Unit::Time(1).suffix_size(suffix) => Some((Unit::Nanoseconds, ns)),
         _ => Some((Unit::Number, size(suffix)?)),
     }
+}
+
+/// The side from which a requirement bounds its metric.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    Upper,
+    Lower,
 }
 
 /// A comparison of a metric with a threshold.
@@ -73,7 +80,16 @@ impl Requirement {
         Ok(Check { requirement: self.clone(), column })
     }
 
-    fn accepts(&self, value: f64) -> bool {
+    /// `None` for an equality.
+    pub fn side(&self) -> Option<Side> {
+        match self.accepted[0] {
+            Less => Some(Side::Upper),
+            Greater => Some(Side::Lower),
+            Equal => None,
+        }
+    }
+
+    pub(super) fn accepts(&self, value: f64) -> bool {
         self.accepted.contains(&value.total_cmp(&self.threshold))
     }
 }
@@ -98,6 +114,16 @@ impl Check {
             None => format!("{name} has no samples"),
             Some(value) if value.is_infinite() => format!("{name} is infinite (undelivered messages)"),
             Some(_) => format!("{name} is {}", self.column.format(metrics)),
+        }
+    }
+
+    /// Whether a single unlucky seed decides it, so that no average over seeds can be relied on.
+    pub fn is_worst_case(&self) -> bool {
+        let threshold = self.requirement.threshold;
+        match (self.column.aggregate, self.requirement.side()) {
+            (Aggregate::Peak, _) | (_, None) | (Aggregate::Percentile, Some(Side::Lower)) => true,
+            (_, Some(Side::Upper)) => threshold <= 0.0,
+            (_, Some(Side::Lower)) => self.column.unit == Unit::Percent && threshold >= 100.0,
         }
     }
 

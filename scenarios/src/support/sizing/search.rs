@@ -1,7 +1,7 @@
 //! Finds the value at which a pass turns into a failure, in either direction.
 //!
 //! The search tests both ends, bisects, spot-checks each side of the boundary, and confirms the boundary with more thorough
-//! trials. If those disagree, it moves the boundary until they agree.
+//! trials. Those can only move it to the safe side. Last, it finds the range in which noise decides the verdict.
 
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -10,7 +10,11 @@ use std::collections::BTreeMap;
 pub const PRECISION_PERCENT: u8 = 1;
 
 /// How much longer each step is than the last, while the confirmation moves the boundary.
-const STEP_GROWTH: i128 = 3;
+const STEP_GROWTH: u128 = 3;
+
+/// If the chance that a seed fails rises linearly to one half over some distance, then N seeds show their first failure within
+/// this many Nths of that distance, with 99 % confidence: 2 ln 100, rounded up.
+const MARGIN_FACTOR: u128 = 10;
 
 /// Why a trial is run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -29,6 +33,12 @@ pub trait Oracle {
 
     /// If the varied key is a limit: the peak use of it in the trial of `value`.
     fn peak_use(&self, value: i64) -> Option<i64>;
+
+    /// Whether a value fails by more than noise can explain. It may run a trial.
+    fn fails_clearly(&mut self, value: i64, phase: Phase) -> Result<bool, Self::Error>;
+
+    /// If the bad side failed by a worst case: the number of seeds in which the good side passed.
+    fn worst_case_seeds(&self, boundary: Boundary) -> Option<u64>;
 }
 
 /// How thoroughly to search.
@@ -44,6 +54,13 @@ pub struct Options {
 pub struct Boundary {
     pub good: i64,
     pub bad: i64,
+}
+
+impl Boundary {
+    /// 1 if larger values fail, and -1 if smaller ones do.
+    pub fn direction(self) -> i128 {
+        if self.good < self.bad { 1 } else { -1 }
+    }
 }
 
 /// Whether each tested value passed.
@@ -76,8 +93,10 @@ impl Verdicts {
 #[derive(Clone, Debug, Default)]
 pub struct Finding {
     pub searched: Verdicts,
-    /// Empty if nothing was confirmed.
+    /// After the confirmation and the margin. Empty if there was nothing to confirm.
     pub confirmed: Verdicts,
+    /// The value nearest to the boundary that fails beyond doubt, if the range has one.
+    pub clearly_bad: Option<i64>,
 }
 
 impl Finding {
@@ -91,7 +110,7 @@ impl Finding {
 pub fn tabulate<O: Oracle>(oracle: &mut O, values: &[i64]) -> Result<Finding, O::Error> {
     let passed = oracle.test(values, Phase::Search)?;
     let searched = Verdicts(values.iter().copied().zip(passed).collect());
-    Ok(Finding { searched, confirmed: Verdicts::default() })
+    Ok(Finding { searched, ..Finding::default() })
 }
 
 /// Searches `low..=high`.
@@ -106,11 +125,16 @@ pub fn search<O: Oracle>(oracle: &mut O, low: i64, high: i64, options: Options) 
     search.try_peak_use()?;
     search.bisect()?;
     search.spot_check()?;
-    let searched = std::mem::take(&mut search.verdicts);
+    let searched = search.verdicts.clone();
     if options.confirm {
         search.confirm(&searched)?;
     }
-    Ok(Finding { searched, confirmed: search.verdicts })
+    let mut clearly_bad = None;
+    if let Some(boundary) = search.verdicts.boundary() {
+        clearly_bad = search.find_clear_failure(boundary)?;
+        search.keep_margin(boundary, clearly_bad)?;
+    }
+    Ok(Finding { searched, confirmed: search.verdicts, clearly_bad })
 }
 
 struct Search<'a, O> {
@@ -172,31 +196,67 @@ impl<O: Oracle> Search<'_, O> {
 
     fn confirm(&mut self, searched: &Verdicts) -> Result<(), O::Error> {
         self.phase = Phase::Confirm;
+        self.verdicts = Verdicts::default();
         match searched.boundary() {
-            Some(boundary) => self.rebracket(boundary)?,
-            None if searched.0[&self.low] => self.test(&[self.low, self.high])?,
-            None => {}
+            Some(Boundary { good, bad }) => {
+                // A failure stands, because a longer run can dilute what caused it.
+                self.verdicts.0.insert(bad, false);
+                self.retreat(Boundary { good, bad })
+            }
+            None if searched.0[&self.low] => {
+                self.test(&[self.low, self.high])?;
+                self.bisect()
+            }
+            None => Ok(()),
         }
-        self.bisect()
     }
 
-    /// Retests a boundary. If both values now agree, steps away from it until the verdict changes or the range ends.
-    fn rebracket(&mut self, Boundary { good, bad }: Boundary) -> Result<(), O::Error> {
-        self.test(&[good, bad])?;
-        let good_passed = self.verdicts.0[&good];
-        if !good_passed {
-            // Noise can let the worse value pass alone. That must not reverse the direction of the answer.
-            self.verdicts.0.remove(&bad);
-        }
-        let (mut value, away_from) = if good_passed { (bad, good) } else { (good, bad) };
-        let (end, direction) = if value > away_from { (self.high, 1) } else { (self.low, -1) };
-        let mut step = direction * i128::from(good.abs_diff(bad)).max(self.tolerance(value) as i128 / 2);
-        while self.verdicts.boundary().is_none() && value != end {
-            value = (i128::from(value) + step).clamp(self.low.into(), self.high.into()) as i64;
-            step *= STEP_GROWTH;
+    /// `distance` away from `from`, in the direction of `sign`, but within the range.
+    fn step(&self, from: i64, sign: i128, distance: u128) -> i64 {
+        (i128::from(from) + sign * distance as i128).clamp(self.low.into(), self.high.into()) as i64
+    }
+
+    /// Tests the good side of a boundary. While that fails, moves further away from the bad side.
+    fn retreat(&mut self, boundary: Boundary) -> Result<(), O::Error> {
+        let mut value = boundary.good;
+        let mut distance = u128::from(value.abs_diff(boundary.bad)).max(self.tolerance(value));
+        loop {
             self.test(&[value])?;
+            let next = self.step(value, -boundary.direction(), distance);
+            if self.verdicts.0[&value] || next == value {
+                return self.bisect();
+            }
+            value = next;
+            distance *= STEP_GROWTH;
         }
-        Ok(())
+    }
+
+    /// Steps from the boundary's bad side to the first value that fails beyond doubt.
+    fn find_clear_failure(&mut self, boundary: Boundary) -> Result<Option<i64>, O::Error> {
+        let mut value = boundary.bad;
+        let mut distance = self.tolerance(value);
+        while !self.oracle.fails_clearly(value, self.phase)? {
+            let next = self.step(value, boundary.direction(), distance);
+            if next == value {
+                return Ok(None);
+            }
+            value = next;
+            distance *= 2;
+        }
+        Ok(Some(value))
+    }
+
+    /// Moves the answer away from a failure that only some seeds show, because rarer ones precede it.
+    fn keep_margin(&mut self, boundary: Boundary, clearly_bad: Option<i64>) -> Result<(), O::Error> {
+        let Some(seeds) = self.oracle.worst_case_seeds(boundary) else { return Ok(()) };
+        let end = if boundary.direction() > 0 { self.high } else { self.low };
+        let ramp = u128::from(clearly_bad.unwrap_or(end).abs_diff(boundary.bad));
+        let margin = (ramp * MARGIN_FACTOR).div_ceil(seeds.into());
+        let good = self.step(boundary.good, -boundary.direction(), margin);
+        let skipped = good.min(boundary.bad) + 1..good.max(boundary.bad);
+        self.verdicts.0.retain(|value, _| !skipped.contains(value));
+        self.test(&[good])?;
+        if self.verdicts.0[&good] { Ok(()) } else { self.retreat(Boundary { good, ..boundary }) }
     }
 }
 
@@ -221,6 +281,7 @@ mod tests {
     struct Rule<F> {
         passes: F,
         peak: Option<i64>,
+        clear_from: Option<i64>,
     }
 
     impl<F: Fn(i64, Phase) -> bool> Oracle for Rule<F> {
@@ -233,11 +294,19 @@ mod tests {
         fn peak_use(&self, _: i64) -> Option<i64> {
             self.peak
         }
+
+        fn fails_clearly(&mut self, value: i64, _: Phase) -> Result<bool, Self::Error> {
+            Ok(self.clear_from.is_none_or(|from| value >= from))
+        }
+
+        fn worst_case_seeds(&self, _: Boundary) -> Option<u64> {
+            Some(32)
+        }
     }
 
     fn find(low: i64, high: i64, precision_percent: u8, passes: impl Fn(i64, Phase) -> bool) -> Finding {
         let options = Options { precision_percent, confirm: true };
-        let Ok(finding) = search(&mut Rule { passes, peak: None }, low, high, options);
+        let Ok(finding) = search(&mut Rule { passes, peak: None, clear_from: None }, low, high, options);
         finding
     }
 
@@ -262,12 +331,21 @@ mod tests {
     }
 
     #[test]
-    fn the_confirmation_overrules_the_search() {
+    fn the_confirmation_moves_the_answer_only_to_the_safe_side() {
         for edge in [0, 120, 499, 501, 900, 1_000] {
             let passes = |value, phase| value <= if phase == Phase::Search { 500 } else { edge };
-            let expected = (1..1_000).contains(&edge).then_some(Boundary { good: edge, bad: edge + 1 });
+            let expected = (edge > 0).then_some(Boundary { good: edge.min(500), bad: edge.min(500) + 1 });
             assert_eq!(find(1, 1_000, 0, passes).decisive().boundary(), expected);
         }
+    }
+
+    #[test]
+    fn a_failure_that_few_seeds_show_gets_a_margin() {
+        let mut rule = Rule { passes: |value, _| value <= 500, peak: None, clear_from: Some(560) };
+        let Ok(finding) = search(&mut rule, 1, 1_000, Options { precision_percent: 0, confirm: true });
+        // The steps from 501 double, and the margin is 10 / 32 of their sum.
+        assert_eq!(finding.clearly_bad, Some(564));
+        assert_eq!(finding.decisive().boundary(), Some(Boundary { good: 480, bad: 501 }));
     }
 
     #[test]
@@ -288,7 +366,7 @@ mod tests {
     fn peak_use_gives_an_exact_answer_and_a_wrong_peak_does_no_harm() {
         let options = Options { precision_percent: 1, confirm: false };
         for (peak, most) in [(90_050, 90_050), (20_000, 90_950), (150_000, 90_950)] {
-            let mut rule = Rule { passes: |value, _| value >= 90_050, peak: Some(peak) };
+            let mut rule = Rule { passes: |value, _| value >= 90_050, peak: Some(peak), clear_from: None };
             let Ok(finding) = search(&mut rule, 10_000, 200_000, options);
             let boundary = finding.decisive().boundary().expect("it is bracketed");
             assert!((90_050..=most).contains(&boundary.good), "{finding:?}");

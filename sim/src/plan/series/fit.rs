@@ -78,7 +78,7 @@ fn needed_duration_us(scenario: &Scenario, duration_us: u64) -> u64 {
 }
 
 /// How long steady traffic is measured, if `duration_us` is requested.
-pub(crate) fn fitted_duration_us(scenario: &Scenario, duration_us: u64) -> u64 {
+pub fn fitted_duration_us(scenario: &Scenario, duration_us: u64) -> u64 {
     needed_duration_us(scenario, duration_us).min(MAX_FITTED_US)
 }
 

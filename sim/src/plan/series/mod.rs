@@ -10,8 +10,8 @@ mod kinds;
 mod timing;
 
 pub(crate) use aim::{Aim, Steady};
-pub use fit::fit_given_durations;
-pub(crate) use fit::{FIT_SECTION, conflict, fitted_duration_us, longest_us};
+pub(crate) use fit::{FIT_SECTION, conflict, longest_us};
+pub use fit::{fit_given_durations, fitted_duration_us};
 
 use super::scenario::COUNT;
 use super::{Key, Scenario};
@@ -64,6 +64,11 @@ impl<'a> Series<'a> {
     /// Whether its occurrences are independent instead of evenly spaced.
     pub fn is_poisson(&self) -> bool {
         self.keys.arrivals.is_some_and(|key| self.max(key) == 1)
+    }
+
+    /// Whether chance decides which node or link it strikes.
+    pub fn is_anywhere(&self) -> bool {
+        !super::traffic::is_used(self.scenario) || self.target() == Target::Any
     }
 
     /// What it strikes if there is steady traffic, as a phrase.
@@ -121,6 +126,11 @@ impl<'a> Series<'a> {
         let total = (u128::from(count) * u128::from(time_us)).div_ceil(u128::from(period_ms) * 1_000);
         u64::try_from(total).unwrap_or(u64::MAX)
     }
+}
+
+/// Whether a key belongs to a section of faults or bursts.
+pub fn is_fault_key(path: &str) -> bool {
+    SeriesKeys::of(path).is_some()
 }
 
 /// The target of the section that `path` belongs to.

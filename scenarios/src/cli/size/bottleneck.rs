@@ -1,0 +1,112 @@
+//! Explains why a trial fails: the requirement that it misses, and the limit or resource that binds.
+
+use super::trials::Trial;
+use crate::support::sizing::column::Unit;
+use crate::support::sizing::metrics::{Metric, Metrics};
+use crate::support::sizing::requirement::Check;
+use groundhog_reports::count;
+use groundhog_sim::figures::LimitUse;
+use groundhog_sim::metrics::UTILISATION;
+
+/// The share of the offered rate below which goodput is worth a mention.
+const KEEPING_UP: f64 = 0.995;
+
+/// Gauges that fill up in healthy runs and refuse nothing when they do.
+const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
+
+/// The resource behind each of [`UTILISATION`].
+const RESOURCES: [&str; 3] = ["the disk", "the CPU", "a link"];
+
+/// From this utilisation on, messages wait for a resource about as long as it serves them.
+const BUSY_PERCENT: u64 = 50;
+
+/// Whether a gauge is a table or quota whose exhaustion can explain a failure.
+pub fn can_bind(gauge: &str, checks: &[Check]) -> bool {
+    !UTILISATION.contains(&gauge)
+        && (!FULL_BY_DESIGN.contains(&gauge) || checks.iter().any(|check| check.column.name == gauge))
+}
+
+/// Describes a failed `trial`, which is one of `trials` and has the value `value`.
+pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) -> String {
+    let metrics = &trial.metrics;
+    let mut text = format!("At {value}, {}.", symptoms(trial, checks).join(" and "));
+    let full = full_limits(trial, checks, trials);
+    if full.is_empty() {
+        text += " No table or quota is exhausted.";
+    } else {
+        text += &format!(" Full: {}.", full.join(", "));
+    }
+    if let Some(reason) = most_frequent(metrics, "refused-messages.") {
+        text += &format!(" Most refusals: {reason}.");
+    }
+    if let Some(cause) = most_frequent(metrics, "losses.").filter(|cause| *cause != "refused") {
+        text += &format!(" Most losses: {cause}.");
+    }
+    text.extend(resources(metrics, full.is_empty()));
+    let rates = (metrics.get("offered"), metrics.get("goodput"));
+    if let (Some(Metric::Rate(offered)), Some(Metric::Rate(goodput))) = rates
+        && full.is_empty()
+        && goodput < offered * KEEPING_UP
+    {
+        let [offered, goodput] = [offered, goodput].map(|rate| Unit::PerSecond.format(Some(rate)));
+        text += &format!(" Goodput is {goodput} of {offered} offered.");
+    }
+    text
+}
+
+fn symptoms(trial: &Trial, checks: &[Check]) -> Vec<String> {
+    let mut symptoms = Vec::new();
+    for (check, _) in checks.iter().zip(&trial.assessments).filter(|(_, verdict)| !verdict.holds) {
+        let doubt =
+            if check.holds(&trial.metrics) { ", which these samples cannot tell from a miss" } else { "" };
+        symptoms.push(check.observed(&trial.metrics) + doubt);
+    }
+    if trial.is_overloaded {
+        symptoms.push("the backlog keeps growing".to_owned());
+    }
+    symptoms.extend(trial.violated.map(|invariant| format!("{invariant} is violated")));
+    symptoms
+}
+
+/// The name after `prefix` of the highest count.
+fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
+    let counts = metrics.iter().filter_map(|(name, metric)| match metric {
+        Metric::Count { count, .. } if count > 0.0 => Some((name.strip_prefix(prefix)?, count)),
+        _ => None,
+    });
+    counts.max_by(|one, other| one.1.total_cmp(&other.1)).map(|(name, _)| name)
+}
+
+/// Names the busiest resource. An idle one is mentioned only if no limit explains the failure either.
+fn resources(metrics: &Metrics, is_unexplained: bool) -> Option<String> {
+    let busy =
+        UTILISATION.into_iter().zip(RESOURCES).filter_map(|(gauge, resource)| match metrics.get(gauge)? {
+            Metric::Gauge(used) => Some((used.most, resource)),
+            _ => None,
+        });
+    match busy.max()? {
+        (percent @ BUSY_PERCENT.., resource) => {
+            Some(format!(" Bottleneck: {resource}, busy {percent}% of the time."))
+        }
+        (percent, resource) => {
+            is_unexplained.then(|| format!(" The busiest resource is {resource}, at {percent}%."))
+        }
+    }
+}
+
+/// The limits that a trial reaches. If some of them have room in a passing trial, only those explain the failure.
+fn full_limits(trial: &Trial, checks: &[Check], trials: &[Trial]) -> Vec<String> {
+    let is_full = |used: LimitUse| used.most >= used.limit.max(1);
+    let has_room_when_passing = |name: &str| {
+        let passing = trials.iter().filter(|trial| trial.passed());
+        passing.flat_map(|trial| trial.metrics.gauges()).any(|(gauge, used)| gauge == name && !is_full(used))
+    };
+    let mut full = Vec::from_iter(trial.metrics.gauges());
+    full.retain(|(name, used)| is_full(*used) && can_bind(name, checks));
+    if full.iter().any(|(name, _)| has_room_when_passing(name)) {
+        full.retain(|(name, _)| has_room_when_passing(name));
+    }
+    full.iter()
+        .map(|(name, used)| format!("{name} ({} of {})", count(used.most), count(used.limit)))
+        .collect()
+}

@@ -1,0 +1,85 @@
+//! `size --metrics`: the metrics of a scenario, each with its value in one run and a description.
+
+use crate::support::names::{self, Named};
+use crate::support::print::text;
+use crate::support::sizing::column::Selector;
+use crate::support::sizing::metrics::{Metric, Metrics};
+use groundhog_reports::{count, labelled};
+use groundhog_sim::cases::{CHECKED, SKIPPED};
+
+const LABEL_WIDTH: usize = 32;
+
+/// The metrics that most questions need, which are listed first.
+const MAIN: [(&str, &str); 12] = [
+    ("p50", "Median latency from the intended send time until the handler starts."),
+    ("p99", "The latency that 99 % of the messages stay within. Undelivered ones are infinitely late."),
+    ("max", "The highest latency. Also: p75, p90, p95, p99.9 and p99.99."),
+    ("offered", "Messages offered per second."),
+    ("goodput", "Messages delivered per second."),
+    ("delivered", "Offered messages that were delivered at any time."),
+    ("undelivered", "Offered messages that were never delivered, for any cause."),
+    ("refused", "Offered messages that were refused and never delivered."),
+    ("backlog", "Messages in progress when the load ends."),
+    ("recovery", "The longest time from a restart until the node serves again. It needs a crash."),
+    ("disk-utilisation", "Percentage of the measured time in which the busiest disk serves an operation."),
+    ("cpu-utilisation", "Percentage of the busiest node's core time that is used."),
+];
+
+/// Headings of the counts that are not figures.
+const TOTALS: [(&str, &str); 3] = [
+    ("losses", "Undelivered messages, by cause"),
+    ("faults", "Faults that struck"),
+    ("deviations", "Tolerated deviations"),
+];
+
+/// The glossary categories that explain a metric's name, the most specific first.
+const SENSES: [&str; 8] =
+    ["metric", "limit", "cause of loss", "refusal", "verdict", "fault", "crash", "mail"];
+
+pub fn render(metrics: &Metrics) -> String {
+    let words = names::everything();
+    let line = |name: &str, about: &str| {
+        let value = value(metrics, name)?;
+        Some(labelled(name, &format!("{value}. {about}"), LABEL_WIDTH, text::width()))
+    };
+    let mut out: String = MAIN.iter().filter_map(|(name, about)| line(name, about)).collect();
+    out.push('\n');
+    let others = metrics.iter().map(|(name, _)| name).filter(|name| is_listed(metrics, name));
+    out.extend(others.filter_map(|name| line(name, &describe(metrics, name, &words))));
+    out + "\nNot listed: further percentiles, table cells as NAME[ROW], and cases-checked.INVARIANT.\n"
+}
+
+fn is_listed(metrics: &Metrics, name: &str) -> bool {
+    let is_detail = name.ends_with(']') || metrics.is_percentile(name) && !name.ends_with(".p99");
+    !is_detail
+        && ![CHECKED, SKIPPED].iter().any(|id| name.starts_with(id))
+        && MAIN.iter().all(|(main, _)| *main != name)
+}
+
+fn value(metrics: &Metrics, name: &str) -> Option<String> {
+    let metric = metrics.get(name)?;
+    let column = Selector { name: name.to_owned(), unit: None }.resolve(&[metrics]).ok()?;
+    let value =
+        column.value(metrics).map_or_else(|| "No sample".to_owned(), |value| column.unit.format(Some(value)));
+    Some(match metric {
+        Metric::Gauge(used) => format!("{value} of {}", count(used.limit)),
+        _ => value,
+    })
+}
+
+/// The glossary's entry for the name, or the figure's heading with the entry for the part.
+fn describe(metrics: &Metrics, name: &str, words: &[Named]) -> String {
+    let explain = |word: &str| {
+        let is_named = |named: &&Named| named.name.replace(' ', "-") == word;
+        SENSES.iter().find_map(|sense| words.iter().filter(is_named).find(|named| named.sense == *sense))
+    };
+    let (id, part) = name.split_once('.').unwrap_or((name, ""));
+    let total = TOTALS.iter().find(|(total, _)| *total == id).map(|(_, title)| *title);
+    let title = total.or_else(|| metrics.title(id)).unwrap_or(id);
+    match explain(if part.is_empty() { id } else { part }) {
+        Some(named) if part.is_empty() => named.about.clone(),
+        Some(named) => format!("{title}. {}", named.about),
+        None if part.is_empty() => format!("{title}."),
+        None => format!("{title}: {}.", part.replace('.', " ")),
+    }
+}

@@ -1,0 +1,88 @@
+//! Runs the seeds of trials, with every invariant checked.
+
+use super::Arguments;
+use super::experiment::assignment;
+use crate::runner::campaign::Campaign;
+use crate::runner::campaign::monitor::{Monitor, Reason};
+use crate::runner::campaign::tally::{Lane, Tally};
+use crate::runner::results::{causes, failures};
+use crate::support::external::with_program;
+use crate::support::invocation::{command, given, quote, this_call};
+use crate::support::print::progress::Progress;
+use crate::support::scenario_file::Setting;
+use crate::support::simulate::Manner;
+use crate::support::sizing::metrics::Metrics;
+use crate::support::target::Target;
+use groundhog_reports::{Exit, Failure};
+use std::sync::Mutex;
+
+/// The options of `size` that `run` needs to repeat a trial.
+const RUN_OPTIONS: [&str; 6] = ["set", "bug", "swarm", "max-polls", "max-memory", "watchdog"];
+
+/// Runs scenarios under the limits of the command line.
+pub struct Runner<'a> {
+    arguments: &'a Arguments,
+    monitor: &'a Monitor,
+    pub progress: Progress,
+}
+
+impl<'a> Runner<'a> {
+    pub fn new(arguments: &'a Arguments, monitor: &'a Monitor) -> Self {
+        Self { arguments, monitor, progress: Progress::new(None, "runs") }
+    }
+
+    /// Runs one seed of a target.
+    pub fn sample(self, target: Target) -> (Metrics, Vec<Failure>) {
+        let name = target.spelled.clone();
+        let lane = self.run(vec![(target, 0)]).remove(0);
+        (Metrics::of(&lane.totals), self.failures(&lane, &name, &[]))
+    }
+
+    /// Runs each target with one seed, counted from `--from`, and returns their results separately.
+    pub fn run(&self, runs: Vec<(Target, u64)>) -> Vec<Lane> {
+        let Arguments { drawing, jobs, polls, from, .. } = self.arguments;
+        let (targets, seeds): (Vec<Target>, Vec<u64>) = runs.into_iter().unzip();
+        let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario), false));
+        let runs = seeds.into_iter().map(|seed| from + seed).zip(0..);
+        let campaign = Campaign {
+            targets,
+            bugs: drawing.bug.clone(),
+            jobs: jobs.threads(),
+            manner: Manner { max_polls: polls.max_polls, ..Manner::stopped_by(&self.monitor.stop) },
+            check_every: None,
+        };
+        campaign.run(runs, &tally, self.monitor, || self.progress.step(|| 0));
+        tally.into_inner().expect("no worker panics while it holds the tally").lanes
+    }
+
+    pub fn failures(&self, lane: &Lane, name: &str, settings: &[Setting]) -> Vec<Failure> {
+        let repeat = |seed| run_command(name, settings, &format!(" --seed {seed}"));
+        let is_stopped = self.monitor.is_stopped();
+        let mut found = failures::of_lane(lane, is_stopped, &repeat);
+        for cause in causes::of(std::slice::from_ref(lane), None) {
+            found.push(failures::also_broke(
+                failures::of_violation(&cause.violation, repeat(cause.seed)),
+                &cause.also,
+            ));
+        }
+        if is_stopped {
+            found.push(stopped(self.monitor, name));
+        }
+        found
+    }
+}
+
+/// Why the monitor stopped the runs.
+pub fn stopped(monitor: &Monitor, name: &str) -> Failure {
+    let (what, saw) = monitor.reason().unwrap_or(Reason::Stuck).words("part of the trials", |_| name);
+    Failure::new(Exit::Incomplete, what, saw).repeat(this_call())
+}
+
+/// The `run` command for a trial.
+pub fn run_command(name: &str, settings: &[Setting], seed_options: &str) -> String {
+    let mut line = command(["run", name]) + &given(&RUN_OPTIONS);
+    for setting in settings {
+        line += &format!(" --set {}", quote(&assignment(setting)));
+    }
+    with_program(line + seed_options)
+}

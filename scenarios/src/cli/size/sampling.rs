@@ -1,0 +1,115 @@
+//! Chooses how many seeds a trial runs.
+
+use super::experiment::largest;
+use crate::support::sizing::requirement::Check;
+use crate::support::sizing::search::Phase;
+use groundhog_sim::plan::series::Series;
+use groundhog_sim::plan::{Draw, Scenario};
+
+/// The most seeds that the spread of a random trial can ask for.
+const MAX_SEEDS: u64 = 32;
+
+/// The same if only latencies vary.
+const MAX_JITTER_SEEDS: u64 = 8;
+
+/// A random trial that clearly fails stops after this many seeds.
+const FIRST_BATCH: u64 = 4;
+
+/// The seeds of a random trial that decides no answer.
+const GUIDING_SEEDS: u64 = 3;
+
+/// The sources of differences between the seeds of a scenario, besides the jitter of links and disks.
+#[derive(Clone, Copy, Debug)]
+pub struct Randomness {
+    /// Chance decides when single messages arrive, or what happens to them.
+    pub per_message: bool,
+    /// It has faults or bursts, whose phase differs.
+    has_series: bool,
+    /// Some seeds may be much worse than most: faults can coincide, or settings are sampled.
+    has_outliers: bool,
+}
+
+impl Randomness {
+    pub fn of(scenario: &Scenario, is_swarm: bool) -> Self {
+        let series = Series::all(scenario);
+        let is_chance = |(path, draw): (&&str, &Draw)| {
+            let is_exact = ["machines.", "clocks."].iter().any(|section| path.starts_with(section));
+            path.ends_with("_per_mille") && !is_exact && !matches!(draw, Draw::Fixed(0 | 1_000))
+        };
+        let switches = ["traffic.arrivals", "traffic.jitter_us", "network.losses"];
+        Self {
+            per_message: switches.iter().any(|key| largest(scenario, key) > 0)
+                || scenario.draws.iter().any(is_chance),
+            has_series: !series.is_empty(),
+            has_outliers: is_swarm
+                || series.len() > 1
+                || series.iter().any(|series| series.is_poisson() || series.is_anywhere())
+                || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_))),
+        }
+    }
+
+    pub const fn is_random(self) -> bool {
+        self.per_message || self.has_series || self.has_outliers
+    }
+
+    /// The number of seeds that must agree before a trial passes.
+    fn seeds_to_pass(self, checks: &[Check]) -> u64 {
+        match self {
+            _ if !self.is_random() => 2,
+            _ if self.has_outliers || checks.iter().any(Check::is_worst_case) => MAX_SEEDS,
+            _ if self.per_message => MAX_SEEDS / 2,
+            _ => MAX_SEEDS / 4,
+        }
+    }
+}
+
+/// The seeds that the question specifies.
+#[derive(Clone, Copy, Debug)]
+pub struct Sampling {
+    pub seeds: Option<u64>,
+    pub confirm_seeds: Option<u64>,
+}
+
+/// A trial starts with `first` seeds, and doubles them up to `most` while its verdict is in doubt.
+#[derive(Clone, Copy, Debug)]
+pub struct SeedRange {
+    pub first: u64,
+    /// It cannot pass with fewer.
+    pub to_pass: u64,
+    pub most: u64,
+}
+
+impl SeedRange {
+    const fn exactly(seeds: u64) -> Self {
+        Self { first: seeds, to_pass: seeds, most: seeds }
+    }
+}
+
+impl Sampling {
+    /// The most seeds of any trial.
+    pub fn most_seeds(self) -> u64 {
+        let seeds = self.seeds.unwrap_or(1);
+        match (self.seeds, self.confirm_seeds) {
+            (Some(_), Some(confirm_seeds)) => seeds.max(confirm_seeds),
+            (_, confirm_seeds) => MAX_SEEDS.max(confirm_seeds.unwrap_or(2 * seeds)),
+        }
+    }
+
+    /// `checks` is `None` if the trial only measures, or only guides the search.
+    pub fn range(self, phase: Phase, randomness: Randomness, checks: Option<&[Check]>) -> SeedRange {
+        let given = if phase == Phase::Confirm { self.confirm_seeds } else { self.seeds };
+        let is_random = randomness.is_random();
+        match (given, checks) {
+            (Some(seeds), _) => SeedRange::exactly(seeds),
+            (None, None) => SeedRange::exactly(if is_random { GUIDING_SEEDS } else { 1 }),
+            (None, Some(checks)) => {
+                let least = 2 * self.seeds.unwrap_or(1);
+                SeedRange {
+                    first: least.max(if is_random { FIRST_BATCH } else { 0 }),
+                    to_pass: least.max(randomness.seeds_to_pass(checks)),
+                    most: least.max(if is_random { MAX_SEEDS } else { MAX_JITTER_SEEDS }),
+                }
+            }
+        }
+    }
+}

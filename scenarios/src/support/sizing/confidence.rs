@@ -1,0 +1,193 @@
+//! Decides whether a requirement holds beyond the noise between seeds.
+//!
+//! A mean or a percentile holds if its one-sided 99 % confidence bound does. A peak, or a requirement that tolerates nothing,
+//! has no such bound: it must hold in every seed, and the search keeps a margin from the first failure.
+
+use super::column::{Aggregate, Unit};
+use super::metrics::{Metric, Metrics};
+use super::requirement::{Check, Side};
+
+/// The 99th percentile of Student's t distribution, from each number of degrees of freedom on.
+const STUDENT_T: [(usize, f64); 14] = [
+    (1, 31.821),
+    (2, 6.965),
+    (3, 4.541),
+    (4, 3.747),
+    (5, 3.365),
+    (6, 3.143),
+    (7, 2.998),
+    (8, 2.897),
+    (10, 2.764),
+    (12, 2.681),
+    (15, 2.603),
+    (20, 2.528),
+    (30, 2.458),
+    (60, 2.391),
+];
+
+/// More seeds are pointless once the confidence interval is this small a part of the threshold.
+const NEGLIGIBLE: f64 = 0.01;
+
+/// The spread between seeds understates the uncertainty of fewer events than this.
+const FEW_EVENTS: f64 = 30.0;
+
+/// What one seed contributes to the verdict on one requirement.
+#[derive(Clone, Copy, Debug)]
+pub struct Sample {
+    /// For a percentile, the percentage of messages that are too late.
+    value: f64,
+    holds: bool,
+}
+
+impl Sample {
+    /// `None` if the seed had nothing to measure.
+    pub fn of(check: &Check, metrics: &Metrics) -> Option<Self> {
+        Some(Self { value: Estimate::of(check, metrics)?.value, holds: check.holds(metrics) })
+    }
+}
+
+/// A measured value and the threshold that it is compared with.
+struct Estimate {
+    value: f64,
+    threshold: f64,
+    /// If the value is a percentage of messages: their number per seed.
+    messages: Option<f64>,
+}
+
+impl Estimate {
+    fn of(check: &Check, metrics: &Metrics) -> Option<Self> {
+        let name = &check.column.name;
+        if check.column.aggregate == Aggregate::Percentile && !check.is_worst_case() {
+            let late = metrics.lateness(name, |ns| check.requirement.accepts(ns))?;
+            return Some(Self {
+                value: late.percent,
+                threshold: late.allowed_percent,
+                messages: Some(late.messages),
+            });
+        }
+        let messages = match (check.column.unit, metrics.get(name)) {
+            (Unit::Percent, Some(Metric::Count { messages, .. })) => Some(messages),
+            (Unit::Percent, None) => Some(metrics.messages),
+            _ => None,
+        };
+        Some(Self { value: check.column.value(metrics)?, threshold: check.requirement.threshold, messages })
+    }
+}
+
+/// The verdict on one requirement over several seeds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Assessment {
+    /// Whether it holds even at the unfavourable end of the confidence interval.
+    pub holds: bool,
+    /// Whether it fails even at the favourable end. A worst case does if most seeds fail.
+    pub fails_clearly: bool,
+    /// Whether more seeds are unlikely to change the verdict.
+    pub is_settled: bool,
+}
+
+impl Assessment {
+    /// Judges the `pooled` metrics of the seeds that gave `samples`. `counts_chance` specifies that messages fail by chance,
+    /// so that a few observed failures may be luck.
+    pub fn new(check: &Check, pooled: &Metrics, samples: &[Sample], counts_chance: bool) -> Self {
+        let holds = check.holds(pooled);
+        let certain = Self { holds, fails_clearly: !holds, is_settled: true };
+        let Some((estimate, deviation)) = Estimate::of(check, pooled).zip(standard_deviation(samples)) else {
+            return certain;
+        };
+        let seeds = samples.len() as f64;
+        let spread = student_t(samples.len() - 1) * deviation;
+        let room = (estimate.threshold - estimate.value).abs();
+        if check.is_worst_case() {
+            let failed = samples.iter().filter(|sample| !sample.holds).count();
+            return Self {
+                holds,
+                fails_clearly: !holds && 2 * failed > samples.len(),
+                is_settled: !holds || spread <= room,
+            };
+        }
+        let mut half_width = spread / seeds.sqrt();
+        if counts_chance && let Some(messages) = estimate.messages {
+            let is_upper = check.requirement.side() == Some(Side::Upper);
+            let percent = if is_upper { estimate.value } else { 100.0 - estimate.value };
+            let percent_per_event = 100.0 / (messages * seeds);
+            half_width = half_width.max(unseen_events(percent / percent_per_event) * percent_per_event);
+        }
+        if half_width <= room {
+            return certain;
+        }
+        Self { holds: false, fails_clearly: false, is_settled: half_width <= NEGLIGIBLE * estimate.threshold }
+    }
+}
+
+fn student_t(degrees: usize) -> f64 {
+    STUDENT_T.iter().rfind(|(from, _)| *from <= degrees).map_or(f64::INFINITY, |(_, t)| *t)
+}
+
+/// `None` with fewer than two samples. Infinite samples give an infinite result.
+fn standard_deviation(samples: &[Sample]) -> Option<f64> {
+    let first = samples.first().filter(|_| samples.len() > 1)?;
+    if samples.iter().all(|sample| sample.value.total_cmp(&first.value).is_eq()) {
+        return Some(0.0);
+    }
+    let count = samples.len() as f64;
+    let mean = samples.iter().map(|sample| sample.value).sum::<f64>() / count;
+    let squares: f64 = samples.iter().map(|sample| (sample.value - mean).powi(2)).sum();
+    Some(if mean.is_finite() { (squares / (count - 1.0)).sqrt() } else { f64::INFINITY })
+}
+
+/// How far the 99 % upper bound on the mean of a Poisson count is above a small observed count.
+fn unseen_events(observed: f64) -> f64 {
+    if observed < FEW_EVENTS { 2.33 * (observed.max(0.0) + 1.0).sqrt() + 2.45 } else { 0.0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::support::sizing::requirement::Requirement;
+    use groundhog_reports::Totals;
+
+    /// Each seed offers 1,000 messages and loses the given number.
+    fn assess(requirement: &str, lost: &[u64], counts_chance: bool) -> Assessment {
+        let metrics = |lost: &[u64]| {
+            let seeds = lost.len() as u64;
+            let dispatched = 1_000 * seeds - lost.iter().sum::<u64>();
+            Metrics::of(&Totals { seeds, intended: 1_000 * seeds, dispatched, ..Totals::new("test") })
+        };
+        let pooled = metrics(lost);
+        let check = Requirement::parse(requirement).unwrap().resolve(&[&pooled]).unwrap();
+        let samples: Vec<Sample> =
+            lost.chunks(1).filter_map(|one| Sample::of(&check, &metrics(one))).collect();
+        Assessment::new(&check, &pooled, &samples, counts_chance)
+    }
+
+    #[test]
+    fn a_mean_holds_only_if_its_confidence_bound_does() {
+        // The mean is 4.5 %, and the bounds are 4.541 x 0.577 / 2 = 1.31 points away.
+        let lost = [40, 50, 40, 50];
+        assert!(assess("undelivered<=5.9%", &lost, false).holds);
+        assert!(assess("delivered>=94.1%", &lost, false).holds);
+        let unclear = Assessment { holds: false, fails_clearly: false, is_settled: false };
+        for requirement in ["undelivered<=5.7%", "delivered>=94.3%", "undelivered<=3.3%"] {
+            assert_eq!(assess(requirement, &lost, false), unclear, "{requirement}");
+        }
+        assert!(assess("undelivered<=3.1%", &lost, false).fails_clearly);
+        assert!(assess("undelivered<=5%", &[50, 50], false).holds);
+    }
+
+    #[test]
+    fn seeing_no_random_failure_does_not_prove_a_small_share() {
+        assert!(assess("undelivered<=0.1%", &[0; 4], false).holds);
+        assert!(!assess("undelivered<=0.1%", &[0; 4], true).holds);
+        assert!(assess("undelivered<=0.1%", &[0; 8], true).holds);
+    }
+
+    #[test]
+    fn a_requirement_that_tolerates_nothing_fails_with_one_seed() {
+        for requirement in ["undelivered==0", "delivered>=100%"] {
+            let rare = assess(requirement, &[0, 0, 1, 0], true);
+            assert_eq!(rare, Assessment { holds: false, fails_clearly: false, is_settled: true });
+            assert!(assess(requirement, &[1, 0, 1, 1], true).fails_clearly);
+            assert!(assess(requirement, &[0; 4], true).holds);
+        }
+    }
+}
