@@ -100,7 +100,7 @@ pub fn questions() -> &'static [Entry] {
 const QUESTIONS: &[Entry] = catalogue! { "questions" ".toml"
     "registry-entries", "registry-rate", "lane-rate", "admission-rate", "guard-peers", "receipts-rate", "handler-time",
     "honest-floor", "honest-pool", "newcomer-floor", "custody-entries", "custody-loss-rate", "lease-length", "sender-quota",
-    "stream-footprint",
+    "stream-footprint", "crash-downtime", "registry-burst", "guard-skew", "receipts-partition", "disk-stall", "recovery-time",
 };
 
 #[cfg(test)]

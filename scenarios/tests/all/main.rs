@@ -40,6 +40,7 @@ mod replay;
 mod shrink;
 mod sim_test;
 mod size;
+mod size_faults;
 mod size_questions;
 mod size_search;
 mod slow_machines;

@@ -113,11 +113,11 @@ fn a_range_that_does_not_bracket_the_answer_gives_none() {
 #[test]
 fn doubtful_answers_carry_a_warning() {
     for (options, kind) in [
-        ("--set registry.valid_for_s=1800", "not-steady"),
         ("--set registry.valid_for_s=1800 --vary traffic.rate_per_s=1..20", "not-steady"),
         ("--require refused==0 --require held-ids>=30%", "not-monotonic"),
         ("--require losses.partition==0", "never-counted"),
-        ("--vary crashes.down_us=1000..2000", "adjusted"),
+        ("--set registry.tries=1 --set registry.again_ms=7", "adjusted"),
+        ("--set traffic.arrivals=poisson --seeds 1 --confirm-seeds 0", "few-samples"),
     ] {
         assert_eq!(warnings(&search(options, 0)), [kind], "{options}");
     }

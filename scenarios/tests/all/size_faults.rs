@@ -1,0 +1,267 @@
+//! `size` with faults, bursts and random arrivals: its answers are on the safe side, or it gives none.
+
+use crate::common::{err, groundhog, json, out};
+use serde_json::Value;
+
+/// Ten messages a second from two senders, for six seconds.
+const LOAD: &str = "traffic.rate_per_s=10 traffic.senders=2 traffic.warmup_ms=0 traffic.duration_ms=6s";
+
+/// Runs `command` with `LOAD` and whitespace-separated `settings`.
+#[track_caller]
+fn call(command: &str, settings: &str, code: i32) -> std::process::Output {
+    let own = |setting: &&str| !command.contains(setting.split_inclusive('=').next().unwrap_or_default());
+    let settings =
+        LOAD.split(' ').filter(own).chain(settings.split_whitespace()).flat_map(|setting| ["--set", setting]);
+    let output = groundhog(&Vec::from_iter(command.split_whitespace().chain(settings)));
+    assert_eq!(output.status.code(), Some(code), "{command}: {}{}", out(&output), err(&output));
+    output
+}
+
+#[track_caller]
+fn search(command: &str, settings: &str, code: i32) -> Value {
+    json(&call(&format!("size {command} --json"), settings, code))["searches"][0].take()
+}
+
+fn plan(protection: &str, settings: &str) -> Value {
+    json(&call(&format!("plan steady-{protection}"), settings, 0))
+}
+
+fn list<'a>(value: &'a Value, field: &str) -> &'a [Value] {
+    value[field].as_array().expect("a list")
+}
+
+fn number(value: &Value) -> f64 {
+    value.as_f64().unwrap_or_else(|| panic!("{value} is not a number"))
+}
+
+#[test]
+fn a_confirmation_keeps_the_rate_of_counted_and_of_periodic_crashes() {
+    for crashes in ["crashes.at_time=2", "crashes.at_time=20 crashes.period_ms=1m"] {
+        let found = search(
+            "steady-guard --vary crashes.down_us=300ms..1s --require undelivered<=20% --precision 10",
+            crashes,
+            0,
+        );
+        let answer = number(&found["last_good"]);
+        assert!((500e3..=600e3).contains(&answer), "{found}");
+        for trial in list(&found, "trials") {
+            let expected = 100.0 * number(&trial["value"]) / 3e6;
+            assert!((number(&trial["metrics"]["undelivered%"]) - expected).abs() < 3.4, "{trial}");
+        }
+    }
+}
+
+#[test]
+fn every_kind_of_fault_and_burst_meets_the_traffic_as_a_count_and_as_a_rate() {
+    let common = "crashes.at_time crashes.at_poll network.partitions network.losses network.duplicates network.delays \
+                  network.narrow network.stalled_channels clocks.drifts clocks.freezes clocks.pauses load.bursts";
+    let disks = "crashes.at_operation crashes.in_commit disks.errors disks.no_space disks.failed_flushes \
+                 disks.failed_directory_flushes disks.read_only disks.slow disks.stuck disks.failing_batches";
+    let streams = "handlers.stalls handlers.slow_processors peers.dropped_connections scenes.floods scenes.stalled_classes \
+                   scenes.stalled_channels adversaries.parties adversaries.replays";
+    let guard = format!("{common} {disks} load.replays");
+    let streams = format!("{common} {disks} {streams}");
+    for (protection, keys) in
+        [("registry", common), ("receipts", common), ("guard", &guard), ("streams", &streams)]
+    {
+        for (index, key) in keys.split_whitespace().enumerate() {
+            let (section, _) = key.split_once('.').expect("a section");
+            let period = if index % 2 == 0 { "0" } else { "1s" };
+            let settings =
+                format!("traffic.rate_per_s=25 traffic.duration_ms=1s {key}=1 {section}.period_ms={period}");
+            let summary = json(&call(&format!("run steady-{protection} --json --no-shrink"), &settings, 0));
+            let met = summary["figures"]["groundhog-met-traffic"]["counts"].as_object().expect("counts");
+            assert!(
+                !met.is_empty() && met.values().all(|times| number(times) > 0.0),
+                "{protection} {key}: {met:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_target_selects_the_nodes_and_links() {
+    let struck = |settings: &str, field: &str| {
+        let plan = plan("guard", settings);
+        let receiver = plan["actions"][0]["to"].clone();
+        let name = |fault: &Value| {
+            if fault[field] == receiver { "receiver".to_owned() } else { fault[field].to_string() }
+        };
+        let mut names = Vec::from_iter(list(&plan, "faults").iter().map(name));
+        names.sort();
+        names.join(" ")
+    };
+    assert_eq!(struck("crashes.at_time=2", "node"), "receiver receiver");
+    assert_eq!(struck("crashes.at_time=2 crashes.target=senders", "node"), "2 3");
+    assert_eq!(struck("crashes.at_time=2 crashes.target=all-senders", "node"), "2 2 3 3");
+    assert_eq!(struck("network.partitions=1", "from"), "2 3");
+    assert_eq!(struck("network.partitions=1 network.target=senders", "to"), "receiver");
+}
+
+#[test]
+fn each_sender_has_its_own_clock() {
+    let plan = plan("guard", "traffic.senders=8 clocks.skewed_per_mille=250 clocks.offset_ms=100");
+    let skewed = list(&plan, "nodes").iter().filter(|node| node["clock"]["offset_ms"] == 100);
+    assert_eq!(Vec::from_iter(skewed.map(|node| number(&node["id"]))), [2.0, 6.0]);
+}
+
+#[test]
+fn a_run_is_lengthened_to_fit_a_given_duration() {
+    let steady = plan("guard", "crashes.at_time=2 crashes.down_us=6s");
+    let bursty = json(&groundhog(&["plan", "restart-rejoin", "--set", "crashes.down_us=6s"]));
+    for plan in [steady, bursty] {
+        let crashes = Vec::from_iter(list(&plan, "faults").iter().filter(|fault| fault["kind"] == "crash"));
+        assert!(!crashes.is_empty());
+        for crash in crashes {
+            assert_eq!(crash["down_us"], 6_000_000);
+            assert!(number(&crash["at"]["time_us"]) + 6e6 <= number(&plan["quiesce_us"]), "{crash}");
+        }
+    }
+}
+
+#[test]
+fn a_rare_fault_lengthens_the_measured_time_to_its_interval() {
+    let plan = plan("guard", "crashes.at_time=60 crashes.period_ms=1h");
+    assert_eq!(list(&plan, "faults").len(), 1);
+    assert_eq!(plan["actions"][0]["options"]["duration_us"], 60_000_000);
+}
+
+#[test]
+fn an_unmodified_scenario_lists_its_adjustments_only_if_asked() {
+    let has_line = |arguments: &[&str]| out(&groundhog(arguments)).contains("  adjusted");
+    assert!(has_line(&["run", "short-leases", "-v"]));
+    assert!(!has_line(&["run", "short-leases"]));
+}
+
+#[test]
+fn trials_that_did_not_test_the_question_give_no_answer() {
+    for (command, settings, cause) in [
+        (
+            "steady-guard --vary clocks.offset_ms=1s..15m",
+            "clocks.skewed_per_mille=500",
+            "guard.clock_tolerance_ms",
+        ),
+        (
+            "steady-guard --vary guard.max_peers=1..4",
+            "clocks.skewed_per_mille=500 clocks.offset_ms=10m",
+            "clocks.offset_ms",
+        ),
+        ("steady-guard --vary crashes.down_us=1s..2s", "", "set crashes.at_time"),
+        ("steady-registry --vary disks.lasts_ms=1s..2s", "disks.no_space=1", "touched the measured traffic"),
+        (
+            "steady-guard --vary clocks.offset_ms=100..200",
+            "clocks.skewed_per_mille=1000 clocks.target=any",
+            "no clock skew touched",
+        ),
+        ("steady-registry --vary registry.max_entries=10..200", "", "too short to reach steady state"),
+    ] {
+        let found =
+            search(&format!("{command} --require refused==0 --confirm-seeds 2 --precision 10"), settings, 3);
+        assert_eq!(
+            (&found["status"], &found["last_good"]),
+            (&"inconclusive".into(), &Value::Null),
+            "{found}"
+        );
+        assert!(found["answer"].as_str().is_some_and(|answer| answer.contains(cause)), "{}", found["answer"]);
+    }
+}
+
+#[test]
+fn a_share_that_the_warm_up_would_dilute_is_rejected() {
+    let output =
+        call("size steady-guard --vary crashes.at_time=1,2 --require losses<=5%", "traffic.warmup_ms=5s", 2);
+    assert!(err(&output).contains("covers the whole run"), "{}", err(&output));
+}
+
+#[test]
+fn random_trials_get_more_seeds_and_the_safe_end_of_an_interval() {
+    let command = "steady-guard --vary links.loss_per_mille=50..200 --require undelivered<=10% --precision 5";
+    let found = search(command, "traffic.duration_ms=3s", 0);
+    assert!((70.0..100.0).contains(&number(&found["last_good"])), "{found}");
+    assert!(number(&found["clearly_bad"]) > 100.0, "{found}");
+    assert!(list(&found, "trials").iter().any(|trial| trial["seeds"] == 32));
+}
+
+#[test]
+fn a_growing_backlog_fails_and_the_disk_is_named() {
+    let disk = "guard.serial_flush=1 machines.flush_us=10ms machines.flush_directory_us=10ms machines.disk_jitter_per_mille=0";
+    let found = search(
+        "steady-guard --vary traffic.rate_per_s=25,55 --require max<1m --show disk-utilisation",
+        disk,
+        0,
+    );
+    assert_eq!(found["last_good"], 25);
+    // Each message takes 20 ms and a few short operations.
+    assert_eq!(found["trials"][0]["metrics"]["disk-utilisation"], 51.0);
+    let limit = found["binding_limit"].as_str().expect("a text");
+    assert!(limit.contains("backlog keeps growing") && limit.contains("Bottleneck: the disk"), "{limit}");
+    assert!(found["assumes"].as_str().is_some_and(|text| text.contains("perfectly staggered")));
+}
+
+#[test]
+fn cpu_utilisation_is_the_work_per_core() {
+    let command = "steady-streams --vary machines.cores=1,2 --show cpu-utilisation";
+    let found = search(command, "traffic.duration_ms=1s machines.handler_ns=39ms", 0);
+    let measured = list(&found, "trials").iter().map(|trial| number(&trial["metrics"]["cpu-utilisation"]));
+    assert_eq!(Vec::from_iter(measured), [40.0, 20.0]);
+}
+
+#[test]
+fn every_protection_has_a_recovery_time() {
+    for (protection, has_store) in
+        [("streams", true), ("guard", true), ("registry", false), ("receipts", false)]
+    {
+        let command = format!("steady-{protection} --vary crashes.at_time=1 --show recovery --seeds 1");
+        let found = search(&command, "traffic.duration_ms=1s machines.flush_directory_us=10ms", 0);
+        assert_eq!(number(&found["trials"][0]["metrics"]["recovery"]) >= 10e6, has_store, "{found}");
+    }
+}
+
+#[test]
+fn a_lane_admits_its_window_per_round_trip() {
+    let settings = "traffic.senders=1 traffic.in_flight=64 traffic.rate_per_s=0 traffic.warmup_ms=1s traffic.duration_ms=2s \
+                    config.quota_messages_per_s=0 links.latency_us=100ms links.jitter_us=0";
+    let found = search("steady-streams --vary config.lane_window=1,4,16", settings, 0);
+    for trial in list(&found, "trials") {
+        let expected = number(&trial["value"]) / 0.2;
+        assert!((number(&trial["metrics"]["goodput"]) - expected).abs() <= expected / 10.0, "{trial}");
+    }
+}
+
+#[test]
+fn a_batch_takes_one_round_of_flushes_for_each_group_of_concurrent_files() {
+    let settings = "traffic.senders=9 traffic.in_flight=9 traffic.rate_per_s=0 traffic.warmup_ms=1s traffic.duration_ms=1s \
+                    machines.flush_us=20ms machines.flush_directory_us=1 machines.disk_jitter_per_mille=0";
+    let found = search("steady-guard --vary machines.concurrent_files=1,32", settings, 0);
+    let p50 =
+        Vec::from_iter(list(&found, "trials").iter().map(|trial| number(&trial["metrics"]["p50"]) / 20e6));
+    // All nine records one after the other, or one batch behind another.
+    assert!((8.5..9.5).contains(&p50[0]) && p50[1] < 2.1, "{p50:?}");
+}
+
+#[test]
+fn two_keys_give_every_combination_and_answers_have_units() {
+    let command = "size steady-guard --vary links.latency_us=10ms,1500ms --require max<1s --by traffic.bytes=1,2 \
+                   --by machines.cores=1,2";
+    let summary = json(&call(&format!("{command} --json"), "traffic.duration_ms=1s", 0));
+    assert_eq!(summary["by"], "traffic.bytes,machines.cores");
+    assert_eq!(
+        Vec::from_iter(list(&summary, "searches").iter().map(|search| &search["by"])),
+        ["1,1", "1,2", "2,1", "2,2"]
+    );
+    assert!(
+        summary["answer"].as_str().is_some_and(|answer| answer.ends_with("is 10 ms; 1.5 s fails.")),
+        "{summary}"
+    );
+}
+
+#[test]
+fn the_list_of_metrics_describes_them_and_omits_case_counters() {
+    let text = out(&call("size steady-guard --metrics", "", 0));
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    assert!(
+        text.contains("goodput 10/s. Messages delivered per second.") && text.contains("guard.max_peers"),
+        "{text}"
+    );
+    assert!(!text.contains("cases-checked.guard"), "{text}");
+}
