@@ -1,7 +1,7 @@
 //! States the arrivals, faults and bursts under which an answer holds.
 
 use super::confirmation::has_traffic;
-use super::experiment::{exact_time, key_of, largest};
+use super::experiment::{exact_time, largest, word};
 use super::trials::Trial;
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
@@ -56,8 +56,7 @@ fn arrivals(scenario: &Scenario) -> &'static str {
 
 fn skew(scenario: &Scenario) -> Option<String> {
     let per_mille = Some(largest(scenario, "clocks.skewed_per_mille")).filter(|share| *share > 0)?;
-    let key = key_of(scenario, "clocks.target")?;
-    let clocks = match key.format(largest(scenario, key.path)).as_str() {
+    let clocks = match word(scenario, "clocks.target")?.as_str() {
         "receiver" => "the receiver's".to_owned(),
         "all-senders" => "every sender's".to_owned(),
         "any" => format!("about {}% of all", per_mille as f64 / 10.0),

@@ -295,6 +295,11 @@ pub fn largest(scenario: &Scenario, path: &str) -> i64 {
     key_of(scenario, path).map_or(0, |key| scenario.draw(key).bounds().1)
 }
 
+/// The value of a key that takes one of several words.
+pub fn word(scenario: &Scenario, path: &str) -> Option<String> {
+    Some(key_of(scenario, path)?.format(largest(scenario, path)))
+}
+
 pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     scenario.protection.vocabulary().keys().find(|key| key.path == path)
 }

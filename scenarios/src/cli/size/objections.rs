@@ -65,6 +65,8 @@ fn weakens_question(
         "faults" => applied == 0 && !has_traffic,
         // Without steady traffic, a run that grows with its faults dilutes them.
         "time.chaos_ms" => !has_traffic && is_fault_key(varied) && matches!(Unit::of(varied), Unit::Time(_)),
+        // A shorter period means more faults.
+        _ if key.ends_with(".period_ms") => false,
         // With Poisson arrivals, a few senders may have no message in a run.
         "traffic.senders" => applied * 100 < requested * 99,
         _ if applied.unsigned_abs() >= requested.unsigned_abs()

@@ -1,6 +1,6 @@
 //! Chooses how many seeds a trial runs.
 
-use super::experiment::largest;
+use super::experiment::{largest, word};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
 use groundhog_sim::plan::series::Series;
@@ -42,6 +42,7 @@ impl Randomness {
                 || scenario.draws.iter().any(is_chance),
             has_series: !series.is_empty(),
             has_outliers: is_swarm
+                || word(scenario, "clocks.target").is_some_and(|target| target == "any")
                 || series.len() > 1
                 || series.iter().any(|series| series.is_poisson() || series.is_anywhere())
                 || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_))),

@@ -160,7 +160,7 @@ impl Column {
         let figure = self.name.split('.').next().unwrap_or_default();
         match self.aggregate {
             Aggregate::Mean => self.unit != Unit::Number && !MEASURED.contains(&figure),
-            Aggregate::Percentile => !figure.starts_with('p'),
+            Aggregate::Percentile => figure.trim_end_matches(|c: char| c.is_ascii_digit()) != "p",
             Aggregate::Peak => false,
         }
     }

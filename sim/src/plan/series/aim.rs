@@ -82,7 +82,17 @@ impl Draft {
         let series = if has_period { Series::of(&self.scenario, key.path) } else { None };
         match (series, &self.steady) {
             (Some(series), Some(Steady { window_us, .. })) if series.is_placed() => {
-                series.count_in(count, window_us.end - window_us.start)
+                let time_us = window_us.end - window_us.start;
+                let total = series.count_in(count, time_us);
+                // The measured time is a multiple of the rarest rate's interval, but not of every other's.
+                if let Some(applied_ms) = time_us.saturating_mul(count).div_ceil(1_000).checked_div(total) {
+                    let period_ms = series.period_ms().unwrap_or(applied_ms);
+                    if applied_ms * 100 < period_ms * 99 {
+                        let remedy = "the rate was rounded up; raise traffic.duration_ms";
+                        self.adjusted(series.keys.period_ms, period_ms, applied_ms, remedy);
+                    }
+                }
+                total
             }
             (Some(series), _) => series.count_in(count, self.chaos_us),
             (None, _) => count,
