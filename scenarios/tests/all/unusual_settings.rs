@@ -9,6 +9,8 @@ fn assert_passes(scenario: &str, seed: &str, settings: &str) -> serde_json::Valu
 
 fn assert_verdict(verdict: &str, scenario: &str, seed: &str, settings: &str) -> serde_json::Value {
     let mut arguments = vec!["run", scenario, "--seed", seed, "--no-shrink", "--json"];
+    // These runs were found with their long faults cut short.
+    arguments.extend(["--set", "time.fit_faults=0"]);
     arguments.extend(settings.split(' ').flat_map(|setting| ["--set", setting]));
     let summary = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
     assert_eq!(summary["verdict"], verdict, "{}", summary["failures"]);
