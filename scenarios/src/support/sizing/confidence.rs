@@ -106,16 +106,22 @@ impl Assessment {
             };
         }
         let mut half_width = spread / seeds.sqrt();
+        // A lower bound on a share of the messages limits the share of the others.
+        let is_complement = estimate.messages.is_some() && check.requirement.side() == Some(Side::Lower);
+        let limited = |value: f64| if is_complement { 100.0 - value } else { value };
         if counts_chance && let Some(messages) = estimate.messages {
-            let is_upper = check.requirement.side() == Some(Side::Upper);
-            let percent = if is_upper { estimate.value } else { 100.0 - estimate.value };
+            let percent = limited(estimate.value);
             let percent_per_event = 100.0 / (messages * seeds);
             half_width = half_width.max(unseen_events(percent / percent_per_event) * percent_per_event);
         }
         if half_width <= room {
             return certain;
         }
-        Self { holds: false, fails_clearly: false, is_settled: half_width <= NEGLIGIBLE * estimate.threshold }
+        Self {
+            holds: false,
+            fails_clearly: false,
+            is_settled: half_width <= NEGLIGIBLE * limited(estimate.threshold),
+        }
     }
 }
 
