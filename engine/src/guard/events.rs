@@ -78,15 +78,19 @@ impl Reported for GuardEvent {
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Judged { transition, from, sequence, decision, staged } => {
-                write!(out, "{} {}#{sequence} {decision}", transition.0, from.named(whose))?;
-                staged.map_or(Ok(()), |batch| write!(out, ", batch {}", batch.0))
+                write!(out, "{}#{sequence}: {decision}", from.named(whose))?;
+                write_commit(out, transition, staged)
             }
             Self::Dropped { peer, sequence, reason } => {
                 write!(out, "{}#{sequence}: {reason}", peer.named(whose))
             }
             Self::Reserved { transition, first, last, lease, staged } => {
-                write!(out, "{} #{first}-{last}, up to #{lease}", transition.0)?;
-                staged.map_or(Ok(()), |batch| write!(out, ", batch {}", batch.0))
+                write!(out, "#{first}")?;
+                if last != first {
+                    write!(out, " to #{last}")?;
+                }
+                write!(out, " in a lease up to #{lease}")?;
+                write_commit(out, transition, staged)
             }
             Self::Restored { record, peer, floor, hold, .. } => {
                 let peer =
@@ -109,6 +113,15 @@ impl Reported for GuardEvent {
             }
         }
     }
+}
+
+fn write_commit(
+    out: &mut dyn fmt::Write,
+    transition: TransitionNumber,
+    staged: Option<BatchNumber>,
+) -> fmt::Result {
+    write!(out, ", transition {}", transition.0)?;
+    staged.map_or(Ok(()), |batch| write!(out, ", batch {}", batch.0))
 }
 
 impl fmt::Display for Decision {

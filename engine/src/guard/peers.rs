@@ -71,6 +71,9 @@ impl Peers {
                     () => Hold::None,
                 },
             });
+            if let Some(wait_ms) = peer.waits_ms(now, &rules) {
+                tracing::debug!("quarantines the peer of record {} for {wait_ms} ms", name.short());
+            }
             (name, Box::new(peer))
         });
         let (peers, own) = (peers.collect(), own_counter(&rules, scan, own_name));
@@ -269,6 +272,7 @@ impl State for Peers {
         // A damaged record whose key is unknown cannot be rewritten after a failed batch. It is removed instead, which is
         // safe because no batch touches it until its quarantine has ended.
         let peer = self.peers.get(&name).filter(|peer| !peer.storage_key.is_empty())?;
+        tracing::debug!("stores #{} as a peer's highest sequence", peer.window.highest());
         let value = record::encode(self.rules.semantics, peer.regime, peer.window.highest());
         Some(Record { storage_key: Arc::clone(&peer.storage_key), value })
     }

@@ -87,6 +87,12 @@ impl Window {
         if !bugs.has(Bug::FloorNotRaised) {
             self.floor = floor.max(given_up.unwrap_or_default());
         }
+        if let Some(discarded @ Sequence(1..)) = given_up {
+            tracing::debug!(
+                "discards the filter of sequences up to #{discarded}; the floor is #{}",
+                self.floor
+            );
+        }
         self.highest = highest.max(sequence);
         WindowUndo { sequence, highest, floor, inserted }
     }

@@ -47,30 +47,33 @@ crate::events! {
 
 impl Reported for ReceiptEvent {
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
-        let of = |Attempt { peer, message, number }: &Attempt| {
-            format!("message {message} with {}, attempt {number}", peer.named(whose))
+        let describe = |Attempt { peer, message, number }: &Attempt, direction: &str| {
+            format!("message {message} {direction} {}, attempt {number}", peer.named(whose))
         };
+        let received = |attempt| describe(attempt, "from");
+        let sent = |attempt| describe(attempt, "to");
         match self {
-            Self::Recorded { attempt, is_new: true, .. } => write!(out, "{}", of(attempt)),
-            Self::Recorded { attempt, .. } => write!(out, "{}, a copy", of(attempt)),
+            Self::Recorded { attempt, is_new: true, .. } => write!(out, "{}, as new", received(attempt)),
+            Self::Recorded { attempt, .. } => write!(out, "{}, as seen before", received(attempt)),
             Self::Dropped { peer, reason } => write!(out, "a frame from {}: {reason}", peer.named(whose)),
-            Self::Answered { attempt, is_sent: true } | Self::Acknowledged { attempt } => {
-                write!(out, "{}", of(attempt))
+            Self::Answered { attempt, is_sent: true } => write!(out, "{}, with a receipt", received(attempt)),
+            Self::Acknowledged { attempt } => write!(out, "{}: its receipt ends the wait", sent(attempt)),
+            Self::Answered { attempt, .. } => {
+                write!(out, "{}, but the answer did not leave", received(attempt))
             }
-            Self::Answered { attempt, .. } => write!(out, "{}, but the answer did not leave", of(attempt)),
-            Self::HandlerStarted { attempt, run: 1 } => write!(out, "{}", of(attempt)),
-            Self::HandlerStarted { attempt, run } => write!(out, "{}, run {run}", of(attempt)),
-            Self::HandlerEnded { attempt, handled } => write!(out, "{}: {}", of(attempt), handled.id()),
+            Self::HandlerStarted { attempt, run: 1 } => write!(out, "{}", received(attempt)),
+            Self::HandlerStarted { attempt, run } => write!(out, "{}, run {run}", received(attempt)),
+            Self::HandlerEnded { attempt, handled } => write!(out, "{}: {}", received(attempt), handled.id()),
             Self::GaveUp { attempt, reason, total } => {
-                write!(out, "{}: {reason}, {total} since the start", of(attempt))
+                write!(out, "{}: {reason}, {total} since the start", received(attempt))
             }
-            Self::AuditLost { attempt } => write!(out, "{}", of(attempt)),
+            Self::AuditLost { attempt } => write!(out, "{}", received(attempt)),
             Self::SendRefused { peer, message, reason } => {
                 write!(out, "message {message} to {}: {reason}", peer.named(whose))
             }
-            Self::AttemptBegan { attempt, waits } => write!(out, "{}, {waits} waiting", of(attempt)),
-            Self::TimedOut { attempt, is_last: false } => write!(out, "{}", of(attempt)),
-            Self::TimedOut { attempt, .. } => write!(out, "{}, the last", of(attempt)),
+            Self::AttemptBegan { attempt, waits } => write!(out, "{}; sends waiting: {waits}", sent(attempt)),
+            Self::TimedOut { attempt, is_last: false } => write!(out, "{}", sent(attempt)),
+            Self::TimedOut { attempt, .. } => write!(out, "{}, the last", sent(attempt)),
             Self::SentUnproven { peer, message } | Self::Abandoned { peer, message } => {
                 write!(out, "message {message} to {}", peer.named(whose))
             }

@@ -43,6 +43,11 @@ impl Seen {
             self.by_sight.remove(&before);
         } else if self.by_sight.len() > self.capacity.get() {
             let (_, forgotten) = self.by_sight.pop_first().expect("it holds more than none");
+            tracing::debug!(
+                "evicts attempt {} of message {} from the seen table",
+                forgotten.number,
+                forgotten.message
+            );
             self.last_sights.remove(&forgotten);
         }
         assert_eq!(self.by_sight.len(), self.last_sights.len(), "each attempt has one last sight");

@@ -174,7 +174,10 @@ impl<T> Waits<T> {
     /// As the injected bug has it: its sender is told neither now nor later.
     fn strand_the_first(&mut self) {
         let first = self.waits.iter().min_by_key(|(_, wait)| wait.until).map(|(key, _)| *key);
-        std::mem::forget(first.and_then(|first| self.waits.remove(&first)));
+        if let Some((peer, message)) = first {
+            tracing::debug!("evicts message {message} from the wait table");
+            std::mem::forget(self.waits.remove(&(peer, message)));
+        }
     }
 }
 

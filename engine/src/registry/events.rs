@@ -44,13 +44,18 @@ impl Reported for RegistryEvent {
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Reserved { id, expires_at_s, held } => {
-                write!(out, "{id} until second {expires_at_s}, {held} held")
+                write!(out, "{id} until second {expires_at_s}; ids held: {held}")
             }
             Self::Refused { id, reason } => write!(out, "{id}: {reason}"),
             Self::Handled { id, ending, is_freed } => {
-                write!(out, "{id} {}{}", ending.id(), if is_freed { ", free again" } else { "" })
+                write!(
+                    out,
+                    "{id}: {}{}",
+                    ending.id(),
+                    if is_freed { ", and its id is free again" } else { "" }
+                )
             }
-            Self::Forgotten { id } => write!(out, "{id}"),
+            Self::Forgotten { id } => write!(out, "{id} as expired"),
         }
     }
 }

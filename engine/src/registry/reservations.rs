@@ -41,10 +41,10 @@ impl Reservations {
         if config.bugs.has(Bug::NeverMakesRoom) && self.len() >= config.entries() {
             return forgotten;
         }
-        while let Some((_, id)) = self.live.first().filter(|first| config.is_forgettable(first.0, now)) {
-            forgotten.push(*id);
-            if self.ids.get(id) != Some(&true) || config.bugs.has(Bug::LateEndFreesNewer) {
-                self.ids.remove(id);
+        while let Some(&(_, id)) = self.live.first().filter(|first| config.is_forgettable(first.0, now)) {
+            forgotten.push(id);
+            if self.ids.get(&id) != Some(&true) || config.bugs.has(Bug::LateEndFreesNewer) {
+                self.remove(id);
             }
             self.live.pop_first();
         }
@@ -101,7 +101,7 @@ impl Reservations {
             && self.len() >= self.config.entries()
             && let Some((_, oldest)) = self.live.pop_first()
         {
-            self.ids.remove(&oldest);
+            self.remove(oldest);
         }
         self.ids.insert(message.id, true);
         self.live.insert((message.expires_at_s, message.id));
@@ -125,8 +125,13 @@ impl Reservations {
         if self.live.contains(&reserved) {
             self.ids.insert(message.id, false);
         } else {
-            self.ids.remove(&message.id);
+            self.remove(message.id);
         }
+    }
+
+    fn remove(&mut self, id: MessageId) {
+        tracing::debug!("removes the id of message {id}");
+        self.ids.remove(&id);
     }
 }
 

@@ -209,6 +209,11 @@ impl Rows {
             Event::Quiesced => Some(Caption::new(line, Mark::Plain, "all faults have ended".to_owned())),
             Event::FaultBegan { fault } => self.fault(fault, "begins"),
             Event::FaultEnded { fault } => self.fault(fault, "ends"),
+            Event::ReplayMissed { .. } => Some(Caption::new(
+                line,
+                Mark::Plain,
+                format!("attacker sends nothing: {}", line.description()),
+            )),
             Event::ClockSet { .. } => Some(Caption::verbatim(line, Mark::Fault)),
             Event::OpenFailed { .. } | Event::Panicked { .. } => {
                 Some(Caption::verbatim(line, Mark::Wrong).with_role(Role::Landmark))

@@ -9,7 +9,17 @@ pub mod receipts;
 pub mod registry;
 pub mod streams;
 
+use groundhog_reports::timeline::{Caption, SequenceNumbers};
+use groundhog_sim::ledger::observer::Line;
+
 /// Installs the hooks through which the lower layers call this one.
 pub fn register() {
-    crate::runner::timeline::DESCRIBER.get_or_init(|| streams::timeline::describe);
+    crate::runner::timeline::DESCRIBER.get_or_init(|| describe);
+}
+
+fn describe(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {
+    match line.event.reported() {
+        Some((_, event)) => registry::timeline::describe(line, event),
+        None => streams::timeline::describe(line, numbers),
+    }
 }

@@ -1,6 +1,6 @@
 //! What the terminal shows of a failure: its order, its plan and cause, and its diagram.
 
-use crate::common::{block, err, groundhog_in, json, out, pasted_in, repeat};
+use crate::common::{block, err, groundhog, groundhog_in, json, out, pasted_in, repeat};
 use tempfile::TempDir;
 
 const LOST_RENAME: &str = "run crash-mid-batch --bug no-directory-flush --seed 2";
@@ -11,6 +11,12 @@ fn failing(arguments: &str) -> (TempDir, String) {
     let output = groundhog_in(folder.path(), &Vec::from_iter(arguments.split(' ')));
     assert_eq!(output.status.code(), Some(1), "{}{}", out(&output), err(&output));
     (folder, out(&output))
+}
+
+/// The output of `replay` for a regression case, with its injected bug.
+fn replayed_case(name: &str) -> String {
+    let path = format!("{}/corpus/{name}.json", env!("CARGO_MANIFEST_DIR"));
+    out(&groundhog(&["replay", &path]))
 }
 
 fn unwrapped(text: &str) -> String {
@@ -77,12 +83,33 @@ fn repeated_rows_collapse_and_the_models_objection_stays() {
 #[test]
 fn a_failure_without_a_fault_says_so_and_names_its_message_as_the_engine_rows_do() {
     let (folder, text) = failing("run same-id-everywhere --bug not-atomic");
-    assert_in_order(&text, &["handled message 0#0 again", "no fault was involved", "reserve message 0#0"]);
+    assert_in_order(
+        &text,
+        &["handled message 0#0 again", "no fault was involved", "reserve the id of message 0#0"],
+    );
     let summary =
         json(&groundhog_in(folder.path(), &["run", "same-id-everywhere", "--bug", "not-atomic", "--json"]));
     let details = &summary["failures"][0]["details"];
     assert_eq!(details["cause"], "no fault was involved");
     assert!(details["plan"].as_str().is_some_and(|plan| plan.ends_with("(message 0#0)")), "{details}");
+}
+
+#[test]
+fn a_change_of_state_that_has_no_event_is_a_row_before_the_violation() {
+    for (case, story) in [
+        ("evicts-oldest", ["log removes the id of message 0#1", "registry/limit"]),
+        ("full-waits-evict", ["from the wait table", "receipts/"]),
+        ("restart-gap", ["log stores #1001 as a peer's highest sequence", "refuse message 0#1: floor"]),
+        ("one-sided-horizon", ["log quarantines the peer", "guard/acted-once"]),
+    ] {
+        assert_in_order(&replayed_case(case), &story);
+    }
+}
+
+#[test]
+fn a_model_of_a_link_states_its_objection_in_words() {
+    let text = replayed_case("lane-window-64");
+    assert_in_order(&text, &["the next frame to send is part of control transfer 8", "expects none"]);
 }
 
 #[test]

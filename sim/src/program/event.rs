@@ -1,6 +1,6 @@
 //! The events that record a program's decisions.
 
-use crate::ledger::event::{Copy, Event, OfMessage, Seen as SeenByWorld};
+use crate::ledger::event::{Copy, Event, Seen as SeenByWorld};
 use crate::ledger::names::Names;
 use crate::ledger::observer::{Subject, Subjects as Reader};
 use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
@@ -59,13 +59,15 @@ impl SeenByWorld for Seen {
 
 impl Reported for Seen {
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
-        match *self {
-            Self::Acted { .. } => out.write_str("on")?,
-            Self::Refused { why: what, .. } | Self::Noted { what, .. } => out.write_str(what)?,
-            Self::Blamed { what, .. } => write!(out, "a peer for {what}")?,
-        }
         let (message, _, _, copy) = self.subjects();
-        write!(out, "{}{}", OfMessage(Some(message)), Copy(copy))
+        let copy = Copy(copy);
+        match *self {
+            Self::Acted { .. } => write!(out, "on message {message}{copy}"),
+            Self::Refused { why: what, .. } | Self::Noted { what, .. } => {
+                write!(out, "message {message}{copy}: {what}")
+            }
+            Self::Blamed { what, .. } => write!(out, "a peer for message {message}{copy}: {what}"),
+        }
     }
 }
 

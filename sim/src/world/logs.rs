@@ -12,25 +12,42 @@ use crate::units::{Life, NodeId};
 use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
 use std::any::Any;
 use std::{fmt, io};
-use tracing::Dispatch;
 use tracing::subscriber::NoSubscriber;
+use tracing::{Dispatch, Metadata};
+use tracing_subscriber::Layer;
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
+
+const ENGINE: &str = "groundhog_engine";
 
 /// Calls `run` with a subscriber that forwards this thread's events to the timeline.
 pub(crate) fn capture<T>(shared: Shared, run: impl FnOnce() -> T) -> T {
     shared.with(|world| world.ledger.enable_aliases());
     // While only one subscriber exists, `tracing` disables a call site that another thread reaches first.
     let _second_subscriber = Dispatch::new(NoSubscriber::new());
-    let formatter = tracing_subscriber::fmt::layer()
+    let writer = move || TimelineWriter(shared.clone());
+    // The engine's lines are steps of a diagram, whose columns have no room for a level and a module path.
+    let of_engine = tracing_subscriber::fmt::layer()
         .without_time()
         .with_ansi(false)
-        .with_writer(move || TimelineWriter(shared.clone()));
-    let not_the_executor = filter_fn(|metadata| metadata.target().split("::").next() != Some("madsim"));
+        .with_level(false)
+        .with_target(false)
+        .with_writer(writer.clone())
+        .with_filter(filter_fn(|metadata| crate_of(metadata) == ENGINE));
+    let of_others = tracing_subscriber::fmt::layer()
+        .without_time()
+        .with_ansi(false)
+        .with_writer(writer)
+        .with_filter(filter_fn(|metadata| crate_of(metadata) != ENGINE));
+    let not_the_executor = filter_fn(|metadata| crate_of(metadata) != "madsim");
     tracing::subscriber::with_default(
-        tracing_subscriber::registry().with(formatter).with(not_the_executor),
+        tracing_subscriber::registry().with(of_engine).with(of_others).with(not_the_executor),
         run,
     )
+}
+
+fn crate_of<'a>(metadata: &Metadata<'a>) -> &'a str {
+    metadata.target().split("::").next().unwrap_or_default()
 }
 
 impl World {

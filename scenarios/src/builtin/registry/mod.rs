@@ -1,3 +1,4 @@
 //! Command-line support for the registry protection.
 
 pub mod judge;
+pub mod timeline;

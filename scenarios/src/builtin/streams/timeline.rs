@@ -31,6 +31,10 @@ fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Capti
         }
         Unrestorable { .. } => Caption::new(line, Mark::Wrong, line.description().to_owned()),
         LimitMet { .. } => Caption::verbatim(line, Mark::Wrong),
+        LinkLocal { decision: Decision::Verdict { verdict, sequence, .. }, .. } => {
+            let after = format!(": {}, by the connection's window in memory", verdict.id());
+            Caption::of_message(node, Message::new(line, Some(sequence.0), 0), "", &after)
+        }
         Retired { .. } | CustodyStall { .. } | LinkLocal { .. } => Caption::verbatim(line, Mark::Plain),
         _ => return None,
     })
@@ -65,6 +69,7 @@ fn of_node(line: &Line<'_>, event: &Seen) -> Option<Caption> {
             };
             Caption::of_message(node, message_of(transaction, passage.copy), "", &answer)
         }
+        Seen::Link { .. } => Caption::new(line, Mark::Plain, line.description().to_owned()),
         Seen::ReserveAnswered { refusal: None, .. }
         | Seen::ConnectionAdmitted { .. }
         | Seen::ConnectionRetired { .. }

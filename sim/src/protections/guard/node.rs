@@ -5,9 +5,9 @@ use super::format::LEGACY_VERSION;
 use super::tampering::Tampering;
 use super::{Config, inherited, probes};
 use crate::ledger::alias::AliasKind;
-use crate::ledger::event::{Copy, OfMessage, Seen};
+use crate::ledger::event::{Copy, Seen};
 use crate::program::{Message, Packet, Peer, Work};
-use crate::units::{Life, MessageId, NodeId};
+use crate::units::{EPOCH_MS, Life, MessageId, NodeId};
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use groundhog_engine::bugs::Bug;
@@ -50,12 +50,23 @@ impl Reported for Observed {
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Signed { message, sequence, stamped, .. } => {
-                write!(out, "#{sequence}:{} at {stamped}", OfMessage(Some(message)))
+                write!(out, "message {message} as #{sequence}, stamped {}", ClockReading(stamped))
             }
             Self::Arrived { message, copy, now, .. } => {
-                write!(out, "at {now}:{}{}", OfMessage(Some(message)), Copy(copy))
+                write!(out, "message {message}{}, clock {}", Copy(copy), ClockReading(now))
             }
         }
+    }
+}
+
+/// A wall time, shown in seconds since the true start of the run so that it can be compared with the time of an event.
+struct ClockReading(WallMs);
+
+impl fmt::Display for ClockReading {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sign = if self.0.0 < EPOCH_MS { "-" } else { "" };
+        let ms = self.0.0.abs_diff(EPOCH_MS);
+        write!(out, "{sign}{}.{:03} s", ms / 1_000, ms % 1_000)
     }
 }
 

@@ -112,13 +112,25 @@ impl Auditor {
     /// Compares the engine's value of `subject` with the model's.
     #[inline]
     pub fn compare<T: PartialEq + Debug>(&self, subject: &str, actual: T, expected: T) {
+        self.compare_in_words(subject, actual, expected, |value| format!("{value:?}"));
+    }
+
+    /// Like [`compare`](Self::compare), for values whose `Debug` form is hard to read.
+    #[inline]
+    pub fn compare_in_words<T: PartialEq>(
+        &self,
+        subject: &str,
+        actual: T,
+        expected: T,
+        describe: impl Fn(T) -> String,
+    ) {
         // A run has one thread, so this needs no atomic addition.
         let comparisons = &self.tally().comparisons;
         comparisons.store(comparisons.load(Relaxed) + 1, Relaxed);
         if actual != expected {
-            self.diverged(format_args!(
-                "{subject} is {actual:?}, but the reference model expects {expected:?}"
-            ));
+            let actual = describe(actual);
+            let expected = describe(expected);
+            self.diverged(format_args!("{subject} is {actual}, but the reference model expects {expected}"));
         }
     }
 

@@ -79,7 +79,12 @@ impl<T> CheckedOutbound<T> {
             (TransferId { class, number }, class as u8 % self.channels)
         });
         let actual = frame.as_ref().map(|frame| (frame.transfer, frame.channel));
-        self.auditor.compare("the next frame's transfer and channel", actual, expected);
+        self.auditor.compare_in_words("the next frame to send", actual, expected, |next| match next {
+            Some((TransferId { class, number }, channel)) => {
+                format!("part of {class} transfer {number} on channel {channel}")
+            }
+            None => "none, since no lane has both a frame and room in its window and credit".to_owned(),
+        });
         if let Some(frame) = &frame {
             self.note_sent(frame.transfer, frame.is_last);
         }

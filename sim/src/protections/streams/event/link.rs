@@ -104,7 +104,7 @@ impl fmt::Display for LinkEvent {
             Self::Acted { refused: None, .. } => f.write_str("the namespace acts"),
             Self::Acted { refused: Some(reason), .. } => write!(f, "the namespace does not act: {reason}"),
             Self::Referenced { to, references, .. } => {
-                write!(f, "to n{}: {references} delegations by reference", to.0)
+                write!(f, "delegations sent to n{} by reference: {references}", to.0)
             }
             Self::Resolved { frame, references } => {
                 write!(f, "frame {}: {references} references resolved", frame.0)

@@ -287,7 +287,10 @@ impl Reported for Seen {
             Self::Mail { message, transaction, step, .. } => {
                 write!(out, "{} {step}{}", transaction.named(whose), OfMessage(message))
             }
-            Self::Link { event, .. } => write!(out, "{event}{}", OfMessage(event.message())),
+            Self::Link { event, .. } => match event.message() {
+                Some(message) => write!(out, "message {message}: {event}"),
+                None => write!(out, "{event}"),
+            },
             Self::Joined { .. } => Ok(()),
             Self::Left { hand_off, .. } => {
                 out.write_str(if hand_off { "with hand-off" } else { "without telling the others" })

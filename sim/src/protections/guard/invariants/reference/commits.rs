@@ -137,13 +137,15 @@ impl Commits {
     ) -> Result<Option<Reply>, Mismatch> {
         let Some(result) = self.unreleased.remove(&transition) else { return Ok(None) };
         if result.must_wait && Some(transition) > self.durable_through {
-            return Err(format!("released result {transition} before its batch was durable"));
+            return Err(format!(
+                "released the result of transition {transition} before its batch was durable"
+            ));
         }
         if let Some(source) = result.source
             && depends.iter().all(|(name, _)| *name != source)
         {
             return Err(format!(
-                "released result {transition} without its dependency on record {}",
+                "released the result of transition {transition} without its dependency on record {}",
                 source.short()
             ));
         }

@@ -4,6 +4,7 @@ use super::RecentUses;
 use super::link_frame::{MARKER, Mention, mentions};
 use crate::protections::streams::conformance::Auditor;
 use crate::units::NodeId;
+use crate::words::counted;
 use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
 use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
@@ -19,6 +20,22 @@ struct ResolutionSummary {
     references: u8,
     entries: Option<usize>,
     answers: SmallVec<[Answer; 2]>,
+}
+
+impl ResolutionSummary {
+    fn describe(self) -> String {
+        let mut details = vec![format!("{} resolved", counted(self.references.into(), "reference"))];
+        for answer in self.answers {
+            details.push(match answer {
+                Answer::Known { stamp, .. } => format!("a delegation stamped {} ns kept", stamp.0),
+                Answer::Disclaimed { .. } => "a delegation refused for lack of room".to_owned(),
+            });
+        }
+        if let Some(entries) = self.entries {
+            details.push(format!("{} in the table", counted(entries as u64, "delegation")));
+        }
+        format!("{} ({})", if self.is_dropped { "dropped" } else { "passed on" }, details.join(", "))
+    }
 }
 
 /// The receiving tables of one incarnation.
@@ -50,7 +67,7 @@ impl ResolverModel {
             answers: actual.answers.clone(),
         };
         let expected = self.resolve(peer, generation, frame, now);
-        self.auditor.compare("the resolution of a frame", actual, expected);
+        self.auditor.compare_in_words("an arriving frame", actual, expected, ResolutionSummary::describe);
     }
 
     /// Disconnects every peer from `resolver`, and checks that no table remains.
