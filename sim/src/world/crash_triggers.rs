@@ -24,9 +24,11 @@ struct Armed {
 impl Armed {
     /// Counts one occurrence, and returns whether the crash is due.
     fn count(&mut self) -> bool {
-        let is_due = self.trigger.count == 1;
-        self.trigger.count -= u32::from(!is_due);
-        is_due
+        if self.trigger.count == 1 {
+            return true;
+        }
+        self.trigger.count -= 1;
+        false
     }
 }
 
