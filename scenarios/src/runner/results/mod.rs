@@ -13,6 +13,7 @@ mod report;
 mod requirements;
 pub mod run_identity;
 pub mod saved;
+mod statistics;
 
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::{GiveUp, Monitor, Reason};
@@ -35,8 +36,8 @@ use failures::Smallest;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::timeline::Timeline;
 use groundhog_reports::{
-    Exit, Failure, Look, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Totals, Trace, exit, hex,
-    summary, terminal_about, terminal_nightly, write, write_files, write_with_timelines,
+    Exit, Failure, PLAN, Part, Report, Run, RunFolder, ScenarioFacts, Totals, Trace, exit, write,
+    write_files, write_with_timelines,
 };
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -45,7 +46,6 @@ use history::HistoryTarget;
 use report::Told;
 use run_identity::Share;
 use saved::SmallestCases;
-use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -367,45 +367,6 @@ impl<'a> Results<'a> {
         })
     }
 
-    fn print_statistics(&self, report: &Report<'_>, report_path: Option<&Path>) {
-        if self.shown.json {
-            text::out(&summary(report));
-        } else {
-            let (width, colour) = (text::width() as u16, text::colour());
-            let look = Look { width, colour, verbose: self.shown.verbose };
-            let mut facts = report.scenarios.to_vec();
-            // What a shipped scenario adjusts is not the user's concern.
-            if !look.verbose && self.targets.iter().all(|target| target.pristine) {
-                facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
-            }
-            let report = &Report { scenarios: &facts, ..*report };
-            if self.share.is_some() && !look.verbose {
-                text::out(&terminal_nightly(report, look));
-            } else {
-                text::out(&self.more().random.table(text::width()));
-                let scenarios = self.targets.iter().filter_map(Target::drawn);
-                let about =
-                    scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
-                text::out(&terminal_about(report, look, &about));
-            }
-            // A nightly run has no stable fingerprint, because its seeds depend on timing.
-            if report.run.is_none() && self.share.is_none() {
-                text::out(&self.fingerprints());
-            }
-            if let Some(path) = report_path
-                && self.share.is_some()
-            {
-                text::out(&format!("report   {}\n", path.display()));
-            }
-            if self.shown.invariants != Invariants::All {
-                text::out(&format!("checked only {} invariants\n", text::id(&self.shown.invariants)));
-            }
-            if self.shown.is_checked && report.exit == Exit::Passed {
-                text::out("deterministic: a second process produced identical results\n");
-            }
-        }
-    }
-
     /// Rewrites reports that may say PASSED although a later write failed.
     fn correct_verdict(&self, told: &Told) {
         let Some(folder) = &self.out else { return };
@@ -496,22 +457,6 @@ impl<'a> Results<'a> {
         let page = write_with_timelines(&self.folder(plan)?, &report, &timelines, false)?;
         self.more().pages.insert((target, plan.seed), page);
         Ok(())
-    }
-
-    /// One fingerprint over all runs, and where every figure is wanted one for each scenario.
-    fn fingerprints(&self) -> String {
-        let tally = self.tally();
-        if let [lane] = &tally.lanes[..] {
-            return format!("fingerprint {}\n", hex(&lane.fingerprint()));
-        }
-        let (mut text, mut all) = (String::new(), Sha256::new_with_prefix(b"groundhog campaigns\0"));
-        for lane in &tally.lanes {
-            all.update(lane.fingerprint());
-            if self.shown.verbose {
-                text += &format!("  {:<24}{}\n", lane.totals.scenario, hex(&lane.fingerprint()));
-            }
-        }
-        text + &format!("fingerprint {}\n", hex(&all.finalize()))
     }
 }
 
