@@ -93,13 +93,16 @@ impl Diagram {
             return;
         }
         self.taken += u64::from(!line.is_log());
-        self.rows.take(line, shown);
         if !shown {
-            return;
+            return self.rows.take(line, false);
         }
         // The violation that ends the diagram comes last.
         let (last, others): (Vec<_>, Vec<_>) =
             line.broken.iter().partition(|violation| self.until.is(violation));
+        // A violation that a model finds between two events arrives with the later one.
+        let (earlier, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|other| other.at < line.at);
+        earlier.into_iter().for_each(|violation| self.broken(violation));
+        self.rows.take(line, true);
         others.into_iter().chain(last).for_each(|violation| self.broken(violation));
         if self.ended.is_some() || (self.until == Until::End && !line.broken.is_empty()) {
             self.concerned

@@ -18,8 +18,11 @@ pub fn register() {
 }
 
 fn describe(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {
-    match line.event.reported() {
-        Some((_, event)) => registry::timeline::describe(line, event),
-        None => streams::timeline::describe(line, numbers),
+    if let Some((_, event)) = line.event.reported() {
+        registry::timeline::of_engine(line, event)
+    } else if let Some(event) = line.event.seen() {
+        Some(registry::timeline::of_node(line, &event))
+    } else {
+        streams::timeline::describe(line, numbers)
     }
 }

@@ -210,14 +210,17 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     Ok(exit)
 }
 
-/// What kept one run of a written plan from passing.
-pub fn failures_of_one(plan: &Plan, outcome: &Outcome, repeat: &str) -> Vec<Failure> {
+/// What kept one run of a written plan from passing. `describe` adds details to each violation.
+pub fn failures_of_one(
+    plan: &Plan,
+    outcome: &Outcome,
+    repeat: &str,
+    describe: impl Fn(Failure, &causes::Cause) -> Failure,
+) -> Vec<Failure> {
     let mut tally = Tally::new(std::iter::once(plan.scenario.as_str()), false);
     tally.add(0, plan.clone(), Ok((outcome.clone(), None)));
     let causes = causes::of(&tally.lanes, plan.shows.as_deref());
-    let broken = causes
-        .iter()
-        .map(|cause| failures::also_broke(failures::of_violation(&cause.violation, repeat), &cause.also));
+    let broken = causes.iter().map(|cause| describe(failures::of_violation(&cause.violation, repeat), cause));
     let cut = failures::of_lane(&tally.lanes[0], false, &|_| repeat.to_owned());
     let mut failures: Vec<Failure> = broken.chain(cut).collect();
     if failures.is_empty() {

@@ -37,8 +37,8 @@ pub struct Explanation {
     /// The settings of a minimal case that differ from the defaults. Shrinking keeps only those that the failure needs.
     pub settings: Vec<String>,
     pub cause: Vec<String>,
-    /// The run's first violation, if it is of another invariant.
-    first_violation: Option<String>,
+    /// The invariant and the description of the run's first violation, if it is of another invariant.
+    first_violation: Option<(&'static str, String)>,
     pub timeline: Timeline,
 }
 
@@ -62,7 +62,7 @@ impl Explanation {
         let names = diagram.names();
         let describe = |violation: &Violation| saw(&names.violation(violation));
         let first = outcome.violations.first().filter(|first| first.invariant != invariant);
-        let first_violation = first.map(|first| format!("{}: {}", first.invariant, describe(first)));
+        let first_violation = first.map(|first| (first.invariant, describe(first)));
         let cause = cause(record, faults_until(violation.at, plan, &outcome, unplanned));
         let cause = cause.iter().map(|sentence| names.sentence(violation.node, sentence)).collect();
         let saw = describe(violation);
@@ -80,6 +80,11 @@ impl Explanation {
         Self::of(plan, invariant, manner).ok().flatten()
     }
 
+    /// The invariant that [`add_to`](Self::add_to) names as violated first.
+    pub fn first_invariant(&self) -> Option<&'static str> {
+        self.first_violation.as_ref().map(|(invariant, _)| *invariant)
+    }
+
     /// Replaces the failure's description, and adds the details and the diagram.
     pub fn add_to(&self, failure: Failure) -> Failure {
         let mut details = Vec::new();
@@ -90,7 +95,9 @@ impl Explanation {
             details.push(("settings", self.settings.join(", ")));
         }
         details.push((Failure::CAUSE, lines(&self.cause)));
-        details.extend(self.first_violation.clone().map(|first| ("first broke", first)));
+        if let Some((invariant, saw)) = &self.first_violation {
+            details.push(("first broke", format!("{invariant}: {saw}")));
+        }
         details.extend(failure.details);
         Failure { saw: self.saw.clone(), details, story: Some(self.timeline.story().clone()), ..failure }
     }

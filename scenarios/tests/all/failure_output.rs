@@ -107,6 +107,28 @@ fn a_change_of_state_that_has_no_event_is_a_row_before_the_violation() {
 }
 
 #[test]
+fn rows_show_the_charges_and_certificates_on_which_a_refusal_depends() {
+    let (_folder, text) = failing("run quota-burst --bug rejection-charges-quota");
+    assert_in_order(&text, &["B to the origin's quota", "streams/origin-rate: "]);
+    let (_folder, text) = failing("run registry-full --bug certificate-without-reservation --seed 2");
+    assert_in_order(&text, &[", certificate ", ": full", ": old-certificate"]);
+}
+
+#[test]
+fn the_first_violated_invariant_is_not_listed_again() {
+    let text = replayed_case("seen-without-sender");
+    assert!(text.contains("first broke") && !text.contains("also broke"), "{text}");
+}
+
+#[test]
+fn a_violation_between_two_events_keeps_the_rows_in_order_of_time() {
+    let (_folder, text) = failing("run lost-receipts --bug dropped-message-answered");
+    let times = text.lines().filter_map(|line| line.trim_start().split_once(" s ")?.0.parse::<f64>().ok());
+    let times: Vec<f64> = times.collect();
+    assert!(times.len() > 3 && times.is_sorted(), "{text}");
+}
+
+#[test]
 fn a_model_of_a_link_states_its_objection_in_words() {
     let text = replayed_case("lane-window-64");
     assert_in_order(&text, &["the next frame to send is part of control transfer 8", "expects none"]);

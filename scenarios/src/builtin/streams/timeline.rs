@@ -17,7 +17,7 @@ pub fn describe(line: &Line<'_>, _: &mut SequenceNumbers) -> Option<Caption> {
 }
 
 fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Caption> {
-    use EngineEvent::{CustodyStall, LimitMet, LinkLocal, Retired, Transition, Unrestorable};
+    use EngineEvent::{CustodyStall, LimitMet, LinkLocal, Quota, Retired, Transition, Unrestorable};
     Some(match *event {
         Transition { decision: Decision::Verdict { verdict, sequence, .. }, staged, record, .. } => {
             let batch = staged.map_or_else(String::new, |batch| format!(", batch {}", batch.0));
@@ -28,6 +28,10 @@ fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Capti
         Transition { decision: Decision::Reserved { lease, .. }, staged, record, .. } => {
             Caption::new(line, Mark::Plain, format!("reserves up to #{lease} in batch {}", staged?.0))
                 .with_record(record, record_of(line, "sender"))
+        }
+        // A refused charge appears as the message's refusal.
+        Quota { charge, .. } if charge.refused.is_none() => {
+            Caption::new(line, Mark::Plain, format!("charges {} B to the origin's quota", charge.data_bytes))
         }
         Unrestorable { .. } => Caption::new(line, Mark::Wrong, line.description().to_owned()),
         LimitMet { .. } => Caption::verbatim(line, Mark::Wrong),

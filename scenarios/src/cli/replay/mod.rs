@@ -8,8 +8,9 @@ pub use filter::plan_node;
 use crate::cli::run::failures_of_one;
 use crate::runner::diagnosis;
 use crate::runner::exit::{at_once, print_failures};
-use crate::runner::explanation::explained;
+use crate::runner::explanation::Explanation;
 use crate::runner::options::Polls;
+use crate::runner::results::failures::also_broke;
 use crate::runner::timeline;
 use crate::support::durations::seconds;
 use crate::support::external::with_program;
@@ -89,7 +90,7 @@ impl Arguments {
         } else if self.all || self.around.is_some() {
             Until::End
         } else {
-            let mut failures = failures_of_one(plan, &outcome, "").into_iter();
+            let mut failures = failures_of_one(plan, &outcome, "", |failure, _| failure).into_iter();
             let broken = failures.find(|failure| failure.exit == Exit::Broken);
             broken.map_or(Until::Broken, |broken| Until::Invariant(broken.what))
         };
@@ -133,14 +134,18 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
                 Printer::new(filter, names, until, arguments.last(&plan), arguments.json),
             )?
         };
-        let mut failures = failures_of_one(&plan, &outcome, &again);
-        for failure in failures.iter_mut().filter(|failure| failure.exit == Exit::Broken) {
-            failure.details.extend(diagnosis::details(&plan, &failure.what, None));
-            *failure = explained(failure.clone(), &plan, &manner);
+        let failures = failures_of_one(&plan, &outcome, &again, |mut failure, cause| {
+            failure.details.extend(diagnosis::details(&plan, cause.invariant, None));
+            let explanation = Explanation::attempt(&plan, cause.invariant, &manner);
+            if let Some(explanation) = &explanation {
+                failure = explanation.add_to(failure);
+            }
+            failure = also_broke(failure, &cause.also, explanation.as_ref());
             if !plan.bugs.is_empty() {
                 failure.details.push(("injected bugs", plan.bugs.join(", ")));
             }
-        }
+            failure
+        });
         Result::<_>::Ok(failures)
     });
     Ok(print_failures(&shown??, arguments.json))

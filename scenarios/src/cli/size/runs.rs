@@ -63,6 +63,7 @@ impl<'a> Runner<'a> {
             found.push(failures::also_broke(
                 failures::of_violation(&cause.violation, repeat(cause.seed)),
                 &cause.also,
+                None,
             ));
         }
         if is_stopped {

@@ -4,7 +4,7 @@ use super::{Known, Sweep};
 use crate::runner::campaign::monitor::{GiveUp, Reason};
 use crate::runner::diagnosis;
 use crate::runner::exit::{Unwritten, print_with_statistics};
-use crate::runner::explanation::{explained, saw};
+use crate::runner::explanation::{Explanation, saw};
 use crate::runner::results::failures::{Smallest, also_broke};
 use crate::runner::results::overlap;
 use crate::runner::shrinking::shrink;
@@ -197,16 +197,21 @@ impl Sweep<'_> {
         let give_up = give_up.filter(|_| number <= MOST_CUT_DOWN);
         let smallest =
             give_up.map(|give_up| Smallest::of(shrink(&plan, invariant, None, &budget, give_up), folder));
+        let mut unshrunk = None;
         if !self.monitor.is_stopped() {
             failure.details = diagnosis::details(&plan, invariant, Some(folder));
             if !matches!(smallest, Some(Smallest::Case { .. })) {
-                failure = explained(failure, &plan, &self.manner());
+                unshrunk = Explanation::attempt(&plan, invariant, &self.manner());
             }
+        }
+        if let Some(explanation) = &unshrunk {
+            failure = explanation.add_to(failure);
         }
         if let Some(smallest) = &smallest {
             failure = smallest.told(failure, self.plan.bugs.is_empty());
         }
-        let failure = also_broke(failure.detail("first found", found), also);
+        let explanation = unshrunk.as_ref().or_else(|| smallest.as_ref()?.explanation());
+        let failure = also_broke(failure.detail("first found", found), also, explanation);
         let flaky =
             if let Some(Smallest::Flaky(flaky)) = smallest { Some(flaky.repeat(repeat)) } else { None };
         flaky.into_iter().chain([failure]).collect()

@@ -18,9 +18,11 @@ pub fn of_violation(violation: &Violation, repeat: impl Into<String>) -> Failure
     Failure::new(Exit::Broken, violation.invariant, saw(violation)).repeat(repeat)
 }
 
-/// The same, with what else broke.
-pub fn also_broke(failure: Failure, also: &[&str]) -> Failure {
-    if also.is_empty() { failure } else { failure.detail("also broke", text::first_of(also, 2)) }
+/// Adds the other violated invariants, except the one that the failure's `explanation` has already named.
+pub fn also_broke(failure: Failure, also: &[&str], explanation: Option<&Explanation>) -> Failure {
+    let named = explanation.and_then(Explanation::first_invariant);
+    let also: Vec<&str> = also.iter().copied().filter(|invariant| Some(*invariant) != named).collect();
+    if also.is_empty() { failure } else { failure.detail("also broke", text::first_of(&also, 2)) }
 }
 
 /// What else failed in the runs of one target: plans that cannot be run, runs that differ, runs that were cut short.

@@ -75,7 +75,8 @@ impl Results<'_> {
         if let Some(details) = more.diagnoses.get(&(cause.target, cause.seed, cause.invariant)) {
             failure.details.extend_from_slice(details);
         }
-        if let Some(explanation) = more.explanations.get(&(cause.target, cause.seed, cause.invariant)) {
+        let unshrunk = more.explanations.get(&(cause.target, cause.seed, cause.invariant));
+        if let Some(explanation) = unshrunk {
             failure = explanation.add_to(failure);
         }
         if let Some(smallest) = more.smallest(cause) {
@@ -90,7 +91,8 @@ impl Results<'_> {
         }
         let page = more.pages.get(&(cause.target, cause.seed));
         let see = page.map(|page| page.display().to_string());
-        Failure { see, ..failures::also_broke(failure, &cause.also) }
+        let explanation = unshrunk.or_else(|| more.smallest(cause)?.explanation());
+        Failure { see, ..failures::also_broke(failure, &cause.also, explanation) }
     }
 
     /// Everything that kept it from passing.
