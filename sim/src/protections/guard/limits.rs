@@ -1,6 +1,6 @@
 //! The keys for the guard's limits.
 
-use super::INPUTS;
+use super::probes::PROBES;
 use crate::plan::{Key, Scenario};
 use groundhog_engine::guard::Guard;
 use groundhog_engine::guard::limits::Limits;
@@ -92,7 +92,7 @@ impl GuardLimits {
 /// Rejects a scenario that can generate limits with which a guard refuses to open, or cannot finish its work.
 pub(super) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     let may_be_set = |key: &Key| scenario.draw(key).bounds().1 == 1;
-    if may_be_set(&LIMITS.serial_flush) && may_be_set(&INPUTS.probe_floods) {
+    if may_be_set(&LIMITS.serial_flush) && may_be_set(&PROBES.probe_floods) {
         let remedy = "a flood needs shared commits: set guard.probe_floods to 0";
         return Some((LIMITS.serial_flush.path, remedy.to_owned()));
     }

@@ -50,10 +50,6 @@ crate::section! {
         inherited_peers = 0, 0..=16;
         /// If 1, each node first boots with too short a max_peer_age_ms, which its guard must reject.
         misconfigured_boot = 0, 0..=1;
-        /// Calls with edge-case input that node 1 makes to its guard after each boot.
-        probes = 0, 0..=10_000;
-        /// If 1, node 1 fills a filter and a peer table of the default sizes after each boot.
-        probe_floods = 0, 0..=1;
     }
 }
 
@@ -123,7 +119,8 @@ pub struct Guard;
 impl Program for Guard {
     const ID: &'static str = "guard";
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
-    const OPTIONAL_SECTIONS: &'static [Section] = &[limits::LimitKeys::SECTION, InputKeys::SECTION];
+    const OPTIONAL_SECTIONS: &'static [Section] =
+        &[limits::LimitKeys::SECTION, InputKeys::SECTION, probes::ProbeKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const RELEASES_RESOURCES: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;

@@ -57,14 +57,10 @@ crate::section! {
 }
 
 crate::section! {
-    /// Faults and unusual input of the registry's caller.
+    /// Faults of the registry's caller.
     FAULTS FaultKeys registry {
         /// Share of submissions that the server cancels while their handler runs, per 1,000.
         cancelled_per_mille = 0, 0..=1_000;
-        /// Edge-case submissions that node 1 makes to extra registries after each boot.
-        probes = 0, 0..=10_000;
-        /// If 1, node 1 then fills an extra registry of the default size.
-        probe_floods = 0, 0..=1;
     }
 }
 
@@ -136,7 +132,7 @@ pub struct Registry;
 impl Program for Registry {
     const ID: &'static str = "registry";
     const SECTIONS: &'static [Section] = &[Keys::SECTION];
-    const OPTIONAL_SECTIONS: &'static [Section] = &[FaultKeys::SECTION];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[FaultKeys::SECTION, probes::ProbeKeys::SECTION];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const RELEASES_RESOURCES: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
