@@ -60,8 +60,9 @@ impl NodeCost {
     fn check_engine(&mut self, event: &EngineEvent, at: SimTime) -> Result<(), String> {
         match *event {
             EngineEvent::Retired { record, .. } => self.stage(record, at),
+            // The record may be written, but an expiry alone starts no batch.
             EngineEvent::Custody { stream, change: CustodyChange::Expired { .. }, .. } => {
-                self.stage(record_name_of(Table::Receiver, &stream), at);
+                self.gathering.records.insert(record_name_of(Table::Receiver, &stream));
             }
             EngineEvent::Transition { record, staged, decision, .. } => {
                 self.gathering.transitions += 1;
@@ -261,6 +262,7 @@ mod tests {
         let mut ledger = Ledger::over(Cost::ID, Ledger::plan());
         ledger.event(&Event::World(World::Ready { node, life }));
         ledger.engine(3, admission(0, 5, 1, 1));
+        ledger.stop_time();
         ledger.wait_us(delay_us);
         let records = &[(receiver_record(1, 3), Some(100))];
         ledger.engine(

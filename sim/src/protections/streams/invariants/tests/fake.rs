@@ -131,6 +131,7 @@ static STREAM: std::sync::LazyLock<StreamKey> = std::sync::LazyLock::new(|| stre
 pub struct Ledger {
     book: Book,
     at: SimTime,
+    ns_per_event: u64,
     lives: BTreeMap<u16, u32>,
     broken: Vec<Violation>,
     /// The disks.
@@ -202,6 +203,7 @@ impl Ledger {
         Self {
             book: Book::new(&plan, &names, invariants, &only),
             at: SimTime(0),
+            ns_per_event: 1_000,
             lives: BTreeMap::new(),
             broken: Vec::new(),
             view: FakeView::default(),
@@ -218,9 +220,14 @@ impl Ledger {
         self.at = self.at.plus_ns(us * 1_000);
     }
 
+    /// From now on, events take no time.
+    pub fn stop_time(&mut self) {
+        self.ns_per_event = 0;
+    }
+
     /// Any event.
     pub fn event(&mut self, event: &Event<'_>) {
-        self.at = self.at.plus_ns(1_000);
+        self.at = self.at.plus_ns(self.ns_per_event);
         recorded(event, |event| self.book.event(self.at, event, &self.view, &mut self.broken));
     }
 
