@@ -40,7 +40,10 @@ fn what_comes_to_nothing_is_refused_and_never_held() {
         (vec!["self-test", "early-release", "--from", "18446744073709551614"], "but only 2 remain"),
         (vec!["nightly", "--corpus", "/proc/zz"], "/proc/zz: No such file"),
         (vec!["run", "crash-mid-batch", "--corpus", "."], "--corpus requires `run all`"),
-        (vec!["run", "slow-handler", "--invariants", "mechanism"], "has no invariants of this kind"),
+        (
+            vec!["exec", "--no-trace", "--invariants", "mechanism", "--", "true"],
+            "has no invariants of this kind",
+        ),
     ] {
         refused(folder.path(), &arguments, expected);
     }

@@ -230,6 +230,13 @@ impl Peer {
         self.0.alive(|world| world.alias(|whose| Alias::new(self.id(), message, name(whose), kind)));
     }
 
+    /// Never returns. The engine's task that called the application is then not counted as leaked.
+    #[cfg(feature = "receipts")]
+    pub(crate) async fn hang(&self) {
+        self.0.alive(|world| world.engine_task_hangs(self.id()));
+        std::future::pending().await
+    }
+
     /// Passes a value to [`Judge::observation`](super::Judge::observation), such as the arguments and result of a call for a
     /// reference model. Unlike an event, it appears in neither the timeline nor the fingerprint.
     pub fn observe(&self, value: &dyn Any) {

@@ -91,7 +91,7 @@ impl Node {
             state.status = Status::Ready;
             state.during = None;
             state.asked = asked;
-            state.engine_tasks_when_ready = state.state.engine_tasks();
+            state.lasting_engine_tasks = state.state.engine_tasks();
             world.record(&Event::Ready { node, life });
             for connection in world.network.ready(node) {
                 world.connected(node, connection);
@@ -140,7 +140,8 @@ pub struct NodeState {
     pub(crate) down_for: Option<usize>,
     /// Answers who asks this life's protection; `None` until it is open.
     pub(crate) asked: Option<Asked>,
-    pub(super) engine_tasks_when_ready: u64,
+    /// The engine's tasks when the node became ready, and those that the application has since blocked for good.
+    pub(super) lasting_engine_tasks: u64,
     pub(super) record: NodeRecord,
 }
 
@@ -162,7 +163,7 @@ impl NodeState {
             gathering: false,
             down_for: None,
             asked: None,
-            engine_tasks_when_ready: 0,
+            lasting_engine_tasks: 0,
             record: NodeRecord::new(&Clock::new(plan.clock)),
         }
     }

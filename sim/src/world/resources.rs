@@ -32,6 +32,12 @@ impl World {
         idle
     }
 
+    /// The application will never return from the call that one of the engine's tasks has just made.
+    #[cfg(feature = "receipts")]
+    pub(crate) fn engine_task_hangs(&mut self, node: NodeId) {
+        self.nodes[node.index()].lasting_engine_tasks += 1;
+    }
+
     pub(super) fn audit_resources(&mut self) {
         let Some(mut audit) = self.resource_audit.take() else { return };
         let idle = self.idle_nodes();
@@ -62,7 +68,7 @@ impl World {
             return Some(format!("has {} open, starting with {path}", counted(count, "file")));
         }
         let state = &self.nodes[node.index()];
-        let added = state.state.engine_tasks().saturating_sub(state.engine_tasks_when_ready);
+        let added = state.state.engine_tasks().saturating_sub(state.lasting_engine_tasks);
         // A task that sleeps will go on by itself, and others may be queued behind it.
         (added > 0 && sleeps == 0)
             .then(|| format!("has {} more than when it became ready", counted(added, "task")))

@@ -10,7 +10,7 @@ use crate::protections::probes::PROBER;
 use crate::units::{MessageId, NodeId};
 use bytes::Bytes;
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, pending, ready};
+use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::host::Work as Charge;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::deferred::GaveUp;
@@ -227,7 +227,7 @@ impl engine::Device for Device {
             let (id, copy) = (packet.id(), packet.copy);
             device.peer.act(packet);
             if handlers == 0 && device.happens(hanging_per_mille, id, 0) {
-                pending::<()>().await;
+                device.peer.hang().await;
             }
             device.peer.host().sleep(Duration::from_millis(handler_ms)).await;
             let is_done = !device.happens(failing_per_mille, id, 20);
