@@ -10,6 +10,7 @@ use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
+use groundhog_sim::protection;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::SimTime;
 use serde_json::{Map, Value};
@@ -109,6 +110,11 @@ pub fn explained(failure: Failure, plan: &Plan, manner: &Manner) -> Failure {
         Some(explanation) => explanation.add_to(failure),
         None => failure,
     }
+}
+
+/// The rank of an invariant. The most severe has the lowest.
+pub fn severity(invariant: &str) -> Option<usize> {
+    protection::invariants().iter().position(|known| known.id == invariant)
 }
 
 /// The violation's message, with its node and time unless it already mentions them.

@@ -68,7 +68,8 @@ fn each_shows_at_crash_points_what_is_wrong_with_an_engine_and_leaves_a_plan_tha
         let folder = folder();
         let failures = failures(folder.path(), plan, node, from, bug);
         let about = |failure: &&Value| {
-            let also = failure["details"]["also_broke"].as_str().unwrap_or_default();
+            let detail = |name: &str| failure["details"][name].as_str().unwrap_or_default();
+            let also = format!("{}, {}", detail("first_broke"), detail("also_broke"));
             failure["what"] == invariant || also.contains(invariant) || also.contains(" more")
         };
         let found = failures.iter().find(about).unwrap_or_else(|| panic!("{plan} {bug}: {failures:?}"));

@@ -20,7 +20,7 @@ pub fn of_engine(line: &Line<'_>, event: &RegistryEvent) -> Option<Caption> {
 
 pub fn of_node(line: &Line<'_>, event: &Observed) -> Caption {
     match event {
-        // Every message has certificate 0 unless its sender rotates certificates.
+        // A later refusal can depend on this number, unless it is the lowest.
         Observed::Checked { certificate: certificate @ 1.., .. } => Caption::new(
             line,
             Mark::Plain,

@@ -9,7 +9,7 @@ pub use tally::{RandomTally, Verdict};
 
 use crate::runner::campaign::monitor::{GiveUp, Monitor};
 use crate::runner::campaign::pool;
-use crate::runner::explanation::{explained, saw};
+use crate::runner::explanation::{explained, saw, severity};
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::{Manner, simulate};
 use crate::support::target::{self, Source, Target};
@@ -105,8 +105,9 @@ impl RandomRuns<'_> {
                 Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
                 Err(error) => return incomplete("groundhog itself", &error.to_string()),
             };
-        if let Some(first) = outcome.violations.first() {
-            let failure = Failure::new(Exit::Broken, first.invariant, saw(first));
+        // The repeat command reports the most severe violation too.
+        if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
+            let failure = Failure::new(Exit::Broken, worst.invariant, saw(worst));
             let manner = Manner { max_polls: MAX_POLLS, ..Manner::stopped_by(&self.monitor.stop) };
             return Verdict::Failed(Box::new(explained(failure, &plan, &manner)));
         }

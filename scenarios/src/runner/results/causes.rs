@@ -5,8 +5,8 @@
 
 use super::overlap;
 use crate::runner::campaign::tally::Lane;
+use crate::runner::explanation::severity;
 use groundhog_sim::outcome::Violation;
-use groundhog_sim::protection;
 
 /// Runs that probably show the same bug.
 #[derive(Clone, Debug)]
@@ -41,9 +41,7 @@ struct Part<'l> {
 
 /// All causes, most severe last. The invariant `shows` takes priority over all others.
 pub fn of(lanes: &[Lane], shows: Option<&str>) -> Vec<Cause> {
-    let rank = |id: &str| {
-        (Some(id) != shows, protection::invariants().iter().position(|invariant| invariant.id == id))
-    };
+    let rank = |id: &str| (Some(id) != shows, severity(id));
     let mut parts = Vec::new();
     for (target, lane) in lanes.iter().enumerate() {
         parts.extend(lane.totals.causes.iter().map(|(first, runs)| Part { target, first, runs }));
