@@ -199,7 +199,7 @@ impl<O: Oracle> Search<'_, O> {
         self.verdicts = Verdicts::default();
         match searched.boundary() {
             Some(Boundary { good, bad }) => {
-                // A failure stands, because a longer run can dilute what caused it.
+                // A failure is final, because a longer run can dilute what caused it.
                 self.verdicts.0.insert(bad, false);
                 self.retreat(Boundary { good, bad })
             }

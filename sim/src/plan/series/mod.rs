@@ -1,7 +1,7 @@
 //! Faults and bursts as series: how many there are, and when and where each one strikes.
 //!
 //! Without steady traffic they are scattered over the whole network, to find bugs. With it they are part of a capacity
-//! question, so each lies wholly inside the measured time and is aimed at the measured nodes.
+//! question, so each falls within the measured time and is aimed at the measured nodes.
 
 mod aim;
 mod fit;

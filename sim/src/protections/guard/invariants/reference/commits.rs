@@ -40,7 +40,7 @@ pub(super) struct Commits {
     /// Records of failed batches, which may be written again without a change.
     in_doubt: BTreeSet<RecordName>,
     last_rollback: Option<Rollback>,
-    /// Replies that were rolled back, and whose callers have not been told yet.
+    /// Replies that were rolled back, and that their callers have not received yet.
     owed_failures: usize,
 }
 

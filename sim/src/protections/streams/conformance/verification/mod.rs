@@ -32,7 +32,7 @@ const UNDECODABLE: &str = "undecodable";
 /// The ids of the errors that apply to an input. Empty if it is valid.
 type Defects = Vec<&'static str>;
 
-/// What admission must be told about a valid transaction.
+/// The input that admission must receive for a valid transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Facts {
     origin: Did,
