@@ -1,9 +1,10 @@
-//! How peers behave: a score that only their own faults lower.
+//! Peer reputation: a score that only a peer's own misconduct lowers.
 //!
-//! A score of 1.0 is kept here as what is missing from it, in time: one hundredth comes back in an hour, so the whole score is
-//! 100 hours. It is told to whoever manages connections. The guard itself refuses nobody for it.
+//! A full score is 1.0 and recovers by 0.01 per hour. It is stored as the time left until full recovery, so a
+//! score of 0 is 100 hours. The guard only reports the score to the connection manager, and never refuses a
+//! message because of it.
 //!
-//! Promise: a fault of this node, its disk or its clock lowers nobody's score, since no [`Violation`] stands for one.
+//! A fault of this node, its disk or its clock never lowers a score, because no [`Violation`] represents one.
 
 use crate::identity::Did;
 use crate::units::MonotonicNs;
@@ -12,33 +13,33 @@ use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// Above this the peer is quarantined: a score below 0.5.
+/// A penalty above this quarantines the peer (a score below 0.5).
 const QUARANTINE: Duration = HOUR.saturating_mul(50);
-/// Down here it is trusted again: a score of 0.6.
+/// A quarantine ends once the penalty has fallen to this (a score of 0.6).
 const RELEASE: Duration = HOUR.saturating_mul(40);
-/// The whole score.
+/// A penalty of this much bans the peer (a score of 0).
 const BAN: Duration = HOUR.saturating_mul(100);
 
 crate::named! {
-    /// What a peer did wrong, beyond doubt.
+    /// Proven misconduct of a peer.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Violation {
-        /// It sent a copy on purpose: banned at once. No guard without an injected bug says so, since neither its filter nor its floor
-        /// can tell a copy from a first arrival.
+        /// A deliberate replay, which bans the peer immediately. Only injected bugs report this, because
+        /// neither the filter nor the floor can distinguish a replay from a first arrival.
         Replay = "replay",
-        /// It sent an envelope that its sender did not sign.
+        /// An envelope that its named sender did not sign.
         InvalidSignature = "invalid-signature",
     }
 
-    /// What a peer's score means for it.
+    /// How to treat a peer, given its score.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Standing {
-        /// Nothing.
+        /// No restriction.
         #[default]
         Good = "good",
-        /// Keep it at a distance until its score is 0.6 again.
+        /// Avoid the peer until its score has recovered to 0.6.
         Quarantined = "quarantined",
-        /// For as long as this node runs.
+        /// Banned until this node restarts.
         Banned = "banned",
     }
 }
@@ -54,42 +55,44 @@ impl Violation {
 
 #[derive(Debug, Default)]
 struct Score {
-    missing: Duration,
+    /// The time until the score is full again, as of `at`.
+    penalty: Duration,
     at: MonotonicNs,
     standing: Standing,
 }
 
 impl Score {
+    /// Applies the recovery up to `now`, and returns the updated standing.
     fn at(&mut self, now: MonotonicNs) -> Standing {
-        self.missing = self.missing.saturating_sub(now.since(self.at));
+        self.penalty = self.penalty.saturating_sub(now.since(self.at));
         self.at = now;
         self.standing = match self.standing {
             Standing::Banned => Standing::Banned,
-            _ if self.missing >= BAN => Standing::Banned,
-            _ if self.missing > QUARANTINE => Standing::Quarantined,
-            Standing::Quarantined if self.missing > RELEASE => Standing::Quarantined,
+            _ if self.penalty >= BAN => Standing::Banned,
+            _ if self.penalty > QUARANTINE => Standing::Quarantined,
+            Standing::Quarantined if self.penalty > RELEASE => Standing::Quarantined,
             Standing::Quarantined | Standing::Good => Standing::Good,
         };
         self.standing
     }
 }
 
-/// The scores of all peers that have violated anything.
+/// The scores of the peers that have committed a violation.
 #[derive(Debug, Default)]
 pub struct Conduct(BTreeMap<Did, Score>);
 
 impl Conduct {
-    /// What the peer's score means now.
+    /// Returns the peer's standing at `now`.
     pub fn standing(&mut self, peer: &Did, now: MonotonicNs) -> Standing {
         self.0.get_mut(peer).map_or(Standing::Good, |score| score.at(now))
     }
 
-    /// Lowers a peer's score, and gives what it means now. Neighbours with a whole score are forgotten.
+    /// Lowers a peer's score and returns its new standing. Also removes peers that have fully recovered.
     pub fn violated(&mut self, peer: Did, violation: Violation, now: MonotonicNs) -> Standing {
-        self.0.retain(|_, score| score.at(now) != Standing::Good || score.missing > Duration::ZERO);
+        self.0.retain(|_, score| score.at(now) != Standing::Good || score.penalty > Duration::ZERO);
         let score = self.0.entry(peer).or_default();
         score.at(now);
-        score.missing += violation.cost();
+        score.penalty += violation.cost();
         score.at(now)
     }
 }
@@ -104,31 +107,36 @@ mod tests {
         MonotonicNs(seconds * 1_000_000_000)
     }
 
-    fn after(violations: &[u64], seconds: u64) -> Standing {
+    /// Mallory's standing at `seconds`, after an invalid signature at each second in `violations`.
+    fn standing_after(violations: &[u64], seconds: u64) -> Standing {
         let mut conduct = Conduct::default();
         for second in violations {
             conduct.violated(MALLORY, Violation::InvalidSignature, at(*second));
         }
-        assert_eq!(conduct.standing(&Did([1; 20]), at(seconds)), Standing::Good, "others are not concerned");
+        assert_eq!(
+            conduct.standing(&Did([1; 20]), at(seconds)),
+            Standing::Good,
+            "other peers are unaffected"
+        );
         conduct.standing(&MALLORY, at(seconds))
     }
 
     #[test]
-    fn four_invalid_signatures_at_once_ban_and_a_fifth_is_needed_where_time_passes() {
-        assert_eq!(after(&[0; 2], 0), Standing::Good, "a score of 0.5");
-        assert_eq!(after(&[0; 3], 0), Standing::Quarantined);
-        assert_eq!(after(&[0; 4], 0), Standing::Banned);
-        assert_eq!(after(&[0, 0, 0, 1], 1), Standing::Quarantined);
-        assert_eq!(after(&[0, 0, 0, 1, 1], 1), Standing::Banned);
-        assert_eq!(after(&[0; 4], 1_000_000_000), Standing::Banned, "no ban ends");
+    fn four_simultaneous_invalid_signatures_ban_but_five_are_needed_over_time() {
+        assert_eq!(standing_after(&[0; 2], 0), Standing::Good, "a score of 0.5");
+        assert_eq!(standing_after(&[0; 3], 0), Standing::Quarantined);
+        assert_eq!(standing_after(&[0; 4], 0), Standing::Banned);
+        assert_eq!(standing_after(&[0, 0, 0, 1], 1), Standing::Quarantined);
+        assert_eq!(standing_after(&[0, 0, 0, 1, 1], 1), Standing::Banned);
+        assert_eq!(standing_after(&[0; 4], 1_000_000_000), Standing::Banned, "no ban ends");
     }
 
     #[test]
-    fn a_quarantine_ends_at_six_tenths_and_begins_below_a_half() {
+    fn a_quarantine_ends_when_the_score_recovers_to_six_tenths() {
         const HOURS: u64 = 3_600;
-        assert_eq!(after(&[0; 3], 25 * HOURS), Standing::Quarantined);
-        assert_eq!(after(&[0; 3], 35 * HOURS - 1), Standing::Quarantined);
-        assert_eq!(after(&[0; 3], 35 * HOURS), Standing::Good);
+        assert_eq!(standing_after(&[0; 3], 25 * HOURS), Standing::Quarantined);
+        assert_eq!(standing_after(&[0; 3], 35 * HOURS - 1), Standing::Quarantined);
+        assert_eq!(standing_after(&[0; 3], 35 * HOURS), Standing::Good);
     }
 
     #[test]

@@ -1,7 +1,7 @@
-//! The guard of one node: open, receive, issue.
+//! The guard of one node: opens the store, checks received messages and issues sequence numbers.
 //!
-//! Promise: a message is accepted once that is durable, and a sequence is issued once its lease is. Where either cannot be made
-//! durable nothing happened, and nobody else is blamed for it.
+//! A message is accepted only once its acceptance is durable, and a sequence is issued only once its lease
+//! is. If the write fails, the operation has no effect and no peer is penalised.
 
 use super::conduct::{Conduct, Standing};
 use super::envelope::Envelope;
@@ -96,11 +96,11 @@ pub struct Guard {
     host: Host,
     config: GuardConfig,
     commit: GroupCommit<Peers>,
-    /// The last own sequence that is known to be covered by a durable lease.
+    /// The highest of this node's sequences that a durable lease is known to cover.
     covered: Arc<AtomicU64>,
     lease_length: NonZeroU64,
     conduct: Arc<Mutex<Conduct>>,
-    /// Held by one message at a time, as only an engine with an injected bug does.
+    /// Serialises messages for the injected bug `OneFlushAtATime`. Unused otherwise.
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -122,7 +122,7 @@ impl Guard {
         let opened = FileStore::open(host, root, store).await;
         let (mut store, scan) =
             opened.inspect_err(|error| host.observe(CommitEvent::LoadFailed { reason: error.id() }))?;
-        // After its wait a peer begins anew, in the place of its bad record.
+        // Allow bad records to be overwritten: after its quarantine, a peer gets a fresh record.
         store.give_up_bad_records();
         let peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan);
         let (restored, unrestorable) = (count(scan.records.len()), count(scan.bad.len()));
@@ -131,7 +131,7 @@ impl Guard {
         let restored = scan.records.iter().map(|record| (record.name, record.generation));
         let commit = GroupCommit::open(host, store, peers, restored, bugs)?;
         if bugs.has(Bug::RestartGap) {
-            // What comes of it is told by the messages that follow.
+            // The result is ignored; the bug shows in the verdicts of later messages.
             let _ = commit.transact(|peers, staging| peers.raise_floors(staging))?.await;
         }
         let host = host.clone();
@@ -166,12 +166,12 @@ impl Guard {
         let from = envelope
             .verify(self.config.network_id, self.config.crypto)
             .map_err(|invalid| self.dropped(over.peer, sequence, invalid.into()))?;
-        // A relay's word about its own counter says nothing of the sender's.
+        // A relay's connection declares the relay's counter, not the sender's.
         let shown = over.shown.map(|shown| if over.peer == from { shown } else { Shown::Unproven });
         let message = Message { from, sequence, stamped, shown };
         let is_spelled = self.config.bugs.has(Bug::KeyedBySpelling);
         let storage_key = if is_spelled { spelled_key(&envelope.from) } else { peer_key(&from) };
-        self.judge_filed(message, storage_key).await
+        self.judge_with_key(message, storage_key).await
     }
 
     /// Like [`receive`](Self::receive), for a message whose signature is already verified.
@@ -179,10 +179,11 @@ impl Guard {
     /// # Errors
     /// If the message must not be acted on.
     pub async fn judge(&self, message: Message) -> Result<Place, Refused> {
-        self.judge_filed(message, peer_key(&message.from)).await
+        self.judge_with_key(message, peer_key(&message.from)).await
     }
 
-    async fn judge_filed(&self, message: Message, storage_key: Arc<str>) -> Result<Place, Refused> {
+    /// Judges a message against the peer state stored under `storage_key`.
+    async fn judge_with_key(&self, message: Message, storage_key: Arc<str>) -> Result<Place, Refused> {
         let Message { from, sequence, stamped, .. } = message;
         if self.is_own(&from) {
             return Err(self.dropped(from, sequence, Refusal::Own));
@@ -207,7 +208,7 @@ impl Guard {
     /// Issues the next `count` sequences of this node.
     ///
     /// # Errors
-    /// [`IssueError`]; nothing may be sent then.
+    /// See [`IssueError`]. Nothing may be sent after an error.
     pub async fn issue(&self, count: NonZeroU64) -> Result<Issued, IssueError> {
         let covered = Sequence(self.covered.load(Ordering::SeqCst));
         let ticket =
@@ -223,7 +224,7 @@ impl Guard {
     /// If the removal cannot be stored. No peer is removed then.
     pub async fn clean_up(&self) -> Result<(), CommitError> {
         let now = self.host.monotonic_now();
-        let ticket = self.commit.transact(|peers, staging| peers.forget_silent(now, staging));
+        let ticket = self.commit.transact(|peers, staging| peers.remove_idle(now, staging));
         ticket.map_err(|_| CommitError::Unscheduled)?.await
     }
 
@@ -232,17 +233,19 @@ impl Guard {
         locked(&self.conduct).standing(peer, self.host.monotonic_now())
     }
 
-    /// Whether this node itself is meant: it has no window and no score, whoever echoes its messages.
+    /// Whether `peer` is this node. A node keeps no window or score for itself, even if its messages are
+    /// echoed back.
     fn is_own(&self, peer: &Did) -> bool {
         *peer == self.config.account && !self.config.bugs.has(Bug::OwnNameAdmitted)
     }
 
-    /// Refuses a message without a window's word.
+    /// Reports and returns a refusal that did not come from the sender's window.
     fn dropped(&self, peer: Did, sequence: Sequence, reason: Refusal) -> Refused {
         self.host.report(&GuardEvent::Dropped { peer, sequence, reason: reason.id() });
         self.refuse(peer, sequence, reason)
     }
 
+    /// Builds a refusal, and lowers the peer's score if the reason proves a violation.
     fn refuse(&self, peer: Did, sequence: Sequence, reason: Refusal) -> Refused {
         let violation = reason.violation(self.config.bugs);
         if let Some(violation) = violation {

@@ -26,7 +26,7 @@ pub struct Envelope {
     pub signature: Signature,
 }
 
-/// The signature is not that of the sender whom the envelope names.
+/// The envelope was not signed by its named sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the signature does not match the sender")]
 pub struct InvalidSignature;
@@ -47,7 +47,7 @@ impl Envelope {
         Self { signature: key.sign(crypto, &envelope.statement(network_id)), ..envelope }
     }
 
-    /// What its sender signs.
+    /// The statement that the sender signs.
     fn statement(&self, network_id: NetworkId) -> Statement {
         let content = sha256(&[&[self.kind], &self.payload]);
         Statement::new(Purpose::Envelope, network_id, &content, [self.sequence.0, self.stamped.0])
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whatever_is_signed_breaks_the_signature_and_the_spelling_of_the_sender_does_not() {
+    fn the_signature_covers_every_field_but_not_the_spelling_of_the_sender() {
         let (network, crypto) = (NetworkId(1), Crypto::Ed25519);
         let (alice, bob) = (KeyPair::from_seed(&[1; 32]), KeyPair::from_seed(&[2; 32]));
         let sign =

@@ -1,6 +1,6 @@
-//! Why the guard refuses.
+//! The guard's errors.
 //!
-//! Promise: every refusal names its sender, its sequence and the limit or finding behind it, and has one name in kebab case.
+//! Every refusal carries the peer, the sequence and the reason. Each reason has a kebab-case id.
 
 use super::conduct::Violation;
 use super::envelope::InvalidSignature;

@@ -1,7 +1,6 @@
-//! What the guard reports beside what every store does.
+//! The events that the guard reports in addition to those of its store.
 //!
-//! Promise: what is judged under the lock is reported there, in the order in which it happened. Nothing here refers to anything:
-//! an event stands for itself.
+//! Decisions made under the lock are reported under it, so they appear in order. Events own all their data.
 
 use super::conduct::{Standing, Violation};
 use super::regime::Regime;
@@ -11,27 +10,27 @@ use crate::identity::Did;
 use crate::units::Sequence;
 use std::fmt;
 
-/// What became of a message.
+/// The verdict on a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// It is accepted, once that is durable.
+    /// The message is accepted once its acceptance is durable.
     Accepted(Place),
-    /// It is refused; `reason` in kebab case.
+    /// The message is refused.
     Refused {
-        /// The typed error's name.
+        /// The kebab-case id of the error.
         reason: &'static str,
     },
 }
 
 crate::events! {
-    /// One thing that the guard of a node reports.
+    /// An event reported by a node's guard.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     GuardEvent,
     /// The kinds of [`GuardEvent`]s.
     GuardKind;
 
-    /// A message was judged by its sender's window, under the lock. `staged` is the batch that writes the sender's record, if
-    /// anything is written.
+    /// A message was checked against its sender's state, under the lock. `staged` is the batch that writes
+    /// the sender's record, if there is a write.
     Judged = 33 "judge" {
         transition: TransitionNumber,
         from: Did,
@@ -39,11 +38,12 @@ crate::events! {
         decision: Decision,
         staged: Option<BatchNumber>,
     };
-    /// A message is refused without a window's word: before one was asked, or because its answer is not durable. `peer` is the
-    /// sender, or the neighbour that handed the message over, where it shows no sender; `reason` the typed error's name.
+    /// A message was refused before it reached the window, or because the verdict could not be made durable.
+    /// `peer` is the sender, or the connected peer if the sender is not authenticated. `reason` is the
+    /// error's id.
     Dropped = 40 "drop" { peer: Did, sequence: Sequence, reason: &'static str, };
-    /// Sequences `first..=last` of this node were reserved, and are issued once `lease`, the last that the record covers, is
-    /// durable. `staged` is the batch that writes the record, unless the lease covers them already.
+    /// This node reserved the sequences `first..=last`. They are issued once the lease that ends at `lease`
+    /// is durable. `staged` is the batch that writes the lease, or `None` if the existing lease covers them.
     Reserved = 41 "reserve" {
         transition: TransitionNumber,
         first: Sequence,
@@ -51,26 +51,29 @@ crate::events! {
         lease: Sequence,
         staged: Option<BatchNumber>,
     };
-    /// A peer was restored from its records, which may not tell who it is. Nothing up to `floor` is accepted from it; `regime`
-    /// is what is believed of its counter. Reported for each, before the store says that it is open.
+    /// A peer was restored from its records. `peer` is `None` if they do not identify it. Sequences up to
+    /// `floor` are refused, and `regime` is its kind of counter. Reported for each peer before the store's
+    /// `Opened` event.
     Restored = 42 "restore" { record: RecordName, peer: Option<Did>, floor: Sequence, regime: Regime, hold: Hold, };
-    /// A peer says that its counter is durable now: its numbers up to `highest` are given up, and it has to wait.
+    /// A peer declared a durable counter. Its old sequences up to `highest` are discarded, and it is
+    /// quarantined.
     Migrates = 43 "migrate" { transition: TransitionNumber, peer: Did, highest: Sequence, };
-    /// A silent peer is forgotten, from whom `highest` was accepted. Reported before the transition during which that happens.
+    /// An idle peer was removed; `highest` was its highest accepted sequence. Reported before the event of
+    /// the transition that removes it.
     Forgotten = 44 "forget" { transition: TransitionNumber, record: RecordName, highest: Sequence, };
-    /// A peer's score is lowered. `standing` is what it means now.
+    /// A peer's score was lowered. `standing` is the result.
     Scored = 45 "score" { peer: Did, violation: Violation, standing: Standing, };
 }
 
-/// Whether a peer is served.
+/// Whether a peer's messages are blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Hold {
-    /// It is.
+    /// Not blocked.
     None,
-    /// Not until everything that was accepted from it is stale.
+    /// Blocked until every message accepted from the peer is stale.
     Quarantine,
-    /// Not by this release.
+    /// Blocked because this release does not support the peer's record.
     Unsupported,
 }
 

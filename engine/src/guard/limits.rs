@@ -67,16 +67,16 @@ impl Limits {
     }
 }
 
-/// A silent peer would be forgotten while its messages are still fresh.
+/// An idle peer would be removed while its messages are still fresh.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "a silent peer is forgotten after {max_peer_age_ms} ms, but its messages stay fresh for {horizon_ms} ms: \
      raise max_peer_age_ms above max_age_ms + max_skew_ms"
 )]
 pub struct PeerAgeTooShort {
-    /// The time that is too short.
+    /// The configured peer age.
     pub max_peer_age_ms: u64,
-    /// What it must exceed.
+    /// The horizon, which the peer age must exceed.
     pub horizon_ms: u64,
 }
 
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_must_outlive_the_sum_of_both_tolerances() {
+    fn the_peer_age_must_exceed_the_sum_of_age_and_skew() {
         let of = |max_peer_age_ms| Limits { max_peer_age_ms, ..Limits::USUAL }.check();
         let too_short = |max_peer_age_ms| Err(PeerAgeTooShort { max_peer_age_ms, horizon_ms: 600_000 });
         assert_eq!(Limits::USUAL.check(), Ok(()));
@@ -131,9 +131,9 @@ mod tests {
     }
 
     proptest! {
-        /// The clocks are read in nanoseconds and told in milliseconds: no remainder may let a message through.
+        /// Clocks run in nanoseconds but limits are in milliseconds. Rounding must not let a message through.
         #[test]
-        fn what_was_fresh_before_a_wait_past_the_horizon_is_fresh_no_more(
+        fn a_fresh_message_is_stale_after_the_quarantine(
             age in 0_u64..100, skew in 0_u64..100, ahead in 0_u64..100, began_ns in 0_u64..2_000_000,
             waited_ns in 0_u64..300_000_000,
         ) {

@@ -1,7 +1,8 @@
-//! One peer, as a node remembers it.
+//! The guard's state for one peer.
 //!
-//! Promise: what keeps a peer from being served ends strictly after everything that was accepted from it before is stale, by this
-//! node's monotonic clock, or never. Only an acceptance lengthens a peer's memory.
+//! A quarantine ends strictly after every message previously accepted from the peer is stale, measured on
+//! this node's monotonic clock. A peer with an unsupported record stays blocked. Only an accepted message
+//! resets the idle time.
 
 use super::peers::Arriving;
 use super::record::Remembered;
@@ -13,39 +14,39 @@ use crate::host::observe::RecordName;
 use crate::units::{MonotonicNs, Sequence};
 use std::sync::Arc;
 
-/// See the module.
+/// One peer's replay window, counter regime and quarantine.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Peer {
-    /// What its record is filed under; empty as long as only a damaged record shows that there is a peer.
+    /// The key of the peer's record. Empty while the peer is known only from a damaged record.
     pub(super) storage_key: Arc<str>,
-    /// Records of other spellings of its DID, which go when its own is written.
+    /// Records under other spellings of the DID. They are removed when the canonical record is written.
     pub(super) aliases: Vec<RecordName>,
     pub(super) window: Window,
     pub(super) regime: Regime,
-    waits_since: Option<MonotonicNs>,
+    quarantined_since: Option<MonotonicNs>,
     pub(super) is_unsupported: bool,
-    /// When a message was accepted from it last; at first, when it was met or restored.
+    /// When a message was last accepted. Initially, when the peer was first seen or restored.
     accepted_at: MonotonicNs,
 }
 
-/// What several records say of one peer.
+/// The merged content of all records of one peer.
 #[derive(Default)]
-pub(super) struct Found {
+pub(super) struct MergedRecords {
     pub(super) storage_key: Arc<str>,
     pub(super) aliases: Vec<RecordName>,
     pub(super) remembered: Remembered,
 }
 
-/// What to do with a message that is not refused at once.
+/// What to do with a message that passes the peer's checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
     /// Accept it.
     Accept(Place),
-    /// The peer has a durable counter now, and has to wait.
+    /// The peer has switched to a durable counter and must be quarantined.
     Migrate,
 }
 
-/// What [`Peer::undo`] needs to take an acceptance back.
+/// What [`Peer::undo`] needs to revert an acceptance.
 #[derive(Debug)]
 pub(super) struct PeerUndo {
     storage_key: Arc<str>,
@@ -55,95 +56,96 @@ pub(super) struct PeerUndo {
 }
 
 impl Peer {
-    /// A peer of whom nothing is known.
-    pub(super) fn met(storage_key: Arc<str>, now: MonotonicNs, rules: &GuardConfig) -> Self {
-        Self::restored(Found { storage_key, ..Found::default() }, now, rules)
+    /// Creates the state of a peer that has no record.
+    pub(super) fn unknown(storage_key: Arc<str>, now: MonotonicNs, config: &GuardConfig) -> Self {
+        Self::restored(MergedRecords { storage_key, ..MergedRecords::default() }, now, config)
     }
 
-    /// A peer as its records show it. Deadlines are never stored: a wait begins anew with each start.
-    pub(super) fn restored(found: Found, now: MonotonicNs, rules: &GuardConfig) -> Self {
-        let Found { storage_key, aliases, remembered } = found;
-        let bugs = rules.bugs;
+    /// Restores a peer from its records. Deadlines are not stored, so a quarantine restarts at each boot.
+    pub(super) fn restored(found: MergedRecords, now: MonotonicNs, config: &GuardConfig) -> Self {
+        let MergedRecords { storage_key, aliases, remembered } = found;
+        let bugs = config.bugs;
         Self {
             storage_key,
             aliases,
             window: Window::restored(remembered.highest(bugs)),
             regime: remembered.regime(bugs),
-            waits_since: remembered.must_wait(bugs).then_some(now),
+            quarantined_since: remembered.must_wait(bugs).then_some(now),
             is_unsupported: remembered.is_unsupported(bugs),
             accepted_at: now,
         }
     }
 
-    /// The same peer once it has moved to a durable counter: nothing is known of that, and it waits. Where only a damaged record
-    /// was left of it, nothing has said before what it is filed under.
-    pub(super) fn migrating(&self, storage_key: Arc<str>, now: MonotonicNs, rules: &GuardConfig) -> Self {
-        let is_kept = rules.bugs.has(Bug::OldCounterJudgesNew);
-        let before = if is_kept { self.clone() } else { self.without_numbers() };
-        Self { storage_key, regime: Regime::Migrates, waits_since: Some(now), ..before }
+    /// Returns this peer after its switch to a durable counter: quarantined, with an empty window.
+    /// `storage_key` is needed because a peer restored from a damaged record has none yet.
+    pub(super) fn migrating(&self, storage_key: Arc<str>, now: MonotonicNs, config: &GuardConfig) -> Self {
+        let is_kept = config.bugs.has(Bug::OldCounterJudgesNew);
+        let before = if is_kept { self.clone() } else { self.with_empty_window() };
+        Self { storage_key, regime: Regime::Migrates, quarantined_since: Some(now), ..before }
     }
 
-    /// What stays of it when it is forgotten: where its sequences come from, if that was shown, but none of them.
-    pub(super) fn forgotten(&self, rules: &GuardConfig) -> Option<Self> {
-        (self.regime != Regime::Unproven && !rules.bugs.has(Bug::ForgetsWaiting))
-            .then(|| self.without_numbers())
+    /// Returns what is kept when an idle peer is removed: its regime, if it declared a durable counter, but
+    /// no sequences.
+    pub(super) fn forgotten(&self, config: &GuardConfig) -> Option<Self> {
+        (self.regime != Regime::Unproven && !config.bugs.has(Bug::ForgetsWaiting))
+            .then(|| self.with_empty_window())
     }
 
-    fn without_numbers(&self) -> Self {
+    fn with_empty_window(&self) -> Self {
         let (storage_key, aliases) = (Arc::clone(&self.storage_key), Vec::new());
         Self { storage_key, aliases, window: Window::default(), ..*self }
     }
 
-    /// For how long it waits from now on, in milliseconds; `None` where it does not.
-    pub(super) fn waits_ms(&self, now: MonotonicNs, rules: &GuardConfig) -> Option<u64> {
-        let waited_ms = u64::try_from(now.since(self.waits_since?).as_millis()).unwrap_or(u64::MAX);
-        let is_short = rules.bugs.has(Bug::WaitEndsAtHorizon);
-        let wait_ms = if is_short { rules.limits.horizon_ms() } else { rules.limits.wait_ms() };
+    /// The remaining quarantine in milliseconds, or `None` if the peer is not quarantined.
+    pub(super) fn quarantine_left_ms(&self, now: MonotonicNs, config: &GuardConfig) -> Option<u64> {
+        let waited_ms = u64::try_from(now.since(self.quarantined_since?).as_millis()).unwrap_or(u64::MAX);
+        let is_short = config.bugs.has(Bug::WaitEndsAtHorizon);
+        let wait_ms = if is_short { config.limits.horizon_ms() } else { config.limits.wait_ms() };
         wait_ms.checked_sub(waited_ms).filter(|left_ms| *left_ms > 0)
     }
 
-    /// The number of a peer that has waited is given up, as only an engine with an injected bug does.
-    pub(super) fn forget_number_after_wait(&mut self, now: MonotonicNs, rules: &GuardConfig) {
-        if self.waits_since.is_some() && self.waits_ms(now, rules).is_none() {
-            (self.waits_since, self.window) = (None, Window::default());
+    /// Discards the floor once the quarantine has ended. Used only by the injected bug `WaitEndsAtFloorZero`.
+    pub(super) fn reset_window_after_quarantine(&mut self, now: MonotonicNs, config: &GuardConfig) {
+        if self.quarantined_since.is_some() && self.quarantine_left_ms(now, config).is_none() {
+            (self.quarantined_since, self.window) = (None, Window::default());
         }
     }
 
-    /// Whether nothing was accepted from it for so long that nothing can be fresh. A peer that waits is never forgotten: that
-    /// would end its wait.
-    pub(super) fn is_silent(&self, now: MonotonicNs, rules: &GuardConfig) -> bool {
-        let is_old = now.since(self.accepted_at).as_millis() >= u128::from(rules.limits.max_peer_age_ms);
-        let is_kept = self.is_unsupported && !rules.bugs.has(Bug::ForgetsUnsupported);
-        let is_gone = self.regime != Regime::Unproven && self.window.highest() == Sequence(0);
-        let is_spared = is_gone || self.waits_ms(now, rules).is_some();
-        is_old && !is_kept && (!is_spared || rules.bugs.has(Bug::ForgetsWaiting))
+    /// Whether the peer can be removed because none of its accepted messages can still be fresh. A
+    /// quarantined or unsupported peer is kept, because removing it would unblock it.
+    pub(super) fn is_idle(&self, now: MonotonicNs, config: &GuardConfig) -> bool {
+        let is_old = now.since(self.accepted_at).as_millis() >= u128::from(config.limits.max_peer_age_ms);
+        let is_kept = self.is_unsupported && !config.bugs.has(Bug::ForgetsUnsupported);
+        let is_already_reset = self.regime != Regime::Unproven && self.window.highest() == Sequence(0);
+        let is_spared = is_already_reset || self.quarantine_left_ms(now, config).is_some();
+        is_old && !is_kept && (!is_spared || config.bugs.has(Bug::ForgetsWaiting))
     }
 
-    /// Judges a message. Its sender's window does so, unless the sender moves to a durable counter, or its connection does not
-    /// show the durable counter that it has.
-    pub(super) fn judge(&self, arriving: &Arriving, rules: &GuardConfig) -> Result<Admission, Refusal> {
+    /// Judges a message. The window decides, unless the peer is blocked, is switching to a durable counter,
+    /// or has one that its connection does not declare.
+    pub(super) fn judge(&self, arriving: &Arriving, config: &GuardConfig) -> Result<Admission, Refusal> {
         if self.is_unsupported {
             return Err(Refusal::Unsupported);
         }
-        if let Some(left_ms) = self.waits_ms(arriving.now, rules) {
+        if let Some(left_ms) = self.quarantine_left_ms(arriving.now, config) {
             return Err(Refusal::Quarantined { left_ms });
         }
-        // Only an engine with an injected bug believes a counter that nothing has shown.
-        let is_believed = match self.regime {
-            Regime::Unproven => self.window.highest() == Sequence(0) && rules.bugs.has(Bug::NewPeerProven),
+        // Only injected bugs skip the regime checks below.
+        let is_trusted = match self.regime {
+            Regime::Unproven => self.window.highest() == Sequence(0) && config.bugs.has(Bug::NewPeerProven),
             Regime::Durable => false,
-            Regime::Migrates => rules.bugs.has(Bug::ProvenByTime),
+            Regime::Migrates => config.bugs.has(Bug::ProvenByTime),
         };
         match (self.regime, arriving.message.shown) {
-            (Regime::Unproven, Some(Shown::Durable)) if !is_believed => Ok(Admission::Migrate),
-            (Regime::Durable | Regime::Migrates, Some(Shown::Unproven)) if !is_believed => {
+            (Regime::Unproven, Some(Shown::Durable)) if !is_trusted => Ok(Admission::Migrate),
+            (Regime::Durable | Regime::Migrates, Some(Shown::Unproven)) if !is_trusted => {
                 Err(Refusal::Unproven)
             }
             _ => Ok(Admission::Accept(self.window.judge(arriving.message.sequence)?)),
         }
     }
 
-    /// Accepts a message that was judged so.
+    /// Records a message that [`Self::judge`] accepted.
     pub(super) fn accept(&mut self, arriving: &Arriving, bugs: Bugs) -> PeerUndo {
         let Message { sequence, shown, .. } = arriving.message;
         let (regime, accepted_at) = (self.regime, self.accepted_at);
@@ -153,7 +155,7 @@ impl Peer {
         PeerUndo { storage_key, window: self.window.accept(sequence, bugs), regime, accepted_at }
     }
 
-    /// Takes the last acceptance back.
+    /// Reverts the most recent acceptance.
     pub(super) fn undo(&mut self, undo: PeerUndo) {
         self.storage_key = undo.storage_key;
         self.window.undo(undo.window);

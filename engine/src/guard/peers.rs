@@ -1,11 +1,11 @@
-//! What a node remembers of its peers, and of its own sequences.
+//! The guard's committed state: the peer table and this node's sequence counter.
 //!
-//! Promise: a transition changes memory and stages what it changed, or changes nothing; every effect can be taken back exactly.
-//! After a restart a peer's floor is the highest sequence that its records hold, exactly. A record that cannot be believed shows
-//! that there was a peer: it waits, and the others do not.
+//! A transition either changes memory and stages the change, or changes nothing. Every change can be undone
+//! exactly. After a restart, a peer's floor is exactly the highest sequence in its records. An unusable
+//! record still proves that the peer existed, so that peer alone is quarantined.
 
 use super::events::{Decision, GuardEvent, Hold};
-use super::peer::{Admission, Found, Peer, PeerUndo};
+use super::peer::{Admission, MergedRecords, Peer, PeerUndo};
 use super::record::{self, OWN_KEY, Remembered, Row};
 use super::regime::{Regime, Shown};
 use super::window::{Place, Seen, Window};
@@ -24,42 +24,42 @@ use std::hash::{Hash as _, Hasher};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-/// Sequences that a written lease covers at least.
+/// The default minimum number of sequences that one lease write covers.
 pub const SEQUENCE_LEASE: NonZeroU64 = NonZeroU64::new(1_000).unwrap();
 
-/// How often silent peers are looked for: once a minute, when a message arrives.
+/// The minimum interval between scans for idle peers. An arriving message triggers the scan.
 pub const CLEANUP_MS: u64 = 60_000;
 
 /// A message that is authentic and fresh.
 #[derive(Clone, Debug)]
 pub(super) struct Arriving {
     pub(super) message: Message,
-    /// What the sender is filed under.
+    /// The key of the sender's record.
     pub(super) storage_key: Arc<str>,
     pub(super) now: MonotonicNs,
 }
 
-/// See the module.
+/// The state of all peers and of this node's counter, keyed by record name.
 pub(super) struct Peers {
     host: Host,
-    rules: GuardConfig,
-    /// Messages of before are refused, as only an engine with an injected bug does.
+    config: GuardConfig,
+    /// For the injected bug `WallClockBarrier`: messages with an earlier timestamp are refused.
     barrier: Option<WallMs>,
     peers: BTreeMap<RecordName, Box<Peer>>,
-    /// `None` where the record of it cannot be believed.
+    /// This node's sequence counter, or `None` if its record is unusable.
     own: Option<Counter>,
     own_name: RecordName,
     cleaned_at: MonotonicNs,
 }
 
 impl Peers {
-    /// The peers that a store holds.
-    pub(super) fn restore(host: &Host, rules: GuardConfig, scan: &Scan) -> Self {
+    /// Restores the state from a scan of the store.
+    pub(super) fn restore(host: &Host, config: GuardConfig, scan: &Scan) -> Self {
         let own_name = record_name(OWN_KEY);
         let now = host.monotonic_now();
-        let peers = found(&rules, scan, own_name).into_iter().map(|(name, found)| {
-            let must_wait = found.remembered.must_wait(rules.bugs);
-            let peer = Peer::restored(found, now, &rules);
+        let peers = merge_records(&config, scan, own_name).into_iter().map(|(name, found)| {
+            let must_wait = found.remembered.must_wait(config.bugs);
+            let peer = Peer::restored(found, now, &config);
             host.report(&GuardEvent::Restored {
                 record: name,
                 peer: record::filed_for(&peer.storage_key),
@@ -71,30 +71,31 @@ impl Peers {
                     () => Hold::None,
                 },
             });
-            if let Some(wait_ms) = peer.waits_ms(now, &rules) {
+            if let Some(wait_ms) = peer.quarantine_left_ms(now, &config) {
                 tracing::debug!("quarantines the peer of record {} for {wait_ms} ms", name.short());
             }
             (name, Box::new(peer))
         });
-        let (peers, own) = (peers.collect(), own_counter(&rules, scan, own_name));
-        let barrier = rules.bugs.has(Bug::WallClockBarrier).then(|| host.wall_now());
-        Self { host: host.clone(), rules, barrier, peers, own, own_name, cleaned_at: now }
+        let (peers, own) = (peers.collect(), own_counter(&config, scan, own_name));
+        let barrier = config.bugs.has(Bug::WallClockBarrier).then(|| host.wall_now());
+        Self { host: host.clone(), config, barrier, peers, own, own_name, cleaned_at: now }
     }
 
-    /// The last own sequence that the store covers.
+    /// The last sequence of this node's lease, or 0 if there is none.
     pub(super) fn lease(&self) -> u64 {
         self.own.as_ref().and_then(Counter::lease).unwrap_or_default()
     }
 
-    /// Judges a message, and accepts it if nothing speaks against it.
+    /// Judges a message, records it if it is accepted, and reports the verdict. Removes idle peers first if
+    /// that is due.
     pub(super) fn receive(
         &mut self,
         arriving: &Arriving,
         staging: &mut Staging<'_, Self>,
     ) -> Result<Place, Refusal> {
         let is_due = arriving.now.since(self.cleaned_at).as_millis() >= CLEANUP_MS.into();
-        if is_due && !self.rules.bugs.has(Bug::NeverForgets) {
-            self.forget_silent(arriving.now, staging);
+        if is_due && !self.config.bugs.has(Bug::NeverForgets) {
+            self.remove_idle(arriving.now, staging);
         }
         let mut staged = None;
         let result = self.admit(arriving, staging, &mut staged);
@@ -108,6 +109,7 @@ impl Peers {
         result
     }
 
+    /// Judges a message and stages its effects. Sets `staged` to the batch if a record is written.
     fn admit(
         &mut self,
         arriving: &Arriving,
@@ -115,36 +117,37 @@ impl Peers {
         staged: &mut Option<BatchNumber>,
     ) -> Result<Place, Refusal> {
         let Arriving { message: Message { from, sequence, stamped, .. }, now, .. } = *arriving;
-        let rules = self.rules;
+        let config = self.config;
         let name = record_name(&arriving.storage_key);
         staging.depend_on(name);
-        self.misbehave(name, arriving, staging);
+        self.apply_injected_bugs(name, arriving, staging);
         if self.barrier.is_some_and(|barrier| stamped < barrier) {
             return Err(Seen::Floor { floor: sequence }.into());
         }
         let known = self.peers.get(&name);
         let is_new = known.is_none();
-        if is_new && self.peers.len() >= rules.limits.max_peers {
-            return Err(Refusal::Full { peers: rules.limits.max_peers });
+        if is_new && self.peers.len() >= config.limits.max_peers {
+            return Err(Refusal::Full { peers: config.limits.max_peers });
         }
-        let met = Peer::met(Arc::clone(&arriving.storage_key), now, &rules);
-        let peer = known.map_or(&met, |known| known);
-        match peer.judge(arriving, &rules)? {
+        let unknown = Peer::unknown(Arc::clone(&arriving.storage_key), now, &config);
+        let peer = known.map_or(&unknown, |known| known);
+        match peer.judge(arriving, &config)? {
             Admission::Migrate => {
                 let highest = peer.window.highest();
-                let migrating = peer.migrating(Arc::clone(&arriving.storage_key), now, &rules);
+                let migrating = peer.migrating(Arc::clone(&arriving.storage_key), now, &config);
                 self.replace(name, Some(migrating), staging);
                 *staged = Some(staging.batch());
                 let (transition, peer) = (staging.transition(), from);
                 self.host.report(&GuardEvent::Migrates { transition, peer, highest });
-                Err(Refusal::Quarantined { left_ms: rules.limits.wait_ms() })
+                Err(Refusal::Quarantined { left_ms: config.limits.wait_ms() })
             }
             Admission::Accept(place) => {
                 if is_new {
-                    self.replace(name, Some(met), staging);
+                    self.replace(name, Some(unknown), staging);
                 }
-                let peer = self.peers.get_mut(&name).expect("it is known by now");
-                let undo = Undo::Accepted { name, peer: peer.accept(arriving, rules.bugs) };
+                let peer = self.peers.get_mut(&name).expect("the peer exists or was just inserted");
+                let undo = Undo::Accepted { name, peer: peer.accept(arriving, config.bugs) };
+                // A late message does not raise the highest sequence, so the record needs no write.
                 if place == Place::Late {
                     staging.stage_unwritten(undo);
                     return Ok(place);
@@ -160,15 +163,20 @@ impl Peers {
         }
     }
 
-    /// What an engine with an injected bug does before it judges.
-    fn misbehave(&mut self, name: RecordName, arriving: &Arriving, staging: &mut Staging<'_, Self>) {
-        let (bugs, rules) = (self.rules.bugs, self.rules);
+    /// Applies the injected bugs that act before a message is judged.
+    fn apply_injected_bugs(
+        &mut self,
+        name: RecordName,
+        arriving: &Arriving,
+        staging: &mut Staging<'_, Self>,
+    ) {
+        let (bugs, config) = (self.config.bugs, self.config);
         if bugs.has(Bug::AcceptedFromBuffer) {
             staging.buffer();
         }
         let Some(peer) = self.peers.get_mut(&name) else { return };
         if bugs.has(Bug::WaitEndsAtFloorZero) {
-            peer.forget_number_after_wait(arriving.now, &rules);
+            peer.reset_window_after_quarantine(arriving.now, &config);
         }
         let is_unproven = peer.regime == Regime::Durable && arriving.message.shown == Some(Shown::Unproven);
         if is_unproven && bugs.has(Bug::ForgetsUnprovenPeer) {
@@ -176,7 +184,7 @@ impl Peers {
         }
     }
 
-    /// Every floor is raised and stored so, as only an engine with an injected bug does.
+    /// Raises and stores every floor. Used only by the injected bug `RestartGap`.
     pub(super) fn raise_floors(&mut self, staging: &mut Staging<'_, Self>) {
         for (name, peer) in self.peers.iter_mut().filter(|(_, peer)| peer.window.highest() > Sequence(0)) {
             peer.window = Window::restored(Sequence(peer.window.highest().0.saturating_add(1_000)));
@@ -184,20 +192,20 @@ impl Peers {
         }
     }
 
-    /// Forgets every silent peer.
-    pub(super) fn forget_silent(&mut self, now: MonotonicNs, staging: &mut Staging<'_, Self>) {
+    /// Removes every idle peer.
+    pub(super) fn remove_idle(&mut self, now: MonotonicNs, staging: &mut Staging<'_, Self>) {
         self.cleaned_at = now;
-        let silent = self.peers.iter().filter(|(_, peer)| peer.is_silent(now, &self.rules));
-        for name in silent.map(|(name, _)| *name).collect::<Vec<_>>() {
+        let idle = self.peers.iter().filter(|(_, peer)| peer.is_idle(now, &self.config));
+        for name in idle.map(|(name, _)| *name).collect::<Vec<_>>() {
             let peer = &self.peers[&name];
-            let (highest, left) = (peer.window.highest(), peer.forgotten(&self.rules));
+            let (highest, left) = (peer.window.highest(), peer.forgotten(&self.config));
             let transition = staging.transition();
             self.host.report(&GuardEvent::Forgotten { transition, record: name, highest });
             self.replace(name, left, staging);
         }
     }
 
-    /// Puts another peer, or none, in the place of one. The records of other spellings go with the one that was there.
+    /// Replaces a peer, or removes it with `None`. The previous peer's alias records are removed too.
     fn replace(&mut self, name: RecordName, peer: Option<Peer>, staging: &mut Staging<'_, Self>) {
         let before = match peer {
             Some(peer) => self.peers.insert(name, Box::new(peer)),
@@ -208,8 +216,8 @@ impl Peers {
         aliases.into_iter().for_each(|alias| staging.stage(alias, Undo::Nothing));
     }
 
-    /// Reserves this node's next `count` sequences. What `covered`, a lease that is known to be durable, reaches waits for
-    /// nothing.
+    /// Reserves this node's next `count` sequences. `covered` is the end of a lease known to be durable;
+    /// sequences up to it are released without waiting for a commit.
     pub(super) fn reserve(
         &mut self,
         count: NonZeroU64,
@@ -219,7 +227,7 @@ impl Peers {
     ) -> Result<Reserved, IssueError> {
         let own = self.own.as_mut().ok_or(IssueError::Unreadable)?;
         let before = *own;
-        if self.rules.bugs.has(Bug::IssuedFromBuffer) {
+        if self.config.bugs.has(Bug::IssuedFromBuffer) {
             staging.buffer();
         }
         let exhausted = IssueError::Exhausted { count: count.get() };
@@ -238,17 +246,17 @@ impl Peers {
     }
 }
 
-/// Takes back one effect.
+/// The information needed to revert one change.
 pub(super) enum Undo {
-    /// A peer was met, forgotten, or put in the place of another.
+    /// A peer was added, removed or replaced.
     Replaced { name: RecordName, before: Option<Box<Peer>> },
     /// A peer's message was accepted.
     Accepted { name: RecordName, peer: PeerUndo },
-    /// The record of another spelling was given up.
+    /// The record of another spelling was removed.
     Alias { name: RecordName, alias: RecordName },
-    /// What is taken back with another effect.
+    /// Another entry reverts this change.
     Nothing,
-    /// Own sequences were reserved.
+    /// This node reserved sequences.
     Reserved(Counter),
 }
 
@@ -266,20 +274,20 @@ impl State for Peers {
 
     fn encode(&self, name: RecordName) -> Option<Record> {
         if name == self.own_name {
-            let value = record::encode_own(self.rules.semantics, self.own.as_ref()?.lease()?);
+            let value = record::encode_own(self.config.semantics, self.own.as_ref()?.lease()?);
             return Some(Record { storage_key: OWN_KEY.into(), value });
         }
         // A damaged record whose key is unknown cannot be rewritten after a failed batch. It is removed instead, which is
         // safe because no batch touches it until its quarantine has ended.
         let peer = self.peers.get(&name).filter(|peer| !peer.storage_key.is_empty())?;
         tracing::debug!("stores #{} as a peer's highest sequence", peer.window.highest());
-        let value = record::encode(self.rules.semantics, peer.regime, peer.window.highest());
+        let value = record::encode(self.config.semantics, peer.regime, peer.window.highest());
         Some(Record { storage_key: Arc::clone(&peer.storage_key), value })
     }
 
     fn undo(&mut self, undo: Undo) {
-        const IN_ORDER: &str = "effects are taken back in reverse order";
-        let bugs = self.rules.bugs;
+        const IN_ORDER: &str = "changes are undone in reverse order";
+        let bugs = self.config.bugs;
         let is_kept = bugs.has(Bug::FailedWriteAccepted) || bugs.has(Bug::FailedWriteRemembered);
         if is_kept && !matches!(undo, Undo::Reserved(_)) {
             return;
@@ -296,64 +304,70 @@ impl State for Peers {
         }
     }
 
-    /// This node's own sequences count with their lease, not with what was used of it: sequences that were reserved and failed
-    /// are skipped.
+    /// Hashes the lease rather than the counter's position, because the sequences of a failed reservation are
+    /// skipped.
     fn digest(&self) -> [u8; 32] {
-        let mut hasher = Hashes(Sha256::new());
+        let mut hasher = Sha256Hasher(Sha256::new());
         self.peers.hash(&mut hasher);
         self.own.as_ref().map(Counter::lease).hash(&mut hasher);
         hasher.0.finalize().into()
     }
 }
 
-struct Hashes(Sha256);
+/// Feeds `Hash` output into SHA-256.
+struct Sha256Hasher(Sha256);
 
-impl Hasher for Hashes {
+impl Hasher for Sha256Hasher {
     fn write(&mut self, bytes: &[u8]) {
         self.0.update(bytes);
     }
 
     fn finish(&self) -> u64 {
-        unreachable!("the whole digest is asked for")
+        unreachable!("only the full SHA-256 digest is read")
     }
 }
 
-/// The counter of own sequences; `None` where its record cannot be believed.
-fn own_counter(rules: &GuardConfig, scan: &Scan, own_name: RecordName) -> Option<Counter> {
-    if !rules.bugs.has(Bug::CounterInMemory) {
+/// Restores this node's sequence counter. Returns `None` if its record is unusable.
+fn own_counter(config: &GuardConfig, scan: &Scan, own_name: RecordName) -> Option<Counter> {
+    if !config.bugs.has(Bug::CounterInMemory) {
         if let Some(own) = scan.records.iter().find(|record| record.name == own_name) {
-            return record::decode_own(&own.record.value, rules.semantics).map(Counter::resume);
+            return record::decode_own(&own.record.value, config.semantics).map(Counter::resume);
         }
         if scan.bad.iter().any(|bad| bad.name == own_name) {
             return None;
         }
     }
-    // The first sequence is one: zero is below every floor.
-    Some(if rules.bugs.has(Bug::FirstSequenceZero) { Counter::default() } else { Counter::resume(0) })
+    // Sequences start at 1, because 0 is not above any floor.
+    Some(if config.bugs.has(Bug::FirstSequenceZero) { Counter::default() } else { Counter::resume(0) })
 }
 
-/// What the records say of each peer, by the name of the record that is or will be its own.
-fn found(rules: &GuardConfig, scan: &Scan, own_name: RecordName) -> BTreeMap<RecordName, Found> {
+/// Merges the scanned records by peer. The map's key is the name of the peer's canonical record, which may
+/// not exist yet.
+fn merge_records(
+    config: &GuardConfig,
+    scan: &Scan,
+    own_name: RecordName,
+) -> BTreeMap<RecordName, MergedRecords> {
     let whole =
         scan.records.iter().map(|one| (one.name, Some(&one.record.storage_key), Some(&one.record.value)));
-    // A misfiled record tells whose it is, and not whose was there before.
+    // The key inside a misfiled record does not identify the peer whose record it overwrote.
     let spelled = |one: &BadRecord| one.reason != BadReason::Misfiled;
     let bad = scan.bad.iter().map(|one| (one.name, one.storage_key.as_ref().filter(|_| spelled(one)), None));
-    let mut found: BTreeMap<RecordName, Found> = BTreeMap::new();
+    let mut found: BTreeMap<RecordName, MergedRecords> = BTreeMap::new();
     for (name, spelled, value) in whole.chain(bad).filter(|(name, ..)| *name != own_name) {
         let storage_key = match spelled.and_then(|key| record::filed_for(key)) {
-            Some(_) if rules.bugs.has(Bug::KeyedBySpelling) => spelled.cloned(),
+            Some(_) if config.bugs.has(Bug::KeyedBySpelling) => spelled.cloned(),
             did => did.as_ref().map(record::peer_key),
         };
         let row = match value {
             Some(_) if storage_key.is_none() => Some(Row::Unsupported),
-            value => value.and_then(|value| record::decode(value, rules.semantics, rules.bugs)),
+            value => value.and_then(|value| record::decode(value, config.semantics, config.bugs)),
         };
         let filed = storage_key.as_deref().map_or(name, record_name);
         let peer = found.entry(filed).or_default();
         peer.storage_key = storage_key.unwrap_or_else(|| Arc::clone(&peer.storage_key));
         let before =
-            if rules.bugs.has(Bug::LastRecordWins) { Remembered::default() } else { peer.remembered };
+            if config.bugs.has(Bug::LastRecordWins) { Remembered::default() } else { peer.remembered };
         peer.remembered = before.and(row);
         peer.aliases.extend((filed != name).then_some(name));
     }

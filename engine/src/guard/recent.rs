@@ -1,27 +1,27 @@
-//! Which sequences were accepted lately: a Bloom filter that rotates (143,776 bits, ten hashes,
-//! a new filter after 8,000 insertions).
+//! A rotating Bloom filter of recently accepted sequences (143,776 bits, ten hashes, and a new filter after
+//! 8,000 insertions).
 //!
-//! Promise: what was inserted is contained until it is given up, and what is given up is told by the highest sequence that it may
-//! have held. So whoever raises a floor to that sequence forgets nothing. A sequence that was never inserted is contained by
-//! mistake once in 5,000 times at most. An insertion can be taken back exactly.
+//! An inserted sequence is contained until its filter is discarded. The insertion that discards a filter
+//! returns an upper bound of its sequences, so a caller that raises its floor to that bound never accepts a
+//! replay. The false positive rate is at most 1 in 5,000. An insertion can be undone exactly.
 
 use crate::bugs::{Bug, Bugs};
 use crate::identity::signing::sha256;
 use crate::units::Sequence;
 
-/// Bits of one filter: 10,000 insertions would give one mistake in 1,000.
+/// The size of one filter. 10,000 insertions would give a false positive rate of 1 in 1,000.
 const BITS: u64 = 143_776;
 
 /// Bits that one sequence sets.
 const HASHES: usize = 10;
 
-/// A filter takes so many insertions, and then another one begins.
+/// The number of insertions after which a new filter is started.
 pub const ROTATION: u32 = 8_000;
 
-/// The bits of one sequence.
-type Places = [u32; HASHES];
+/// The indexes of the bits that one sequence sets.
+type BitIndexes = [u32; HASHES];
 
-fn places(sequence: Sequence) -> Places {
+fn bit_indexes(sequence: Sequence) -> BitIndexes {
     let digest = sha256(&[&sequence.0.to_be_bytes()]);
     let word = |at: usize| u64::from_be_bytes(digest[at..at + 8].try_into().expect("eight bytes"));
     let (first, step) = (word(0), word(8));
@@ -38,30 +38,30 @@ impl Default for Filter {
 }
 
 impl Filter {
-    fn contains(&self, places: &Places) -> bool {
-        places.iter().all(|place| self.0[*place as usize / 64] & (1 << (place % 64)) != 0)
+    fn contains(&self, bit_indexes: &BitIndexes) -> bool {
+        bit_indexes.iter().all(|index| self.0[*index as usize / 64] & (1 << (index % 64)) != 0)
     }
 
-    /// Sets the bits; gives back which of them were clear.
-    fn insert(&mut self, places: &Places) -> u16 {
+    /// Sets the bits, and returns a mask of the hashes whose bit was clear.
+    fn insert(&mut self, bit_indexes: &BitIndexes) -> u16 {
         let mut set = 0;
-        for (hash, place) in places.iter().enumerate() {
-            let word = &mut self.0[*place as usize / 64];
-            set |= u16::from(*word & (1 << (place % 64)) == 0) << hash;
-            *word |= 1 << (place % 64);
+        for (hash, index) in bit_indexes.iter().enumerate() {
+            let word = &mut self.0[*index as usize / 64];
+            set |= u16::from(*word & (1 << (index % 64)) == 0) << hash;
+            *word |= 1 << (index % 64);
         }
         set
     }
 
-    fn clear(&mut self, places: &Places, set: u16) {
-        for (hash, place) in places.iter().enumerate().filter(|(hash, _)| set & (1 << hash) != 0) {
+    fn clear(&mut self, bit_indexes: &BitIndexes, set: u16) {
+        for (hash, index) in bit_indexes.iter().enumerate().filter(|(hash, _)| set & (1 << hash) != 0) {
             crate::self_assert!(hash < HASHES);
-            self.0[*place as usize / 64] &= !(1 << (place % 64));
+            self.0[*index as usize / 64] &= !(1 << (index % 64));
         }
     }
 }
 
-/// The newest filter, and the full one before it. A peer that sends nothing costs nothing.
+/// The current filter and the previous, full one. Filters are allocated on first use.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Recent {
     newest: Option<Filter>,
@@ -71,23 +71,26 @@ pub struct Recent {
     full_up_to: Sequence,
 }
 
-/// What [`Recent::undo`] needs to take an insertion back.
+/// What [`Recent::undo`] needs to revert an insertion.
 #[derive(Debug)]
 pub struct Inserted {
+    /// The hashes whose bit this insertion set.
     set: u16,
+    /// The discarded filter and its upper bound, if this insertion caused a rotation.
     rotated: Option<Box<(Option<Filter>, Sequence)>>,
 }
 
 impl Recent {
-    /// Whether the sequence was inserted, or seems so.
+    /// Whether the sequence was inserted. May be a false positive.
     pub fn contains(&self, sequence: Sequence) -> bool {
-        let places = places(sequence);
-        let in_filter = |filter: &Option<Filter>| filter.as_ref().is_some_and(|one| one.contains(&places));
+        let bit_indexes = bit_indexes(sequence);
+        let in_filter =
+            |filter: &Option<Filter>| filter.as_ref().is_some_and(|one| one.contains(&bit_indexes));
         in_filter(&self.newest) || (sequence <= self.full_up_to && in_filter(&self.full))
     }
 
-    /// Inserts a sequence. Where the oldest filter is given up for it, the highest sequence that it may have held is returned too.
-    /// `highest` is the highest sequence inserted before.
+    /// Inserts a sequence. `highest` is the highest sequence inserted before. If the filters rotate, this
+    /// also returns an upper bound of the sequences in the discarded one.
     pub fn insert(
         &mut self,
         sequence: Sequence,
@@ -95,22 +98,22 @@ impl Recent {
         bugs: Bugs,
     ) -> (Inserted, Option<Sequence>) {
         let is_full = self.insertions == ROTATION && !bugs.has(Bug::FilterNeverRotates);
-        // The newest filter becomes the full one, a new one begins, and the oldest is given up.
+        // Rotate: the newest filter becomes the full one, and the previous full one is discarded.
         let rotated = is_full.then(|| {
             self.insertions = 0;
             let oldest = std::mem::replace(&mut self.full, self.newest.take());
             Box::new((oldest, std::mem::replace(&mut self.full_up_to, highest)))
         });
-        let given_up = rotated.as_ref().map(|rotated| rotated.1);
-        let set = self.newest.get_or_insert_default().insert(&places(sequence));
+        let discarded_up_to = rotated.as_ref().map(|rotated| rotated.1);
+        let set = self.newest.get_or_insert_default().insert(&bit_indexes(sequence));
         self.insertions += 1;
-        (Inserted { set, rotated }, given_up)
+        (Inserted { set, rotated }, discarded_up_to)
     }
 
-    /// Takes the last insertion back.
+    /// Reverts the most recent insertion.
     pub fn undo(&mut self, sequence: Sequence, inserted: Inserted) {
-        let newest = self.newest.as_mut().expect("what is taken back was inserted");
-        newest.clear(&places(sequence), inserted.set);
+        let newest = self.newest.as_mut().expect("an insertion precedes its undo");
+        newest.clear(&bit_indexes(sequence), inserted.set);
         self.insertions -= 1;
         if let Some(rotated) = inserted.rotated {
             let (full, full_up_to) = *rotated;
@@ -130,31 +133,32 @@ mod tests {
     fn filled(up_to: u64) -> Recent {
         let mut recent = Recent::default();
         for sequence in 1..=up_to {
-            let (_, given_up) = recent.insert(Sequence(sequence), Sequence(sequence - 1), Bugs::NONE);
+            let (_, discarded_up_to) = recent.insert(Sequence(sequence), Sequence(sequence - 1), Bugs::NONE);
             let rotates = sequence > 1 && (sequence - 1) % u64::from(ROTATION) == 0;
             let expected = rotates.then(|| Sequence((sequence - 1).saturating_sub(ROTATION.into())));
-            assert_eq!(given_up, expected, "at {sequence}");
+            assert_eq!(discarded_up_to, expected, "at {sequence}");
         }
         recent
     }
 
     #[test]
-    fn nothing_is_given_up_that_its_highest_sequence_does_not_cover() {
+    fn sequences_above_the_discarded_bound_are_still_contained() {
         let up_to = 3 * u64::from(ROTATION);
         let recent = filled(up_to);
         assert!((u64::from(ROTATION) + 1..=up_to).all(|sequence| recent.contains(Sequence(sequence))));
     }
 
     #[test]
-    fn a_mistake_is_made_once_in_5_000_times_at_most() {
+    fn the_false_positive_rate_is_at_most_1_in_5_000() {
         let recent = filled(ROTATION.into());
         let asked = 200_000;
-        let mistakes = (100_000..100_000 + asked).filter(|other| recent.contains(Sequence(*other))).count();
-        assert!((1..=asked / 5_000).contains(&(mistakes as u64)), "{mistakes} of {asked}");
+        let false_positives =
+            (100_000..100_000 + asked).filter(|other| recent.contains(Sequence(*other))).count();
+        assert!((1..=asked / 5_000).contains(&(false_positives as u64)), "{false_positives} of {asked}");
     }
 
     #[test]
-    fn an_insertion_is_taken_back_exactly_also_over_a_rotation() {
+    fn undo_is_exact_even_across_a_rotation() {
         for before in [0, 1, ROTATION - 1, ROTATION, 2 * ROTATION] {
             let mut recent = filled(before.into());
             let unchanged = recent.clone();

@@ -1,7 +1,7 @@
-//! Records: what the store holds of one peer and of this node's own sequences, and what it is filed under.
+//! The keys and value formats of the guard's records: one per peer, and one for this node's lease.
 //!
-//! Promise: a record says by which rules its number was made. A number made by other rules is never taken for one of these, and
-//! what is unknown or damaged is never read as absent.
+//! Each record carries a semantics version. A sequence stored under another version is never treated as
+//! current, and an unknown or damaged record is never treated as absent.
 
 use super::regime::Regime;
 use crate::bugs::{Bug, Bugs};
@@ -10,48 +10,49 @@ use crate::units::Sequence;
 use bytes::Bytes;
 use std::sync::Arc;
 
-/// By which rules numbers are stored: the highest accepted sequence, durable before it was accepted. Zero stands for what was
-/// stored before rules had numbers.
+/// The current semantics version: a record holds the highest accepted sequence, made durable before the
+/// acceptance. Version 0 denotes legacy records, written before versions were introduced.
 pub const SEMANTICS: u32 = 1;
 
-/// What this node's own sequences are filed under.
+/// The storage key of this node's lease.
 pub const OWN_KEY: &str = "groundhog:guard:own-sequences";
 
 const PEER_PREFIX: &str = "groundhog:guard:peer:";
 
-/// What a peer is filed under.
+/// The canonical storage key of a peer.
 pub fn peer_key(did: &Did) -> Arc<str> {
     spelled_key(std::str::from_utf8(&did.to_hex()).expect("hex digits are UTF-8"))
 }
 
-/// What an earlier release filed a peer under: its DID as the peer spells it.
+/// The storage key that earlier releases used: the DID as the peer spelled it.
 pub fn spelled_key(did: &str) -> Arc<str> {
     [PEER_PREFIX, did].concat().into()
 }
 
-/// The DID that a storage key spells, in whatever case.
+/// Parses the DID in a peer's storage key, in either case.
 pub fn filed_for(storage_key: &str) -> Option<Did> {
     Did::parse(storage_key.strip_prefix(PEER_PREFIX)?)
 }
 
-/// What one record says of its peer.
+/// The decoded value of a peer's record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Row {
-    /// The highest accepted sequence, and what is believed of the counter that it came from.
+    /// The highest accepted sequence, and the kind of counter that it came from.
     Current { regime: Regime, highest: Sequence },
-    /// It was stored before rules had numbers: that there was a peer is all it says.
+    /// A legacy record, which proves only that the peer existed.
     Earlier,
-    /// It was stored by rules that this release does not know.
+    /// A record with an unknown version or regime.
     Unsupported,
 }
 
-/// A record's value: rules, regime, number.
+/// Encodes a peer's record: version, regime and highest sequence.
 pub fn encode(semantics: u32, regime: Regime, highest: Sequence) -> Bytes {
     postcard::to_allocvec(&(semantics, regime as u8, highest)).expect("three numbers are encoded").into()
 }
 
-/// Reads a record's value; `None` where it is none. Only the first number is read of what other rules have made.
+/// Decodes a peer's record, or returns `None` if it is malformed. If the version differs, the rest is not
+/// read.
 pub fn decode(value: &[u8], semantics: u32, bugs: Bugs) -> Option<Row> {
     let (stored, rest) = postcard::take_from_bytes::<u32>(value).ok()?;
     if stored != semantics && !(stored == 0 && bugs.has(Bug::EarlierNumberTrusted)) {
@@ -60,41 +61,43 @@ pub fn decode(value: &[u8], semantics: u32, bugs: Bugs) -> Option<Row> {
     let ((regime, highest), []) = postcard::take_from_bytes::<(u8, Sequence)>(rest).ok()? else {
         return None;
     };
-    // Each stands in the place of the number that it is stored as.
+    // Indexed by the stored discriminant.
     let regime = [Regime::Unproven, Regime::Durable, Regime::Migrates].get(usize::from(regime)).copied();
     let trusted = bugs.has(Bug::UnknownRegimeTrusted).then_some(Regime::Unproven);
     Some(regime.or(trusted).map_or(Row::Unsupported, |regime| Row::Current { regime, highest }))
 }
 
-/// The value of the record of this node's own sequences: rules, and the last sequence of the lease.
+/// Encodes this node's lease record: version, and the last sequence of the lease.
 pub fn encode_own(semantics: u32, lease: u64) -> Bytes {
     postcard::to_allocvec(&(semantics, lease)).expect("two numbers are encoded").into()
 }
 
-/// Reads the lease; `None` where it cannot be believed. One from before rules had numbers is: leases always meant the same.
+/// Decodes the lease, or returns `None` if it is malformed or of an unknown version. Legacy leases are
+/// accepted, because their meaning has not changed.
 pub fn decode_own(value: &[u8], semantics: u32) -> Option<u64> {
     let ((stored, lease), []) = postcard::take_from_bytes::<(u32, u64)>(value).ok()? else { return None };
     (stored == semantics || stored == 0).then_some(lease)
 }
 
-/// What all records of one peer say together. There are several where an earlier release filed a peer under each spelling of its
-/// DID. Each field is the strongest that any record says, so that no order of reading matters, and none weakens another.
+/// The merge of all records of one peer. There are several if an earlier release stored one for each spelling
+/// of the DID. Each field takes the strictest value of any record, so the order of merging is irrelevant and
+/// no record weakens another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Remembered {
-    /// The highest sequence out of a counter that may begin anew.
+    /// The highest sequence from a counter that may reset.
     unproven: Option<Sequence>,
-    /// The highest sequence out of a durable counter.
+    /// The highest sequence from a durable counter.
     durable: Option<Sequence>,
-    /// A record says that the peer is between both.
+    /// A record marks the peer as migrating.
     migrates: bool,
-    /// A record proves that there was a peer, and its number cannot be read or counts no more.
+    /// A record is unreadable or legacy, so the peer's highest sequence is unknown.
     lost: bool,
-    /// A record was stored by rules that this release does not know.
+    /// A record has an unknown version or regime.
     unsupported: bool,
 }
 
 impl Remembered {
-    /// Adds what one record says; `None` where it cannot be read.
+    /// Merges one record. `None` represents an unreadable one.
     #[must_use]
     pub fn and(mut self, row: Option<Row>) -> Self {
         match row {
@@ -111,7 +114,7 @@ impl Remembered {
         self
     }
 
-    /// What is believed of the peer's counter. Numbers out of both kinds show a peer that was on its way from one to the other.
+    /// The peer's regime. Sequences from both kinds of counter mean that it was migrating.
     pub fn regime(&self, bugs: Bugs) -> Regime {
         match (self.unproven, self.durable) {
             _ if self.migrates => Regime::Migrates,
@@ -121,7 +124,7 @@ impl Remembered {
         }
     }
 
-    /// The highest accepted sequence out of the counter that the peer is believed to have. Never one out of the other.
+    /// The highest accepted sequence from the peer's current kind of counter. The other kind is ignored.
     pub fn highest(&self, bugs: Bugs) -> Sequence {
         let highest = match self.regime(bugs) {
             Regime::Unproven => self.unproven,
@@ -133,7 +136,8 @@ impl Remembered {
         highest.unwrap_or_default()
     }
 
-    /// Whether something captured may be fresh that no number here covers: the peer must wait until it is not.
+    /// Whether the peer must be quarantined, because a captured message above its known floor may still be
+    /// fresh.
     pub fn must_wait(&self, bugs: Bugs) -> bool {
         self.lost || (self.regime(bugs) == Regime::Migrates && !bugs.has(Bug::WaitEndsAtRestart))
     }
@@ -159,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_comes_back_as_it_was_written_and_nothing_else_is_one() {
+    fn records_round_trip_and_other_values_are_rejected() {
         for regime in [Regime::Unproven, Regime::Durable, Regime::Migrates] {
             let bytes = encode(SEMANTICS, regime, Sequence(300));
             assert_eq!(decode(&bytes, SEMANTICS, NONE), current(regime, 300));
@@ -173,8 +177,12 @@ mod tests {
         }
         assert_eq!(decode(&[], SEMANTICS, NONE), None);
         assert_eq!(decode(&[0, 0, 7], SEMANTICS, NONE), Some(Row::Earlier));
-        assert_eq!(decode(&[0], SEMANTICS, NONE), Some(Row::Earlier), "whatever stands behind it");
-        assert_eq!(decode(&[1, 3, 7], SEMANTICS, NONE), Some(Row::Unsupported), "a regime that nobody knows");
+        assert_eq!(
+            decode(&[0], SEMANTICS, NONE),
+            Some(Row::Earlier),
+            "the rest of a legacy record is not read"
+        );
+        assert_eq!(decode(&[1, 3, 7], SEMANTICS, NONE), Some(Row::Unsupported), "an unknown regime");
     }
 
     #[test]
@@ -188,13 +196,13 @@ mod tests {
     }
 
     #[test]
-    fn what_several_records_say_together() {
+    fn records_merge_to_the_strictest_state() {
         use Regime::{Durable, Migrates, Unproven};
         let cases = [
             ("none", vec![], (Unproven, 0), (false, false)),
             ("two spellings", vec![current(Durable, 40), current(Durable, 4)], (Durable, 40), (false, false)),
             ("both counters", vec![current(Unproven, 10), current(Durable, 3)], (Migrates, 3), (true, false)),
-            ("on its way", vec![current(Migrates, 0), current(Unproven, 10)], (Migrates, 0), (true, false)),
+            ("migrating", vec![current(Migrates, 0), current(Unproven, 10)], (Migrates, 0), (true, false)),
             ("an earlier one", vec![Some(Row::Earlier), current(Durable, 7)], (Durable, 7), (true, false)),
             ("only an earlier one", vec![Some(Row::Earlier)], (Unproven, 0), (true, false)),
             ("a damaged one", vec![None, current(Unproven, 7)], (Unproven, 7), (true, false)),

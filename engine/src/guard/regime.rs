@@ -1,33 +1,34 @@
-//! Where a peer's sequences come from, and how it passes from one kind of counter to the other.
+//! The kinds of sequence counter that a peer can have, and the migration between them.
 //!
-//! A counter in memory begins anew at each start of its node, a durable one never does. A peer that moves to a durable counter
-//! begins anew once more, and would be refused by the numbers of the old one. So the old numbers are given up, but only after a
-//! wait in which everything captured under them goes stale, and only on the word of the connection that is there then.
+//! An in-memory counter resets at each boot, and a durable one never does. A peer that migrates to a durable
+//! counter resets one last time, so its old floor would refuse its new messages. The old floor is therefore
+//! discarded. The peer is accepted again only after a quarantine in which all its earlier messages become
+//! stale, and only if its connection then still declares a durable counter.
 //!
-//! Promise: no number out of one kind of counter ever judges a number out of the other.
+//! A sequence from one kind of counter is never compared with one from the other.
 
 use serde::Deserialize;
 
-/// What is believed of a peer's counter.
+/// The kind of counter that a peer is known to have.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Regime {
-    /// Nobody showed that it is durable: it may begin anew.
+    /// The peer has not declared a durable counter, so its sequences may reset.
     #[default]
     Unproven = 0,
     /// It is durable.
     Durable = 1,
-    /// The peer said that it is durable, and what was accepted before may still be fresh.
+    /// The peer has declared a durable counter, but messages from its old counter may still be fresh.
     Migrates = 2,
 }
 
-/// What the authenticated connection to a peer says of the peer's counter.
+/// The kind of counter that a peer declares on its authenticated connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Shown {
-    /// It is durable.
+    /// A durable counter.
     Durable,
-    /// Nothing.
+    /// No durable counter is declared.
     #[default]
     Unproven,
 }

@@ -1,6 +1,8 @@
-//! What a peer's next message is judged by: the highest accepted sequence, the floor, and what was accepted lately.
+//! A peer's replay window: the highest accepted sequence, the floor and a filter of recently accepted
+//! sequences.
 //!
-//! Promise: no sequence is accepted twice. A refusal leaves the window as it was, and an acceptance can be taken back exactly.
+//! No sequence is accepted twice. A refusal leaves the window unchanged, and an acceptance can be undone
+//! exactly.
 
 use super::recent::{Inserted, Recent};
 use crate::bugs::{Bug, Bugs};
@@ -14,30 +16,30 @@ pub struct Window {
     recent: Recent,
 }
 
-/// How a sequence that may be accepted stands to its window.
+/// The position of an acceptable sequence in its window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// Above all that were accepted.
+    /// Above every accepted sequence.
     Advance,
-    /// Below the highest: it was overtaken on its way.
+    /// Below the highest: the message was reordered in flight.
     Late,
 }
 
 crate::named! {
-    /// Why a sequence is refused. Neither can tell a copy from a first arrival.
+    /// Why a sequence is refused. Neither reason proves a replay: a first arrival can get either.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum Seen {
-        /// It is not above the floor, under which nothing is told apart.
+        /// It is at or below the floor, where individual sequences are no longer tracked.
         #[error("the sequence is not above the floor {floor}")]
         Floor { floor: Sequence } = "floor",
-        /// It seems to have been accepted lately.
+        /// The filter of recently accepted sequences contains it.
         #[error("the sequence was already accepted")]
         Replay = "replay",
     }
 }
 
-/// What [`Window::undo`] needs to take an acceptance back.
+/// What [`Window::undo`] needs to revert an acceptance.
 #[derive(Debug)]
 pub struct WindowUndo {
     sequence: Sequence,
@@ -47,8 +49,8 @@ pub struct WindowUndo {
 }
 
 impl Window {
-    /// The window after a restart: nothing up to the highest accepted sequence is told apart any more, and everything above it is
-    /// new. The floor is that sequence exactly: below it captured messages would be accepted again, above it honest ones refused.
+    /// Creates the window after a restart, with an empty filter and the floor at exactly `highest`. A lower
+    /// floor would accept replays, and a higher one would refuse new messages.
     pub fn restored(highest: Sequence) -> Self {
         Self { highest, floor: highest, recent: Recent::default() }
     }
@@ -58,7 +60,7 @@ impl Window {
         self.highest
     }
 
-    /// Nothing up to here is accepted. Zero at first, so that zero is no sequence.
+    /// Sequences up to and including this are refused. It starts at 0, so 0 is never a valid sequence.
     pub const fn floor(&self) -> Sequence {
         self.floor
     }
@@ -66,7 +68,7 @@ impl Window {
     /// Judges a sequence.
     ///
     /// # Errors
-    /// [`Seen`].
+    /// [`Seen`] if the sequence must be refused.
     pub fn judge(&self, sequence: Sequence) -> Result<Place, Seen> {
         if sequence <= self.floor {
             Err(Seen::Floor { floor: self.floor })
@@ -79,7 +81,8 @@ impl Window {
         }
     }
 
-    /// Accepts a sequence that was judged so. Where the memory of older ones is given up for it, the floor covers them.
+    /// Records a sequence that [`Self::judge`] accepted. If that discards a filter, the floor is raised to
+    /// cover its sequences.
     pub fn accept(&mut self, sequence: Sequence, bugs: Bugs) -> WindowUndo {
         crate::self_assert!(self.judge(sequence).is_ok(), "{sequence} was refused");
         let (highest, floor) = (self.highest, self.floor);
@@ -97,7 +100,7 @@ impl Window {
         WindowUndo { sequence, highest, floor, inserted }
     }
 
-    /// Takes the last acceptance back.
+    /// Reverts the most recent acceptance.
     pub fn undo(&mut self, undo: WindowUndo) {
         self.recent.undo(undo.sequence, undo.inserted);
         (self.highest, self.floor) = (undo.highest, undo.floor);
@@ -129,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn edge_cases_of_a_judgement() {
+    fn judge_handles_boundary_sequences() {
         let floor = |floor| Err(Seen::Floor { floor: Sequence(floor) });
         let mut window = Window::default();
         assert_eq!(accept(&mut window, 0), floor(0), "zero is no sequence");
@@ -140,7 +143,7 @@ mod tests {
         assert_eq!(accept(&mut window, u64::MAX), Ok(Place::Advance));
         let mut window = Window::restored(Sequence(10));
         assert_eq!(accept(&mut window, 10), floor(10));
-        assert_eq!(accept(&mut window, 9), floor(10), "a late one is not told apart from a copy");
+        assert_eq!(accept(&mut window, 9), floor(10), "a late message is indistinguishable from a replay");
         assert_eq!(accept(&mut window, 11), Ok(Place::Advance));
     }
 
@@ -153,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_accepted_twice_over_rotations_and_no_late_one_is_refused_by_them() {
+    fn rotation_admits_no_replay_and_keeps_accepting_late_sequences() {
         let mut window = Window::default();
         let rotation = u64::from(ROTATION);
         for sequence in (1..=3 * rotation).filter(|sequence| sequence % 100 != 0) {
@@ -168,7 +171,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_window_accepts_each_sequence_once_and_takes_acceptances_back(
+        fn a_window_accepts_each_sequence_once_and_undoes_exactly(
             sequences in proptest::collection::vec((1u64..60, any::<bool>()), 1..80), restart in 0usize..80,
         ) {
             let (mut window, mut accepted) = (Window::default(), BTreeSet::new());

@@ -1,13 +1,18 @@
-//! Each injected bug of the guard does what it says, and the plain engine does not.
+//! Tests that each injected bug of the guard shows its symptom, and that the correct engine does not.
 
 use super::*;
 use crate::guard::window::Window;
 use std::fmt::Debug;
 
-/// The same scene with and without the injected bug.
-async fn shows<T: PartialEq + Debug>(bug: Bug, scene: impl AsyncFn(Bugs) -> T, symptom: T, right: T) {
-    assert_eq!(scene(Bugs::NONE.with(bug)).await, symptom, "{}", bug.id());
-    assert_eq!(scene(Bugs::NONE).await, right, "without {}", bug.id());
+/// Runs `scenario` with and without `bug`, and expects `symptom` and `expected` respectively.
+async fn assert_symptom<T: PartialEq + Debug>(
+    bug: Bug,
+    scenario: impl AsyncFn(Bugs) -> T,
+    symptom: T,
+    expected: T,
+) {
+    assert_eq!(scenario(Bugs::NONE.with(bug)).await, symptom, "{}", bug.id());
+    assert_eq!(scenario(Bugs::NONE).await, expected, "without {}", bug.id());
 }
 
 async fn start(bugs: Bugs) -> Node {
@@ -18,68 +23,69 @@ async fn start_with_regimes(bugs: Bugs) -> Node {
     Node { regimes: true, ..start(bugs).await }
 }
 
-/// A message that can still be accepted at the end of the horizon.
+/// A message timestamped at the maximum skew, so that it is still fresh at the end of the horizon.
 fn captured(node: &Node, sequence: u64) -> Message {
     Message { stamped: WallMs(node.now_ms + 300_000), ..node.message(ALICE, sequence) }
 }
 
-async fn settled(node: &mut Node) {
+async fn settle_and_restart(node: &mut Node) {
     settle().await;
     node.restart().await;
 }
 
 #[tokio::test]
-async fn restart_gap_refuses_what_is_new_and_grows_with_each_restart() {
-    let scene = async |bugs| {
+async fn restart_gap_refuses_new_messages_and_grows_with_each_restart() {
+    let scenario = async |bugs| {
         let mut node = start(bugs).await;
         node.receives(ALICE, 10).await;
         for _ in 0..3 {
-            settled(&mut node).await;
+            settle_and_restart(&mut node).await;
         }
         (node.receives(ALICE, 11).await, node.receives(ALICE, 3_010).await, node.receives(ALICE, 3_011).await)
     };
-    shows(Bug::RestartGap, scene, ("floor", "floor", "accept"), ("accept", "accept", "accept")).await;
+    assert_symptom(Bug::RestartGap, scenario, ("floor", "floor", "accept"), ("accept", "accept", "accept"))
+        .await;
 }
 
 #[tokio::test]
-async fn a_buffer_loses_what_it_was_given() {
+async fn buffered_writes_are_lost_in_a_restart() {
     let accepted = async |bugs| {
         let mut node = start(bugs).await;
         node.receives(ALICE, 5).await;
         node.restart().await;
         node.receives(ALICE, 5).await
     };
-    shows(Bug::AcceptedFromBuffer, accepted, "accept", "floor").await;
+    assert_symptom(Bug::AcceptedFromBuffer, accepted, "accept", "floor").await;
     let issued = async |bugs| {
         let mut node = start(bugs).await;
         node.issues(1).await;
         node.restart().await;
         node.issues(1).await.0
     };
-    shows(Bug::IssuedFromBuffer, issued, 1, 1_001).await;
+    assert_symptom(Bug::IssuedFromBuffer, issued, 1, 1_001).await;
 }
 
 #[tokio::test]
 async fn failed_writes_are_accepted_or_remembered() {
-    let scene = async |bugs| {
+    let scenario = async |bugs| {
         let node = start(bugs).await;
         node.machine.fail("flush", "", DiskErrorKind::Io);
         (node.receives(ALICE, 5).await, node.receives(ALICE, 5).await)
     };
-    let right = ("not-durable", "accept");
-    shows(Bug::FailedWriteAccepted, scene, ("accept", "replay"), right).await;
-    shows(Bug::FailedWriteRemembered, scene, ("not-durable", "replay"), right).await;
+    let expected = ("not-durable", "accept");
+    assert_symptom(Bug::FailedWriteAccepted, scenario, ("accept", "replay"), expected).await;
+    assert_symptom(Bug::FailedWriteRemembered, scenario, ("not-durable", "replay"), expected).await;
 }
 
 #[tokio::test]
-async fn the_innocent_are_banned() {
+async fn scoring_bugs_ban_innocent_peers() {
     let own_disk = async |bugs| {
         let node = start(bugs).await;
         node.machine.fail("flush", "", DiskErrorKind::Io);
         node.receives(ALICE, 5).await;
         node.guard.standing(&ALICE)
     };
-    shows(Bug::LocalFaultScored, own_disk, Standing::Banned, Standing::Good).await;
+    assert_symptom(Bug::LocalFaultScored, own_disk, Standing::Banned, Standing::Good).await;
     let late_after_a_restart = async |bugs| {
         let mut node = start(bugs).await;
         node.receives(ALICE, 11).await;
@@ -87,7 +93,7 @@ async fn the_innocent_are_banned() {
         node.receives(ALICE, 10).await;
         node.guard.standing(&ALICE)
     };
-    shows(Bug::UncertainReplayScored, late_after_a_restart, Standing::Banned, Standing::Good).await;
+    assert_symptom(Bug::UncertainReplayScored, late_after_a_restart, Standing::Banned, Standing::Good).await;
     let slow_clock = async |bugs| {
         let node = start(bugs).await;
         for sequence in 1..=4 {
@@ -96,22 +102,22 @@ async fn the_innocent_are_banned() {
         }
         node.guard.standing(&ALICE)
     };
-    shows(Bug::StaleScored, slow_clock, Standing::Banned, Standing::Good).await;
+    assert_symptom(Bug::StaleScored, slow_clock, Standing::Banned, Standing::Good).await;
 }
 
 #[tokio::test]
-async fn own_sequences_begin_anew_or_at_zero() {
+async fn counter_bugs_reuse_sequences_or_start_at_zero() {
     let restarted = async |bugs| {
         let mut node = start(bugs).await;
         node.issues(5).await;
         node.restart().await;
         node.issues(1).await.0
     };
-    shows(Bug::CounterInMemory, restarted, 1, 1_001).await;
-    shows(Bug::FirstSequenceZero, async |bugs| start(bugs).await.issues(1).await.0, 0, 1).await;
+    assert_symptom(Bug::CounterInMemory, restarted, 1, 1_001).await;
+    assert_symptom(Bug::FirstSequenceZero, async |bugs| start(bugs).await.issues(1).await.0, 0, 1).await;
 }
 
-/// No comparison of two clocks tells an old message from a new one.
+/// Comparing two nodes' clocks cannot distinguish an old message from a new one.
 #[tokio::test]
 async fn a_wall_clock_barrier_refuses_a_slow_clock_and_lets_a_fast_one_replay() {
     let slow_by_a_second = async |bugs| {
@@ -119,14 +125,14 @@ async fn a_wall_clock_barrier_refuses_a_slow_clock_and_lets_a_fast_one_replay() 
         node.receives(ALICE, 5).await;
         node.restart().await;
         let stamped = WallMs(BEGIN_MS - 1_000);
-        word(&node.guard.judge(Message { stamped, ..node.message(ALICE, 6) }).await)
+        verdict(&node.guard.judge(Message { stamped, ..node.message(ALICE, 6) }).await)
     };
-    shows(Bug::WallClockBarrier, slow_by_a_second, "floor", "accept").await;
+    assert_symptom(Bug::WallClockBarrier, slow_by_a_second, "floor", "accept").await;
     let lossy = Bugs::NONE.with(Bug::WallClockBarrier).with(Bug::AcceptedFromBuffer);
     let mut node = start(lossy).await;
     let fast = captured(&node, 5);
     for _ in 0..2 {
-        assert_eq!(word(&node.guard.judge(fast).await), "accept");
+        assert_eq!(verdict(&node.guard.judge(fast).await), "accept");
         node.restart().await;
     }
 }
@@ -134,7 +140,7 @@ async fn a_wall_clock_barrier_refuses_a_slow_clock_and_lets_a_fast_one_replay() 
 async fn damaged(bugs: Bugs) -> (Node, Message) {
     let mut node = start(bugs).await;
     let captured = captured(&node, 5);
-    assert_eq!(word(&node.guard.judge(captured).await), "accept");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "accept");
     settle().await;
     node.machine.put(&record_path(&root(), record_of(ALICE)), b"damaged");
     node.restart().await;
@@ -142,23 +148,23 @@ async fn damaged(bugs: Bugs) -> (Node, Message) {
 }
 
 #[tokio::test]
-async fn a_wait_that_is_too_short_lets_a_replay_in_and_an_endless_one_nobody() {
+async fn a_short_quarantine_admits_a_replay_and_an_endless_one_admits_nothing() {
     let after = |wait_ms| {
         async move |bugs| {
             let (mut node, captured) = damaged(bugs).await;
             node.wait_ms(wait_ms);
-            word(&node.guard.judge(captured).await)
+            verdict(&node.guard.judge(captured).await)
         }
     };
-    shows(Bug::OneSidedHorizon, after(300_001), "accept", "quarantined").await;
-    shows(Bug::WaitEndsAtHorizon, after(HORIZON_MS), "accept", "quarantined").await;
+    assert_symptom(Bug::OneSidedHorizon, after(300_001), "accept", "quarantined").await;
+    assert_symptom(Bug::WaitEndsAtHorizon, after(HORIZON_MS), "accept", "quarantined").await;
     let later = async |bugs| {
         let (mut node, _) = damaged(bugs).await;
         node.wait_ms(HORIZON_MS + 1);
         node.receives(ALICE, 6).await
     };
-    shows(Bug::DamagedForEver, later, "unsupported", "accept").await;
-    shows(Bug::UndecodableRecordDiscarded, after(0), "accept", "quarantined").await;
+    assert_symptom(Bug::DamagedForEver, later, "unsupported", "accept").await;
+    assert_symptom(Bug::UndecodableRecordDiscarded, after(0), "accept", "quarantined").await;
 }
 
 #[tokio::test]
@@ -170,21 +176,21 @@ async fn a_peer_that_is_forgotten_too_early_is_replayed() {
             Guard::open(&machine.host(), root(), GuardConfig { limits, ..config(bugs) }).await.is_ok()
         }
     };
-    shows(Bug::OneSidedHorizon, opens_with(301_000), true, false).await;
-    shows(Bug::PeerAgeUnchecked, opens_with(1_000), true, false).await;
+    assert_symptom(Bug::OneSidedHorizon, opens_with(301_000), true, false).await;
+    assert_symptom(Bug::PeerAgeUnchecked, opens_with(1_000), true, false).await;
     let limits = Limits { max_peer_age_ms: 1_000, ..Limits::USUAL };
     let unchecked = config(Bugs::NONE.with(Bug::PeerAgeUnchecked));
     let mut node = Node::start_with(GuardConfig { limits, ..unchecked }).await;
     let captured = captured(&node, 5);
-    assert_eq!(word(&node.guard.judge(captured).await), "accept");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "accept");
     node.wait_ms(1_000);
     node.guard.clean_up().await.unwrap();
-    assert_eq!(word(&node.guard.judge(captured).await), "accept");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "accept");
 }
 
 #[tokio::test]
-async fn a_store_that_seems_empty_lets_everything_in_again() {
-    let scene = async |bugs| {
+async fn a_skipped_listing_error_admits_replays() {
+    let scenario = async |bugs| {
         let mut node = start(bugs).await;
         node.receives(ALICE, 5).await;
         node.machine.crash();
@@ -195,28 +201,28 @@ async fn a_store_that_seems_empty_lets_everything_in_again() {
         }
         node.receives(ALICE, 5).await
     };
-    shows(Bug::ListingErrorSkipped, scene, "accept", "not open").await;
+    assert_symptom(Bug::ListingErrorSkipped, scenario, "accept", "not open").await;
 }
 
 #[tokio::test]
-async fn a_filter_that_does_not_rotate_well_forgets_or_mistakes() {
+async fn rotation_bugs_admit_replays_or_cause_false_positives() {
     let accept_even = |bugs: Bugs, count: u64| {
         let mut window = Window::default();
         (1..=count).for_each(|half| _ = window.accept(Sequence(2 * half), bugs));
         window
     };
     let replayed = async |bugs| accept_even(bugs, 16_001).judge(Sequence(5_000)).is_ok();
-    shows(Bug::FloorNotRaised, replayed, true, false).await;
+    assert_symptom(Bug::FloorNotRaised, replayed, true, false).await;
     let mistakes = async |bugs| {
         let window = accept_even(bugs, 50_000);
         let late = (45_000..50_000).filter(|half| window.judge(Sequence(2 * half + 1)).is_err());
         late.count() > 3_000
     };
-    shows(Bug::FilterNeverRotates, mistakes, true, false).await;
+    assert_symptom(Bug::FilterNeverRotates, mistakes, true, false).await;
 }
 
 #[tokio::test]
-async fn silent_peers_are_never_forgotten_or_though_they_are_held() {
+async fn idle_peers_are_never_removed_or_removed_while_blocked() {
     let silent = async |bugs| {
         let mut node = start(bugs).await;
         node.receives(ALICE, 5).await;
@@ -225,7 +231,7 @@ async fn silent_peers_are_never_forgotten_or_though_they_are_held() {
         settle().await;
         node.stored(ALICE).is_some()
     };
-    shows(Bug::NeverForgets, silent, true, false).await;
+    assert_symptom(Bug::NeverForgets, silent, true, false).await;
     let of_another_release = async |bugs| {
         let mut node = Node::start_with(GuardConfig { semantics: 9_999, ..config(bugs) }).await;
         node.receives(ALICE, 400).await;
@@ -236,7 +242,7 @@ async fn silent_peers_are_never_forgotten_or_though_they_are_held() {
         node.guard.clean_up().await.unwrap();
         node.receives(ALICE, 4).await
     };
-    shows(Bug::ForgetsUnsupported, of_another_release, "accept", "unsupported").await;
+    assert_symptom(Bug::ForgetsUnsupported, of_another_release, "accept", "unsupported").await;
     let waiting = async |bugs| {
         let mut node = start_with_regimes(bugs).await;
         node.receives(ALICE, 5).await;
@@ -246,7 +252,7 @@ async fn silent_peers_are_never_forgotten_or_though_they_are_held() {
         node.guard.clean_up().await.unwrap();
         node.receives(ALICE, 5).await
     };
-    shows(Bug::ForgetsWaiting, waiting, "accept", "quarantined").await;
+    assert_symptom(Bug::ForgetsWaiting, waiting, "accept", "quarantined").await;
 }
 
 #[tokio::test]
@@ -259,7 +265,7 @@ async fn numbers_of_earlier_rules_and_of_unknown_counters_are_trusted() {
         node.restart().await;
         node.receives(ALICE, 1).await
     };
-    shows(Bug::EarlierNumberTrusted, upgraded, "floor", "quarantined").await;
+    assert_symptom(Bug::EarlierNumberTrusted, upgraded, "floor", "quarantined").await;
     let unknown = async |bugs| {
         let mut node = start(bugs).await;
         node.receives(ALICE, 5).await;
@@ -268,32 +274,32 @@ async fn numbers_of_earlier_rules_and_of_unknown_counters_are_trusted() {
         node.restart().await;
         node.receives(ALICE, 6).await
     };
-    shows(Bug::UnknownRegimeTrusted, unknown, "accept", "unsupported").await;
+    assert_symptom(Bug::UnknownRegimeTrusted, unknown, "accept", "unsupported").await;
 }
 
 #[tokio::test]
-async fn a_durable_counter_is_believed_too_early_or_in_vain() {
+async fn migration_bugs_trust_a_counter_too_early_or_keep_the_old_floor() {
     let new = async |bugs| start_with_regimes(bugs).await.receives_proven(ALICE, 15_915).await;
-    shows(Bug::NewPeerProven, new, "accept", "quarantined").await;
+    assert_symptom(Bug::NewPeerProven, new, "accept", "quarantined").await;
     let restarted = async |bugs| {
         let mut node = start_with_regimes(bugs).await;
         node.receives_proven(ALICE, 1).await;
-        settled(&mut node).await;
+        settle_and_restart(&mut node).await;
         node.receives_proven(ALICE, 1).await
     };
-    shows(Bug::WaitEndsAtRestart, restarted, "accept", "quarantined").await;
+    assert_symptom(Bug::WaitEndsAtRestart, restarted, "accept", "quarantined").await;
     let waited = |proven: bool| {
         async move |bugs| {
             let mut node = start_with_regimes(bugs).await;
             node.receives(ALICE, 15_915).await;
             node.receives_proven(ALICE, 1).await;
-            settled(&mut node).await;
+            settle_and_restart(&mut node).await;
             node.wait_ms(HORIZON_MS + 1);
             if proven { node.receives_proven(ALICE, 1).await } else { node.receives(ALICE, 1).await }
         }
     };
-    shows(Bug::OldCounterJudgesNew, waited(true), "floor", "accept").await;
-    shows(Bug::ProvenByTime, waited(false), "accept", "unproven").await;
+    assert_symptom(Bug::OldCounterJudgesNew, waited(true), "floor", "accept").await;
+    assert_symptom(Bug::ProvenByTime, waited(false), "accept", "unproven").await;
     let replayed = async |bugs| {
         let mut node = start_with_regimes(bugs).await;
         node.receives_proven(ALICE, 1).await;
@@ -301,10 +307,10 @@ async fn a_durable_counter_is_believed_too_early_or_in_vain() {
         node.receives_proven(ALICE, 1).await;
         node.receives(ALICE, 1).await
     };
-    shows(Bug::ForgetsUnprovenPeer, replayed, "accept", "unproven").await;
+    assert_symptom(Bug::ForgetsUnprovenPeer, replayed, "accept", "unproven").await;
 }
 
-/// What a node receives in a life that has a window for each spelling.
+/// A message whose sender's DID is spelled in upper or lower case, and the record version that stores it.
 struct Spelled {
     upper: bool,
     sequence: u64,
@@ -326,7 +332,7 @@ async fn receive_spelled(node: &Node, Spelled { upper, sequence, shown, .. }: Sp
     if upper {
         envelope.from = format!("0x{}", envelope.from[2..].to_uppercase()).into();
     }
-    word(
+    verdict(
         &node
             .guard
             .receive(
@@ -337,59 +343,59 @@ async fn receive_spelled(node: &Node, Spelled { upper, sequence, shown, .. }: Sp
     )
 }
 
-/// A node whose store holds two records of one peer, out of lives that kept one for each spelling.
+/// Returns a node whose store holds two records of one peer, written by boots that kept one per spelling.
 async fn two_records(bugs: Bugs, records: [Spelled; 2]) -> Node {
     let by_spelling = Bugs::NONE.with(Bug::KeyedBySpelling).with(Bug::NewPeerProven);
     let mut node = start_with_regimes(by_spelling).await;
     for record in records {
         node.config.semantics = record.semantics;
-        settled(&mut node).await;
+        settle_and_restart(&mut node).await;
         assert_eq!(receive_spelled(&node, record).await, "accept");
     }
     (node.config.bugs, node.config.semantics) = (bugs, SEMANTICS);
-    settled(&mut node).await;
+    settle_and_restart(&mut node).await;
     node
 }
 
 #[tokio::test]
 async fn another_spelling_is_another_peer() {
-    let scene = async |bugs| {
+    let scenario = async |bugs| {
         let node = start(bugs).await;
         receive_spelled(&node, spelled(false, 5)).await;
         receive_spelled(&node, spelled(true, 5)).await
     };
-    shows(Bug::KeyedBySpelling, scene, "accept", "replay").await;
+    assert_symptom(Bug::KeyedBySpelling, scenario, "accept", "replay").await;
 }
 
 #[tokio::test]
-async fn of_two_records_the_wrong_one_counts() {
+async fn merge_bugs_restore_the_wrong_floor_from_two_records() {
     let peer = alice().public().did();
     let last = async |bugs| {
         let one = two_records(bugs, [spelled(false, 40), spelled(true, 4)]).await;
         let other = two_records(bugs, [spelled(false, 4), spelled(true, 40)]).await;
         let accepted = [one.receives(peer, 5).await, other.receives(peer, 5).await];
-        accepted.iter().filter(|word| **word == "accept").count()
+        accepted.iter().filter(|verdict| **verdict == "accept").count()
     };
-    shows(Bug::LastRecordWins, last, 1, 0).await;
+    assert_symptom(Bug::LastRecordWins, last, 1, 0).await;
     let mixed = async |bugs| {
         let durable = Spelled { shown: Shown::Durable, ..spelled(true, 3) };
         let node = two_records(bugs, [spelled(false, 10), durable]).await;
         node.receives_proven(peer, 4).await
     };
-    shows(Bug::CountersMixed, mixed, "floor", "quarantined").await;
+    assert_symptom(Bug::CountersMixed, mixed, "floor", "quarantined").await;
     let earlier = async |bugs| {
         let mut node =
             two_records(bugs, [Spelled { semantics: 0, ..spelled(true, 9) }, spelled(false, 7)]).await;
         node.wait_ms(HORIZON_MS + 1);
         node.receives(peer, 7).await
     };
-    shows(Bug::WaitEndsAtFloorZero, earlier, "accept", "floor").await;
+    assert_symptom(Bug::WaitEndsAtFloorZero, earlier, "accept", "floor").await;
 }
 
 #[tokio::test]
 async fn a_damaged_record_weakens_one_of_another_release() {
     let peer = alice().public().did();
-    let scene = async |bugs| {
+    let scenario = async |bugs| {
         let later = Spelled { semantics: 9_999, ..spelled(true, 9) };
         let mut node = two_records(bugs, [spelled(false, 7), later]).await;
         let path = record_path(&root(), record_of(peer));
@@ -399,22 +405,22 @@ async fn a_damaged_record_weakens_one_of_another_release() {
         node.wait_ms(HORIZON_MS + 1);
         node.receives(peer, 1).await
     };
-    shows(Bug::DamagedWeakensUnsupported, scene, "accept", "unsupported").await;
+    assert_symptom(Bug::DamagedWeakensUnsupported, scenario, "accept", "unsupported").await;
 }
 
 #[tokio::test]
-async fn a_node_judges_itself() {
-    let scene = async |bugs| {
+async fn own_name_admitted_accepts_the_nodes_own_message() {
+    let scenario = async |bugs| {
         let account = alice().public().did();
         let node = Node::start_with(GuardConfig { account, ..config(bugs) }).await;
         receive_spelled(&node, spelled(false, 1)).await
     };
-    shows(Bug::OwnNameAdmitted, scene, "accept", "own").await;
+    assert_symptom(Bug::OwnNameAdmitted, scenario, "accept", "own").await;
 }
 
 #[tokio::test]
 async fn one_flush_at_a_time_makes_every_peer_wait_for_all_others() {
-    let scene = async |bugs| {
+    let scenario = async |bugs| {
         let node = start(bugs).await;
         node.machine.take_log();
         let all = (0..50).map(|peer| node.guard.judge(node.message(Did([peer; 20]), 1)));
@@ -423,5 +429,5 @@ async fn one_flush_at_a_time_makes_every_peer_wait_for_all_others() {
         let log = node.machine.take_log();
         log.iter().filter(|operation| operation.starts_with("flush directory")).count() > 2
     };
-    shows(Bug::OneFlushAtATime, scene, true, false).await;
+    assert_symptom(Bug::OneFlushAtATime, scenario, true, false).await;
 }

@@ -1,5 +1,5 @@
-//! A crash at each disk operation, and a failure of each: what was accepted stays refused, and what was not is not blamed on
-//! anybody.
+//! Tests a crash and a failure at each disk operation: accepted messages are never accepted again, and no
+//! peer is penalised.
 
 use super::*;
 
@@ -18,14 +18,15 @@ async fn the_floor_after_a_restart_is_the_highest_accepted_sequence_exactly() {
         assert_eq!(restored, Some((Some(ALICE), Sequence(10), Hold::None)), "idle restarts change nothing");
     }
     assert_eq!(node.receives(ALICE, 10).await, "floor");
-    assert_eq!(node.receives(ALICE, 8).await, "floor", "a late one cannot be told from a copy");
+    assert_eq!(node.receives(ALICE, 8).await, "floor", "a late message is indistinguishable from a replay");
     assert_eq!(node.receives(ALICE, 11).await, "accept");
 }
 
-/// Where the record may have reached its place, the message that nobody was told of is refused afterwards: unscored, since it
-/// cannot be told from a copy.
+/// If the crash comes after the rename, the message is refused after the restart although it was never
+/// reported as accepted. The sender is not penalised, because the guard cannot distinguish this from a
+/// replay.
 #[tokio::test]
-async fn a_message_is_accepted_only_once_that_is_durable() {
+async fn a_message_is_accepted_only_after_its_record_is_durable() {
     let held = [
         ("create", "accept"),
         ("write", "accept"),
@@ -50,16 +51,17 @@ async fn a_message_is_accepted_only_once_that_is_durable() {
     }
 }
 
-/// Four messages, one of them late, and a reservation; then the process stands still after so many operations.
-async fn scene(operations: u32) -> (Node, Vec<u64>, bool) {
+/// Receives four messages (one late) and issues a sequence, but crashes after `operations` disk operations.
+/// Returns the restarted node, the accepted sequences, and whether all the work completed.
+async fn scenario(operations: u32) -> (Node, Vec<u64>, bool) {
     let mut node = Node::start().await;
     settle().await;
     node.machine.stand_still_after(operations);
     let (accepted, issued) = (Mutex::new(Vec::new()), Mutex::new(Vec::new()));
-    let mut acts = Box::pin(async {
+    let mut work = Box::pin(async {
         for sequence in [3, 7, 5, 9] {
-            let word = node.receives(ALICE, sequence).await;
-            assert!(["accept", "late"].contains(&word), "{word}");
+            let verdict = node.receives(ALICE, sequence).await;
+            assert!(["accept", "late"].contains(&verdict), "{verdict}");
             accepted.lock().unwrap().push(sequence);
         }
         let (first, _) = node.issues(1).await;
@@ -67,13 +69,13 @@ async fn scene(operations: u32) -> (Node, Vec<u64>, bool) {
     });
     let mut ended = false;
     for _ in 0..400 {
-        ended = (&mut acts).now_or_never().is_some();
+        ended = (&mut work).now_or_never().is_some();
         if ended {
             break;
         }
         tokio::task::yield_now().await;
     }
-    drop(acts);
+    drop(work);
     node.restart().await;
     for before in issued.into_inner().unwrap() {
         assert!(node.issues(1).await.0 > before, "operation {operations}");
@@ -82,12 +84,12 @@ async fn scene(operations: u32) -> (Node, Vec<u64>, bool) {
 }
 
 #[tokio::test]
-async fn a_crash_at_any_disk_operation_lets_no_accepted_message_in_again_and_refuses_nothing_new() {
+async fn a_crash_at_any_disk_operation_admits_no_replay_and_refuses_no_new_message() {
     for operations in 1.. {
-        let (node, accepted, ended) = scene(operations).await;
+        let (node, accepted, ended) = scenario(operations).await;
         for sequence in &accepted {
-            let word = node.receives(ALICE, *sequence).await;
-            assert_eq!(word, "floor", "operation {operations}, sequence {sequence}");
+            let verdict = node.receives(ALICE, *sequence).await;
+            assert_eq!(verdict, "floor", "operation {operations}, sequence {sequence}");
         }
         assert_eq!(node.receives(ALICE, 10).await, "accept", "operation {operations}");
         if ended {
@@ -98,7 +100,7 @@ async fn a_crash_at_any_disk_operation_lets_no_accepted_message_in_again_and_ref
 }
 
 #[tokio::test]
-async fn a_failed_disk_operation_accepts_nothing_changes_nothing_and_is_nobodys_fault() {
+async fn a_failed_disk_operation_accepts_nothing_and_allows_a_retry() {
     for verb in ["create", "write", "flush", "rename", "flush directory"] {
         for after_effect in [false, true] {
             let mut node = Node::start().await;
@@ -122,7 +124,7 @@ async fn a_failed_disk_operation_accepts_nothing_changes_nothing_and_is_nobodys_
 }
 
 #[tokio::test]
-async fn what_was_judged_on_top_of_a_failed_write_fails_with_it() {
+async fn verdicts_that_depend_on_a_failed_write_fail_with_it() {
     let node = Node::start().await;
     node.machine.hold("flush directory");
     node.machine.fail("flush directory", "", DiskErrorKind::Io);
@@ -132,14 +134,14 @@ async fn what_was_judged_on_top_of_a_failed_write_fails_with_it() {
     settle().await;
     node.machine.let_go();
     for result in futures_util::future::join_all(waiting).await {
-        assert_eq!(word(&result), "not-durable");
+        assert_eq!(verdict(&result), "not-durable");
     }
     assert_eq!(node.receives(ALICE, 3).await, "accept", "nothing of it is remembered");
     assert_eq!(node.receives(ALICE, 5).await, "accept");
 }
 
 #[tokio::test]
-async fn a_store_that_cannot_be_read_opens_no_guard_until_it_can() {
+async fn open_fails_while_the_store_is_unreadable() {
     let mut node = Node::start().await;
     node.receives(ALICE, 5).await;
     node.machine.crash();

@@ -1,4 +1,4 @@
-//! This node's own sequences: one write for a thousand, and none twice.
+//! Tests issuing sequences: one write covers a thousand, and none is issued twice.
 
 use super::*;
 
@@ -16,7 +16,7 @@ async fn sequences_begin_at_one_and_a_restart_skips_the_rest_of_the_block() {
 }
 
 #[tokio::test]
-async fn a_thousand_sequences_cost_one_write_and_wait_for_nobody_elses() {
+async fn leased_sequences_are_issued_without_waiting_for_the_disk() {
     let node = Node::start().await;
     node.issues(1).await;
     settle().await;
@@ -30,7 +30,7 @@ async fn a_thousand_sequences_cost_one_write_and_wait_for_nobody_elses() {
     }
     assert!(node.guard.issue(NonZeroU64::MIN).now_or_never().is_none(), "a new block must be durable");
     node.machine.let_go();
-    assert_eq!(word(&accepting.await), "accept");
+    assert_eq!(verdict(&accepting.await), "accept");
 }
 
 #[tokio::test]
@@ -46,7 +46,7 @@ async fn a_lease_that_is_not_durable_issues_nothing() {
 }
 
 #[tokio::test]
-async fn a_damaged_record_of_own_sequences_issues_none_and_judges_on() {
+async fn a_damaged_lease_record_stops_issuing_but_not_receiving() {
     let mut node = Node::start().await;
     node.issues(1).await;
     node.machine.put(&record_path(&root(), record_name(record::OWN_KEY)), b"damaged");

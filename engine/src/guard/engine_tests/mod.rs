@@ -1,4 +1,4 @@
-//! The guard over a disk that can be held, failed and crashed.
+//! Tests of the guard on a disk whose operations can be blocked, failed and interrupted by a crash.
 
 #[cfg(feature = "bugs")]
 mod bugs;
@@ -26,17 +26,17 @@ use std::any::Any;
 const ALICE: Did = Did([0xaa; 20]);
 const BOB: Did = Did([0xbb; 20]);
 const ME: Did = Did([0xcc; 20]);
-/// When each test begins, by every clock.
+/// The reading of both clocks at the start of each test.
 const BEGIN_MS: u64 = 10_000_000;
 const HORIZON_MS: u64 = 600_000;
 
-/// One node, life after life on one disk.
+/// A node that can be restarted on the same disk.
 struct Node {
     machine: Arc<TestMachine>,
     reports: Arc<Mutex<Vec<GuardEvent>>>,
     config: GuardConfig,
     now_ms: u64,
-    /// Whether connections show what counters their peers have.
+    /// Whether connections declare their peer's kind of counter.
     regimes: bool,
     guard: Guard,
 }
@@ -71,19 +71,19 @@ impl Node {
         Self { machine, reports, config, now_ms: BEGIN_MS, regimes: false, guard }
     }
 
-    /// What the guard reported so far, which is then forgotten.
+    /// Removes and returns the events reported so far.
     fn take_reports(&self) -> Vec<GuardEvent> {
         std::mem::take(&mut self.reports.lock().unwrap())
     }
 
-    /// Time passes, by both clocks.
+    /// Advances both clocks.
     fn wait_ms(&mut self, duration_ms: u64) {
         self.now_ms += duration_ms;
         self.machine.set_wall(WallMs(self.now_ms));
         self.machine.set_monotonic(MonotonicNs(self.now_ms * 1_000_000));
     }
 
-    /// The process dies and starts again.
+    /// Crashes the process and reopens the guard.
     async fn restart(&mut self) {
         self.machine.crash();
         self.guard = Guard::open(&self.machine.host(), root(), self.config).await.unwrap();
@@ -99,12 +99,12 @@ impl Node {
     }
 
     async fn receives(&self, from: Did, sequence: u64) -> &'static str {
-        word(&self.guard.judge(self.message(from, sequence)).await)
+        verdict(&self.guard.judge(self.message(from, sequence)).await)
     }
 
-    /// The same over a connection that shows a durable counter.
+    /// Like `receives`, over a connection that declares a durable counter.
     async fn receives_proven(&self, from: Did, sequence: u64) -> &'static str {
-        word(
+        verdict(
             &self
                 .guard
                 .judge(Message {
@@ -120,13 +120,13 @@ impl Node {
         (issued.first.0, issued.last.0)
     }
 
-    /// What the disk holds of a peer.
+    /// The peer's record as stored on disk.
     fn stored(&self, peer: Did) -> Option<record::Row> {
         let bytes = self.machine.content(&record_path(&root(), record_of(peer)))?;
         record::decode(&frame::decode(&bytes).ok()?.record.value, SEMANTICS, Bugs::NONE)
     }
 
-    /// Puts a record on the disk as another release may have left it. It is read at the next start.
+    /// Writes a record directly, as another release might have. The next restart reads it.
     fn put_record(&self, did: &str, value: Vec<u8>) {
         let record = Record { storage_key: spelled_key(did), value: value.into() };
         let name = record_name(&record.storage_key);
@@ -135,7 +135,7 @@ impl Node {
     }
 }
 
-fn word(result: &Result<Place, Refused>) -> &'static str {
+fn verdict(result: &Result<Place, Refused>) -> &'static str {
     match result {
         Ok(Place::Advance) => "accept",
         Ok(Place::Late) => "late",
@@ -143,7 +143,7 @@ fn word(result: &Result<Place, Refused>) -> &'static str {
     }
 }
 
-/// Lets every task run until nothing moves any more.
+/// Yields often enough for every task to finish or block.
 async fn settle() {
     for _ in 0..400 {
         tokio::task::yield_now().await;

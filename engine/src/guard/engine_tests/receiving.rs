@@ -1,4 +1,4 @@
-//! What is accepted and what is refused, and whom a refusal is blamed on.
+//! Tests which messages are accepted or refused, and which peer a refusal penalises.
 
 use super::*;
 use crate::guard::conduct::Violation;
@@ -29,7 +29,7 @@ async fn the_first_message_is_served_at_once_and_a_copy_of_it_is_not() {
 }
 
 #[tokio::test]
-async fn every_refusal_but_of_a_signature_leaves_the_score_alone() {
+async fn only_an_invalid_signature_lowers_the_score() {
     let mut node = Node::start().await;
     assert_eq!(node.receives(ALICE, 1).await, "accept");
     for _ in 0..100 {
@@ -40,7 +40,7 @@ async fn every_refusal_but_of_a_signature_leaves_the_score_alone() {
     let message = node.message(ALICE, 2);
     for (stamped, expected) in [(BEGIN_MS - 300_001, "stale"), (BEGIN_MS + 300_001, "future")] {
         let result = node.guard.judge(Message { stamped: WallMs(stamped), ..message }).await;
-        assert_eq!((word(&result), result.unwrap_err().violation), (expected, None));
+        assert_eq!((verdict(&result), result.unwrap_err().violation), (expected, None));
     }
     node.machine.fail("flush", "", DiskErrorKind::Io);
     assert_eq!(node.receives(ALICE, 2).await, "not-durable");
@@ -49,7 +49,7 @@ async fn every_refusal_but_of_a_signature_leaves_the_score_alone() {
 }
 
 #[tokio::test]
-async fn an_invalid_signature_speaks_against_the_peer_that_handed_it_over() {
+async fn an_invalid_signature_penalises_the_connected_peer() {
     let node = Node::start().await;
     let (alice, mallory) = (key(1), key(2).public().did());
     let forged = Envelope { sequence: Sequence(8), ..envelope(&alice, 7) };
@@ -60,18 +60,18 @@ async fn an_invalid_signature_speaks_against_the_peer_that_handed_it_over() {
     }
     assert_eq!(node.guard.standing(&mallory), Standing::Banned);
     assert_eq!(node.guard.standing(&alice.public().did()), Standing::Good);
-    assert_eq!(word(&node.guard.receive(&envelope(&alice, 7), over(mallory)).await), "accept");
+    assert_eq!(verdict(&node.guard.receive(&envelope(&alice, 7), over(mallory)).await), "accept");
 }
 
 #[tokio::test]
-async fn no_spelling_of_the_sender_makes_a_copy_new() {
+async fn a_replay_with_another_spelling_of_the_sender_is_refused() {
     let node = Node::start().await;
     let alice = key(1);
     let did = alice.public().did();
-    assert_eq!(word(&node.guard.receive(&envelope(&alice, 7), over(did)).await), "accept");
+    assert_eq!(verdict(&node.guard.receive(&envelope(&alice, 7), over(did)).await), "accept");
     let from = format!("0x{}", did.to_string()[2..].to_uppercase());
     let copy = Envelope { from: from.into(), ..envelope(&alice, 7) };
-    assert_eq!(word(&node.guard.receive(&copy, over(did)).await), "replay");
+    assert_eq!(verdict(&node.guard.receive(&copy, over(did)).await), "replay");
 }
 
 #[tokio::test]
@@ -84,13 +84,13 @@ async fn a_node_has_no_window_and_no_score_for_itself() {
     let spelled = format!("0x{}", account.to_string()[2..].to_uppercase());
     let spelled = Envelope { from: spelled.into(), ..echo.clone() };
     for (envelope, neighbour) in [(&echo, account), (&broken, account), (&echo, ALICE), (&spelled, ALICE)] {
-        assert_eq!(word(&node.guard.receive(envelope, over(neighbour)).await), "own");
+        assert_eq!(verdict(&node.guard.receive(envelope, over(neighbour)).await), "own");
     }
     assert_eq!((node.guard.standing(&account), node.stored(account)), (Standing::Good, None));
 }
 
 #[tokio::test]
-async fn a_full_memory_refuses_new_peers_and_forgets_none() {
+async fn a_full_peer_table_refuses_new_peers_and_evicts_none() {
     let limits = Limits { max_peers: 1, ..Limits::USUAL };
     let node = Node::start_with(GuardConfig { limits, ..config(Bugs::NONE) }).await;
     assert_eq!(node.receives(ALICE, 1).await, "accept");
@@ -99,12 +99,12 @@ async fn a_full_memory_refuses_new_peers_and_forgets_none() {
 }
 
 #[tokio::test]
-async fn peers_that_come_at_once_share_one_flush() {
+async fn concurrent_messages_share_a_flush() {
     let node = Node::start().await;
     node.machine.take_log();
     let all = (0..50).map(|peer| node.guard.judge(node.message(Did([peer; 20]), 1)));
     for result in futures_util::future::join_all(all).await {
-        assert_eq!(word(&result), "accept");
+        assert_eq!(verdict(&result), "accept");
     }
     settle().await;
     let log = node.machine.take_log();
@@ -113,13 +113,13 @@ async fn peers_that_come_at_once_share_one_flush() {
 }
 
 #[tokio::test]
-async fn a_clock_that_steps_back_lets_nothing_old_in_where_the_record_is_whole() {
+async fn a_backward_clock_step_admits_no_replay_if_the_record_is_intact() {
     let mut node = Node::start().await;
     let captured = node.message(ALICE, 5);
     assert_eq!(node.receives(ALICE, 5).await, "accept");
     node.wait_ms(700_000);
     node.restart().await;
-    assert_eq!(word(&node.guard.judge(captured).await), "stale");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "stale");
     node.machine.set_wall(WallMs(BEGIN_MS));
-    assert_eq!(word(&node.guard.judge(captured).await), "floor");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "floor");
 }

@@ -1,4 +1,4 @@
-//! What earlier releases left: a peer under several spellings of its name.
+//! Tests merging the records that earlier releases stored under several spellings of one peer's DID.
 
 use super::*;
 
@@ -24,7 +24,7 @@ async fn records_of_two_spellings_become_one_with_the_next_message() {
 }
 
 #[tokio::test]
-async fn no_crash_while_two_records_become_one_lowers_the_floor() {
+async fn a_crash_while_merging_records_never_lowers_the_floor() {
     for operations in 1..20 {
         let (mut node, _) = two_spellings().await;
         node.machine.stand_still_after(operations);

@@ -1,4 +1,4 @@
-//! A network that moves from counters in memory to durable ones.
+//! Tests the migration of peers from in-memory counters to durable ones.
 
 use super::*;
 use crate::guard::record::Row;
@@ -8,7 +8,7 @@ async fn start() -> Node {
 }
 
 #[tokio::test]
-async fn a_peer_that_moves_to_a_durable_counter_waits_once_and_begins_anew() {
+async fn a_migrating_peer_is_quarantined_once_and_its_floor_is_reset() {
     let mut node = start().await;
     let captured = node.message(ALICE, 15_915);
     assert_eq!(node.receives(ALICE, 15_915).await, "accept");
@@ -19,13 +19,13 @@ async fn a_peer_that_moves_to_a_durable_counter_waits_once_and_begins_anew() {
     assert_eq!(node.receives_proven(ALICE, 1).await, "quarantined");
     node.wait_ms(1);
     assert_eq!(node.receives(ALICE, 1).await, "unproven", "time alone proves nothing");
-    assert_eq!(word(&node.guard.judge(captured).await), "stale");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "stale");
     assert_eq!(node.receives_proven(ALICE, 1).await, "accept");
     assert_eq!(node.receives_proven(ALICE, 2).await, "accept");
     assert_eq!(
         node.receives(ALICE, 3).await,
         "unproven",
-        "nothing is given up for a connection that shows less"
+        "a connection without a durable counter does not reset the peer"
     );
     node.restart().await;
     assert_eq!(node.receives_proven(ALICE, 2).await, "floor");
@@ -33,7 +33,7 @@ async fn a_peer_that_moves_to_a_durable_counter_waits_once_and_begins_anew() {
 }
 
 #[tokio::test]
-async fn a_restart_in_the_middle_begins_the_whole_wait_anew() {
+async fn a_restart_restarts_the_quarantine() {
     let mut node = start().await;
     node.receives_proven(ALICE, 1).await;
     settle().await;
@@ -46,7 +46,7 @@ async fn a_restart_in_the_middle_begins_the_whole_wait_anew() {
 }
 
 #[tokio::test]
-async fn a_peer_of_whom_only_a_damaged_record_is_left_can_move_to_a_durable_counter() {
+async fn a_peer_with_only_a_damaged_record_can_migrate() {
     let mut node = start().await;
     node.receives(ALICE, 7).await;
     settle().await;
@@ -61,19 +61,19 @@ async fn a_peer_of_whom_only_a_damaged_record_is_left_can_move_to_a_durable_coun
 }
 
 #[tokio::test]
-async fn a_wait_whose_beginning_is_not_durable_has_not_begun() {
+async fn a_migration_that_cannot_be_stored_has_no_effect() {
     let mut node = start().await;
     node.receives(ALICE, 7).await;
     settle().await;
     node.machine.fail("flush", "", DiskErrorKind::Io);
     assert_eq!(node.receives_proven(ALICE, 1).await, "not-durable");
-    assert_eq!(node.receives(ALICE, 8).await, "accept", "it is as it was");
+    assert_eq!(node.receives(ALICE, 8).await, "accept", "the peer is unchanged");
     node.restart().await;
     assert_eq!(node.receives(ALICE, 8).await, "floor");
 }
 
 #[tokio::test]
-async fn a_silent_peer_keeps_what_it_has_shown_and_loses_its_numbers() {
+async fn an_idle_peer_keeps_its_regime_and_loses_its_floor() {
     let mut node = start().await;
     node.receives_proven(ALICE, 1).await;
     node.wait_ms(HORIZON_MS + 1);
@@ -87,7 +87,7 @@ async fn a_silent_peer_keeps_what_it_has_shown_and_loses_its_numbers() {
 }
 
 #[tokio::test]
-async fn without_the_setting_nobody_waits_and_a_relay_shows_nothing_of_the_sender() {
+async fn no_migration_starts_without_regimes_or_through_a_relay() {
     let node = Node::start().await;
     assert_eq!(node.receives_proven(ALICE, 1).await, "accept");
     assert_eq!(node.receives(ALICE, 2).await, "accept");
@@ -97,5 +97,5 @@ async fn without_the_setting_nobody_waits_and_a_relay_shows_nothing_of_the_sende
     let header = (Sequence(1), WallMs(BEGIN_MS));
     let envelope = Envelope::sign(&alice, header, (1, "".into()), NetworkId(1), Crypto::KeyedHash);
     let relay = Connection { peer: BOB, shown: Some(Shown::Durable) };
-    assert_eq!(word(&node.guard.receive(&envelope, relay).await), "accept");
+    assert_eq!(verdict(&node.guard.receive(&envelope, relay).await), "accept");
 }

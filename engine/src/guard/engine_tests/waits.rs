@@ -1,4 +1,4 @@
-//! Peers whose records cannot be believed, and silent ones.
+//! Tests the quarantine of peers with unusable records, and the removal of idle peers.
 
 use super::*;
 
@@ -7,10 +7,10 @@ fn damage(node: &Node, peer: Did) {
 }
 
 #[tokio::test]
-async fn a_damaged_record_is_waited_out_for_the_whole_horizon_and_a_millisecond() {
+async fn a_damaged_record_quarantines_its_peer_until_just_past_the_horizon() {
     let mut node = Node::start().await;
     let captured = Message { stamped: WallMs(BEGIN_MS + 300_000), ..node.message(ALICE, 5) };
-    assert_eq!(word(&node.guard.judge(captured).await), "accept");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "accept");
     assert_eq!(node.receives(BOB, 5).await, "accept");
     settle().await;
     damage(&node, ALICE);
@@ -18,10 +18,10 @@ async fn a_damaged_record_is_waited_out_for_the_whole_horizon_and_a_millisecond(
     assert_eq!(node.receives(ALICE, 6).await, "quarantined");
     assert_eq!(node.receives(BOB, 6).await, "accept", "others do not wait");
     node.wait_ms(HORIZON_MS);
-    assert_eq!(word(&node.guard.judge(captured).await), "quarantined", "it is fresh for this instant");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "quarantined", "it is fresh for this instant");
     node.wait_ms(1);
-    assert_eq!(word(&node.guard.judge(captured).await), "stale");
-    assert_eq!(node.receives(ALICE, 7).await, "accept", "its record is written anew");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "stale");
+    assert_eq!(node.receives(ALICE, 7).await, "accept", "its record is rewritten");
     settle().await;
     node.restart().await;
     assert_eq!(node.receives(ALICE, 7).await, "floor");
@@ -29,7 +29,7 @@ async fn a_damaged_record_is_waited_out_for_the_whole_horizon_and_a_millisecond(
 }
 
 #[tokio::test]
-async fn a_wait_begins_anew_with_each_start_and_a_missing_record_is_a_damaged_one() {
+async fn a_missing_record_quarantines_its_peer_again_at_each_restart() {
     let mut node = Node::start().await;
     node.receives(ALICE, 5).await;
     settle().await;
@@ -44,7 +44,7 @@ async fn a_wait_begins_anew_with_each_start_and_a_missing_record_is_a_damaged_on
 }
 
 #[tokio::test]
-async fn numbers_of_before_rules_were_stored_are_waited_out_and_later_rules_for_ever() {
+async fn a_legacy_record_quarantines_its_peer_and_an_unknown_version_blocks_it() {
     let mut node = Node::start_with(GuardConfig { semantics: 0, ..config(Bugs::NONE) }).await;
     node.receives(ALICE, 15_915).await;
     settle().await;
@@ -77,7 +77,7 @@ async fn numbers_of_before_rules_were_stored_are_waited_out_and_later_rules_for_
 }
 
 #[tokio::test]
-async fn a_silent_peer_is_forgotten_after_an_hour_and_refusals_do_not_count() {
+async fn an_idle_peer_is_removed_after_an_hour_despite_refused_messages() {
     let mut node = Node::start().await;
     node.receives(ALICE, 5).await;
     for _ in 0..59 {
@@ -95,7 +95,7 @@ async fn a_silent_peer_is_forgotten_after_an_hour_and_refusals_do_not_count() {
 }
 
 #[tokio::test]
-async fn silent_peers_are_looked_for_when_a_message_arrives() {
+async fn an_arriving_message_triggers_the_removal_of_idle_peers() {
     let mut node = Node::start().await;
     node.receives(ALICE, 5).await;
     node.wait_ms(3_600_000);
@@ -105,12 +105,12 @@ async fn silent_peers_are_looked_for_when_a_message_arrives() {
 }
 
 #[tokio::test]
-async fn a_peer_that_waits_is_not_forgotten_before_its_wait_is_over() {
+async fn a_quarantined_peer_is_not_removed() {
     let limits = Limits { max_peer_age_ms: HORIZON_MS + 1, ..Limits::USUAL };
     let node = Node::start_with(GuardConfig { limits, ..config(Bugs::NONE) }).await;
     let mut node = Node { regimes: true, ..node };
     let captured = Message { stamped: WallMs(BEGIN_MS + 300_000), ..node.message(ALICE, 5) };
-    assert_eq!(word(&node.guard.judge(captured).await), "accept");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "accept");
     node.wait_ms(HORIZON_MS - 1_000);
     assert_eq!(node.receives_proven(ALICE, 1).await, "quarantined");
     node.wait_ms(2_000);
@@ -119,7 +119,7 @@ async fn a_peer_that_waits_is_not_forgotten_before_its_wait_is_over() {
 }
 
 #[tokio::test]
-async fn times_that_forget_a_peer_too_early_open_no_guard() {
+async fn open_rejects_a_peer_age_within_the_horizon() {
     let limits = Limits { max_peer_age_ms: HORIZON_MS, ..Limits::USUAL };
     let machine = TestMachine::new();
     let opened = Guard::open(&machine.host(), root(), GuardConfig { limits, ..config(Bugs::NONE) }).await;
