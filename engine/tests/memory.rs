@@ -1,5 +1,5 @@
-//! A whole table of receiver streams takes at most 2 KiB of memory for each of them, everything that the engine keeps of it
-//! included: stream, window, accounting, and what commit and store know of its record.
+//! Tests that a full receiver table uses at most 2 KiB of memory per stream. That includes the stream, its
+//! window, its accounting, and the commit's and store's state for its record.
 
 use futures_util::future::BoxFuture;
 use groundhog_engine::bugs::Bugs;
@@ -25,14 +25,14 @@ const NETWORK: NetworkId = NetworkId(1);
 const CRYPTO: Crypto = Crypto::KeyedHash;
 const NOW: WallMs = WallMs(1_700_000_000_000);
 
-/// A machine whose disk takes everything and keeps nothing. A second passes whenever its clock is read, so that no origin's
-/// quota is in the way.
+/// A machine whose disk discards all writes. Each read of its monotonic clock advances it by a second, so no
+/// origin exceeds its quota.
 #[derive(Default)]
-struct Forgetful {
+struct NullDiskMachine {
     seconds: AtomicU64,
 }
 
-impl Machine for Forgetful {
+impl Machine for NullDiskMachine {
     fn wall_now(&self) -> WallMs {
         NOW
     }
@@ -79,8 +79,8 @@ fn signer(number: u64) -> Signer {
     Signer::new(account, delegation)
 }
 
-/// The first transaction of an origin of its own.
-fn first_of(origin: u64, receiver: &Signer) -> Verified {
+/// The first transaction of the origin with this index.
+fn first_transaction(origin: u64, receiver: &Signer) -> Verified {
     let origin = signer(1 + origin);
     let draft = Draft {
         destination: receiver.account(),
@@ -93,24 +93,24 @@ fn first_of(origin: u64, receiver: &Signer) -> Verified {
     };
     let transaction = Transaction::sign(&draft, &origin, NETWORK, CRYPTO).expect("within its limits");
     let payload = Payload::sign(transaction, &origin, NETWORK, CRYPTO);
-    // One for each, since a verifier remembers delegations.
+    // Use a new verifier each time, so that its delegation cache is not measured.
     Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload, NOW).expect("signed here and now")
 }
 
 /// Resident memory of this process in bytes.
 fn resident_bytes() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").expect("Linux tells it");
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).expect("it is among them");
+    let status = std::fs::read_to_string("/proc/self/status").expect("/proc is readable");
+    let line = status.lines().find(|line| line.starts_with("VmRSS:")).expect("the status has a VmRSS line");
     let kib: u64 = line.split_whitespace().nth(1).and_then(|kib| kib.parse().ok()).expect("a number");
     kib * 1_024
 }
 
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
-async fn a_full_table_takes_two_kib_a_stream() {
-    let host = Host::new(Arc::new(Forgetful::default()));
+async fn a_full_table_uses_at_most_two_kib_per_stream() {
+    let host = Host::new(Arc::new(NullDiskMachine::default()));
     let receiver = Arc::new(signer(0));
-    // One slot may bring them all.
+    // Let one slot introduce every stream.
     let slots = SlotLimits { floor: 16_384, ..SlotLimits::for_successors(DEFAULT_SUCCESSORS) };
     let config = StreamsConfig { crypto: CRYPTO, slots, ..StreamsConfig::new(NETWORK, receiver.account()) };
     let streams = Streams::open(&host, DiskPath::new("streams"), config).await.expect("the store opens");
@@ -118,7 +118,7 @@ async fn a_full_table_takes_two_kib_a_stream() {
     let admit = async |origin| {
         let introducer = Introducer::Slot(connection.slot());
         let arrival = Arrival { introducer, link: Some(connection.link()), witness: &receiver };
-        streams.admit(&first_of(origin, &receiver), arrival).await.expect("a first transaction")
+        streams.admit(&first_transaction(origin, &receiver), arrival).await.expect("a first transaction")
     };
     for origin in 0..64 {
         admit(origin).await;

@@ -38,7 +38,8 @@ impl DiskPath {
         Self(Arc::from(self.text_of(name)))
     }
 
-    /// The text of the path of one name below this one. Made for every record of every batch: no formatting.
+    /// Returns the text of this path joined with `name`. It avoids `format!` because it runs for every record
+    /// of every batch.
     pub(crate) fn text_of(&self, name: &str) -> String {
         let mut text = String::with_capacity(self.0.len() + 1 + name.len());
         if !self.0.is_empty() {
@@ -113,7 +114,7 @@ pub struct DirectoryEntry {
 }
 
 crate::named! {
-    /// One disk operation. Its name is a verb.
+    /// A disk operation. Its id is the verb used in error messages.
     #[doc(hidden)]
     #[derive(Clone, Debug)]
     pub enum DiskRequest {
@@ -134,7 +135,7 @@ crate::named! {
 }
 
 impl DiskRequest {
-    /// What it is done to; `opened` gives the path that an open file was opened under.
+    /// The path of the target. `opened` returns the path under which a handle was opened.
     pub fn path(&self, opened: impl FnOnce(FileHandle) -> Option<DiskPath>) -> DiskPath {
         match self {
             Self::Write { file, .. } | Self::Flush { file } | Self::Read { file } | Self::Length { file } => {
@@ -153,11 +154,11 @@ impl DiskRequest {
     }
 }
 
-/// What a successful operation gives.
+/// The result of a successful disk operation.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskAnswer {
-    /// Nothing but success.
+    /// Success, with no value.
     Done,
     /// An open file, or the lock of a directory.
     File(FileHandle),
@@ -165,7 +166,7 @@ pub enum DiskAnswer {
     Bytes(Bytes),
     /// A length in bytes.
     Length(u64),
-    /// The names in a directory, in their order.
+    /// The entries of a directory, sorted by name.
     Entries(Vec<DirectoryEntry>),
 }
 
@@ -218,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_join_and_part() {
+    fn paths_join_and_split() {
         let store = DiskPath::root().join("data").join("transaction-replay");
         assert_eq!(store.as_str(), "data/transaction-replay");
         assert_eq!(store.name(), "transaction-replay");

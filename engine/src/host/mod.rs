@@ -102,7 +102,7 @@ impl Deref for Host {
 }
 
 impl Host {
-    /// A host over one machine.
+    /// Wraps a machine.
     #[doc(hidden)]
     pub fn new(machine: Arc<dyn Machine>) -> Self {
         Self(machine)

@@ -1,7 +1,8 @@
-//! A machine for the engine's own tests: the disk of [`super::memory`], whose operations can be held, failed and read back.
+//! A machine for the engine's unit tests, with the disk of [`super::memory`]. Its disk operations can be
+//! blocked, failed and inspected.
 //!
-//! Promise: every operation is answered at its first poll unless a test holds or fails it, and is logged in the order
-//! in which it was begun. It keeps everything; what a power failure takes is tested against the simulated disk.
+//! Operations are logged in the order in which they start, and complete at their first poll unless a test
+//! blocks them. No written data is ever lost; power failures are tested on the simulator's disk.
 
 use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle};
 use super::memory::disk::{Disk, Failure};
@@ -16,7 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// An engine's report, kept.
+/// An owned copy of a [`CommitEvent`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Seen {
     Released(TransitionNumber, Vec<(RecordName, BatchNumber)>),
@@ -35,14 +36,14 @@ struct State {
     log: Vec<String>,
     seen: Vec<Seen>,
     tasks: Vec<tokio::task::AbortHandle>,
-    /// Operations that still happen before the machine stands still; `None` where it goes on.
+    /// The number of disk operations left before the disk hangs, or `None` for no limit.
     left: Option<u32>,
 }
 
-/// Takes what a protection reports of its own.
+/// A callback for protection-specific events.
 type Listener = Box<dyn Fn(&dyn Reported) + Send + Sync>;
 
-/// See the module.
+/// A [`Machine`] on tokio, with manually set clocks and a scriptable in-memory disk.
 pub(crate) struct TestMachine {
     state: Mutex<State>,
     hold: watch::Sender<Option<&'static str>>,
@@ -57,7 +58,7 @@ impl TestMachine {
         Self::listening(|_| {})
     }
 
-    /// One that tells `listener` what a protection reports of its own.
+    /// Creates a machine that passes protection-specific events to `listener`.
     pub(crate) fn listening(listener: impl Fn(&dyn Reported) + Send + Sync + 'static) -> Arc<Self> {
         let (hold, _) = watch::channel(None);
         Arc::new(Self {
@@ -78,22 +79,22 @@ impl TestMachine {
         self.state.lock().expect("no test panics while it holds the disk")
     }
 
-    /// The monotonic clock says this from now on.
+    /// Sets the monotonic clock.
     pub(crate) fn set_monotonic(&self, now: MonotonicNs) {
         self.monotonic_ns.store(now.0, Ordering::SeqCst);
     }
 
-    /// The wall clock says this from now on.
+    /// Sets the wall clock.
     pub(crate) fn set_wall(&self, now: WallMs) {
         self.wall_ms.store(now.0, Ordering::SeqCst);
     }
 
-    /// From now on operations of this verb begin and do not end.
+    /// Blocks `verb` operations: they take effect, but do not complete until [`Self::let_go`].
     pub(crate) fn hold(&self, verb: &'static str) {
         self.hold.send_replace(Some(verb));
     }
 
-    /// What was held ends.
+    /// Lets the blocked operations complete.
     pub(crate) fn let_go(&self) {
         self.hold.send_replace(None);
     }
@@ -101,44 +102,44 @@ impl TestMachine {
     fn fail_on(
         &self,
         verb: &'static str,
-        strikes: impl Fn(&DiskPath) -> bool + Send + 'static,
+        matches_path: impl Fn(&DiskPath) -> bool + Send + 'static,
         kind: DiskErrorKind,
         after_effect: bool,
     ) {
-        let strikes = Box::new(strikes);
-        self.locked().disk.failures.push(Failure { verb, strikes, kind, after_effect });
+        let matches_path = Box::new(matches_path);
+        self.locked().disk.failures.push(Failure { verb, matches_path, kind, after_effect });
     }
 
-    /// The next operation of this verb on a path that contains `part` fails, without any effect.
+    /// Makes the next `verb` operation on a path that contains `part` fail without effect.
     pub(crate) fn fail(&self, verb: &'static str, part: &str, kind: DiskErrorKind) {
         let part = part.to_owned();
         self.fail_on(verb, move |path| path.as_str().contains(&part), kind, false);
     }
 
-    /// The next operation of this verb on this very path fails, without any effect.
+    /// Makes the next `verb` operation on exactly this path fail without effect.
     pub(crate) fn fail_at(&self, verb: &'static str, path: &DiskPath, kind: DiskErrorKind) {
         let this = path.clone();
         self.fail_on(verb, move |path| *path == this, kind, false);
     }
 
-    /// The same as [`Self::fail`], after its effect.
+    /// Like [`Self::fail`], but the operation takes effect before it fails.
     pub(crate) fn fail_after_effect(&self, verb: &'static str, part: &str, kind: DiskErrorKind) {
         let part = part.to_owned();
         self.fail_on(verb, move |path| path.as_str().contains(&part), kind, true);
     }
 
-    /// The next `operations` operations still happen; the last of them is never answered, and no other begins, until the
-    /// process dies.
+    /// Hangs the disk until the next crash, after `operations` more operations. The last of them takes effect
+    /// but never completes.
     pub(crate) fn stand_still_after(&self, operations: u32) {
         self.locked().left = Some(operations);
     }
 
-    /// Takes one failure back that has not happened; `false` where none is left.
+    /// Removes the newest injected failure that has not fired. Returns `false` if there is none.
     pub(crate) fn take_failure(&self) -> bool {
         self.locked().disk.failures.pop().is_some()
     }
 
-    /// Ends every task and forgets every handle, as the death of a process does.
+    /// Simulates a process crash: aborts every task and closes every handle.
     pub(crate) fn crash(&self) {
         let mut state = self.locked();
         let tasks = std::mem::take(&mut state.tasks);
@@ -152,12 +153,12 @@ impl TestMachine {
         self.going_down.store(true, Ordering::SeqCst);
     }
 
-    /// The operations so far, which are then forgotten.
+    /// Removes and returns the log of disk operations.
     pub(crate) fn take_log(&self) -> Vec<String> {
         std::mem::take(&mut self.locked().log)
     }
 
-    /// The reports so far, which are then forgotten.
+    /// Removes and returns the commit events reported so far.
     pub(crate) fn take_seen(&self) -> Vec<Seen> {
         std::mem::take(&mut self.locked().seen)
     }
@@ -180,7 +181,7 @@ impl TestMachine {
         self.locked().disk.put(path, None);
     }
 
-    /// A directory and all in it are gone.
+    /// Removes a directory and its files.
     pub(crate) fn take_directory_away(&self, directory: &DiskPath) {
         for name in self.names(directory) {
             self.take_away(&directory.join(&name));
@@ -198,7 +199,7 @@ impl Machine for TestMachine {
         MonotonicNs(self.monotonic_ns.load(Ordering::SeqCst))
     }
 
-    /// Under a paused clock of tokio, this machine's monotonic clock moves on by what is slept.
+    /// Also advances this machine's monotonic clock to the deadline. Intended for tokio's paused clock.
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
         let (clock, until) = (Arc::clone(&self.monotonic_ns), self.monotonic_now().plus(duration));
         Box::pin(async move {

@@ -9,7 +9,7 @@ use rustc_hash::FxBuildHasher;
 /// How far apart two honest clocks may be, in milliseconds.
 pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
 
-/// How many verified delegations a node remembers; the oldest is forgotten first and costs one verification more.
+/// The capacity of the cache of verified delegations. An evicted delegation costs one more verification.
 #[doc(hidden)]
 pub const VERIFIED_DELEGATIONS_MAX: usize = 1_024;
 
@@ -44,7 +44,8 @@ pub enum DelegationError {
 }
 
 impl Delegation {
-    /// `account` lets `delegatee` sign for it on one network from `issued` to `expires`.
+    /// Signs a delegation that lets `delegatee` sign for `account` on one network, from `issued` to
+    /// `expires`.
     pub fn sign(
         account: &KeyPair,
         delegatee: PublicKey,
@@ -117,22 +118,22 @@ impl Signer {
     }
 }
 
-/// The delegations whose signature was verified, and whose DID each delegator has.
+/// A cache of the delegations whose signature was verified, with each delegator's DID.
 ///
-/// Bounded by [`VERIFIED_DELEGATIONS_MAX`]; the places are reused in turn.
+/// It holds at most [`VERIFIED_DELEGATIONS_MAX`] entries, and evicts by index in round-robin order.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct VerifiedDelegations {
     known: IndexMap<Delegation, Did, FxBuildHasher>,
-    turn: usize,
+    next_eviction: usize,
 }
 
 impl VerifiedDelegations {
-    /// The delegator's DID, if `delegation` counts at `now`; and whether its signature had to be verified for that.
-    /// Time is checked always, the signature only of a delegation that is not remembered.
+    /// Returns whether a signature had to be verified, and the delegator's DID if `delegation` is valid at
+    /// `now`. The validity period is always checked, and the signature only on a cache miss.
     ///
     /// # Errors
-    /// [`DelegationError`].
+    /// If the delegation is outside its validity period or its signature is invalid.
     pub fn check(
         &mut self,
         delegation: &Delegation,
@@ -151,16 +152,17 @@ impl VerifiedDelegations {
         }
         let delegator = delegation.delegator.did();
         if self.known.len() == VERIFIED_DELEGATIONS_MAX {
-            // The last one takes the freed place, so a cursor that moves on by one visits every place in turn.
-            self.known.swap_remove_index(self.turn);
-            self.turn = (self.turn + 1) % VERIFIED_DELEGATIONS_MAX;
+            // The last entry moves into the freed index, so the cursor must advance to visit each index in
+            // turn.
+            self.known.swap_remove_index(self.next_eviction);
+            self.next_eviction = (self.next_eviction + 1) % VERIFIED_DELEGATIONS_MAX;
         }
         self.known.insert(*delegation, delegator);
         assert!(self.known.len() <= VERIFIED_DELEGATIONS_MAX);
         (true, Ok(delegator))
     }
 
-    /// How many are remembered.
+    /// The number of cached delegations.
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
         self.known.len()
@@ -185,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delegation_counts_from_sigma_before_its_beginning_to_its_end() {
+    fn a_delegation_is_valid_from_the_clock_tolerance_before_its_start_to_its_end() {
         let delegation = delegation(2, 10_000, 20_000);
         let cases = [(6_999, false), (7_000, true), (10_000, true), (20_000, true), (20_001, false)];
         for (now, counts) in cases {
@@ -230,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn the_memory_of_delegations_is_bounded_and_forgets_the_oldest_first() {
+    fn the_delegation_cache_is_bounded_and_evicts_the_oldest_first() {
         let mut known = VerifiedDelegations::default();
         let nth = |n: usize| delegation(2, 0, 100 + n as u64);
         let mut check = |n| known.check(&nth(n), WallMs(1), NETWORK, Crypto::KeyedHash).0;

@@ -31,7 +31,7 @@ impl Did {
         self.0[..4].iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// Its node's number where `whose` knows it, and its start otherwise.
+    /// A name for display: `n` and the node's number if `whose` knows it, or else the short hex form.
     #[doc(hidden)]
     pub fn named(&self, whose: Whose<'_>) -> String {
         whose(self).map_or_else(|| self.short(), |node| format!("n{node}"))

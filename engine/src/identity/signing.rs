@@ -38,17 +38,17 @@ crate::named! {
     }
 }
 
-/// Length of what is signed inside a domain: a digest or key, and two numbers.
+/// The length of a statement without its domain: a digest or key, and two numbers.
 #[doc(hidden)]
 pub const STATEMENT_BYTES: usize = 48;
 
-/// The longest tag, with its length before it and the network after it.
+/// The length of the longest domain: a length byte, the tag and the network id.
 const DOMAIN_MAX_BYTES: usize = 1 + 23 + 4;
 
-/// What a signature is over: a purpose, a network, and 32 bytes with two numbers.
+/// The bytes that are signed: a purpose, a network id, a 32-byte body and two numbers.
 ///
-/// The tag is preceded by its length and everything after it has a fixed one, so two different statements never share
-/// their bytes.
+/// The tag is length-prefixed and the other fields have fixed lengths, so different statements have different
+/// bytes.
 #[doc(hidden)]
 #[derive(Clone, Copy)]
 pub struct Statement {
@@ -88,8 +88,8 @@ impl PublicKey {
         Did(*sha256(&[&self.0]).last_chunk().expect("a hash has 32 bytes"))
     }
 
-    /// Whether `signature` is this key's over `statement`. Ed25519 is checked strictly: a third party cannot turn a
-    /// valid signature into another valid one.
+    /// Whether `signature` is this key's signature of `statement`. Ed25519 is verified strictly, so a third
+    /// party cannot turn a valid signature into another valid one.
     #[doc(hidden)]
     pub fn verifies(&self, crypto: Crypto, statement: &Statement, signature: &Signature) -> bool {
         match crypto {
@@ -161,7 +161,7 @@ impl fmt::Debug for KeyPair {
     }
 }
 
-/// SHA-256 of the parts, one after the other.
+/// SHA-256 of the concatenated parts.
 #[doc(hidden)]
 pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
     let mut hash = Sha256::new();
@@ -191,7 +191,7 @@ mod tests {
     ];
 
     #[test]
-    fn a_signature_counts_for_its_own_key_network_purpose_and_statement_only() {
+    fn a_signature_is_valid_only_for_its_key_network_purpose_and_statement() {
         let (alice, bob) = (KeyPair::from_seed(&[1; 32]), KeyPair::from_seed(&[2; 32]));
         for crypto in [Crypto::Ed25519, Crypto::KeyedHash] {
             for purpose in PURPOSES {

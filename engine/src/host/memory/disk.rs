@@ -1,4 +1,4 @@
-//! Files in memory, and what a power failure leaves of them.
+//! An in-memory file system that models the loss of unflushed changes in a power failure.
 
 use super::content::Content;
 use crate::host::disk::{
@@ -13,43 +13,43 @@ use std::sync::{Arc, Mutex};
 /// An open file or a directory lock. Access modes are not enforced.
 struct Handle {
     path: DiskPath,
-    target: Named,
+    target: Inode,
     dsync: bool,
 }
 
 type Outcome = Result<DiskAnswer, DiskErrorKind>;
 
-/// What a name stands for. A file is the same one under whichever name.
+/// The file or directory that a path refers to. A file keeps its identity when it is renamed.
 #[derive(Clone, Debug)]
-enum Named {
+enum Inode {
     File(Arc<Mutex<Content>>),
     Directory,
 }
 
-impl Named {
+impl Inode {
     fn file(bytes: Bytes) -> Self {
         Self::File(Arc::new(Mutex::new(Content::durable(bytes))))
     }
 }
 
-/// An operation that is to fail.
+/// An injected failure of one disk operation.
 pub(in crate::host) struct Failure {
-    /// What it does, as the log of the machine for tests spells it.
+    /// The operation's verb, as returned by [`DiskRequest::id`].
     pub verb: &'static str,
-    /// On which paths.
-    pub strikes: Box<dyn Fn(&DiskPath) -> bool + Send>,
-    /// How it fails.
+    /// Selects the paths on which the operation fails.
+    pub matches_path: Box<dyn Fn(&DiskPath) -> bool + Send>,
+    /// The error to return.
     pub kind: DiskErrorKind,
-    /// Whether it does what it says nevertheless.
+    /// Whether the operation takes effect before it fails.
     pub after_effect: bool,
 }
 
 /// The disk of one node.
 #[derive(Default)]
 pub(in crate::host) struct Disk {
-    names: BTreeMap<DiskPath, Named>,
-    /// Names that changed since their directory was flushed, and what each stood for then.
-    unflushed: BTreeMap<DiskPath, Option<Named>>,
+    names: BTreeMap<DiskPath, Inode>,
+    /// The paths that changed since their directory was last flushed, each with its durable target.
+    unflushed: BTreeMap<DiskPath, Option<Inode>>,
     locked: BTreeSet<DiskPath>,
     handles: BTreeMap<u64, Handle>,
     last_handle: u64,
@@ -58,7 +58,7 @@ pub(in crate::host) struct Disk {
 }
 
 impl Disk {
-    /// Does one operation, or fails it.
+    /// Performs an operation, unless an injected failure matches it.
     pub fn perform(&mut self, request: DiskRequest) -> Result<DiskAnswer, DiskError> {
         let (verb, path) = self.describe(&request);
         self.attempt(verb, path, |disk| disk.effect(request))
@@ -81,8 +81,8 @@ impl Disk {
         path: DiskPath,
         effect: impl FnOnce(&mut Self) -> Outcome,
     ) -> Result<DiskAnswer, DiskError> {
-        let strikes = |failure: &Failure| failure.verb == verb && (failure.strikes)(&path);
-        let failure = self.failures.iter().position(strikes);
+        let applies = |failure: &Failure| failure.verb == verb && (failure.matches_path)(&path);
+        let failure = self.failures.iter().position(applies);
         let error = |kind| Err(DiskError { kind, operation: verb, path: path.clone() });
         if let Some(at) = failure {
             let Failure { kind, after_effect, .. } = self.failures.remove(at);
@@ -94,7 +94,7 @@ impl Disk {
         effect(self).or_else(error)
     }
 
-    /// What an operation does, and to which path.
+    /// Returns an operation's verb and path. For a rename, the path is the destination.
     pub fn describe(&self, request: &DiskRequest) -> (&'static str, DiskPath) {
         let path = match request {
             DiskRequest::Rename { to, .. } => to.clone(),
@@ -103,93 +103,97 @@ impl Disk {
         (request.id(), path)
     }
 
-    /// Lets go of a handle.
+    /// Closes a handle and releases the lock on its path.
     pub fn close(&mut self, file: FileHandle) {
         if let Some(Handle { path, .. }) = self.handles.remove(&file.0) {
             self.locked.remove(&path);
         }
     }
 
-    /// The process is over: nothing is open or locked any more.
+    /// Simulates a process crash: closes all handles and releases all locks.
     pub fn crash(&mut self) {
         self.handles.clear();
         self.locked.clear();
     }
 
-    /// The worst that a power failure can do: whatever was not flushed is gone.
+    /// Simulates the worst power failure: every unflushed change is lost.
     pub fn lose_power(&mut self) {
         self.crash();
         for (path, was) in std::mem::take(&mut self.unflushed) {
-            self.name(path, was);
+            self.set_entry(path, was);
         }
-        for (path, named) in std::mem::take(&mut self.names) {
-            // Directories stand before what is in them.
+        for (path, inode) in std::mem::take(&mut self.names) {
+            // A directory sorts before its entries, so this drops the whole subtree of a lost directory.
             if !self.is_directory(&path.parent().expect("the root has no name")) {
                 continue;
             }
-            if let Named::File(file) = &named {
+            if let Inode::File(file) = &inode {
                 locked(file).lose_power();
             }
-            self.names.insert(path, named);
+            self.names.insert(path, inode);
         }
     }
 
-    /// The files of a directory.
+    /// The names of the files in a directory.
     #[cfg(test)]
     pub(in crate::host) fn files(&self, directory: &DiskPath) -> Vec<String> {
-        let inside = self.inside(directory).filter(|(_, named)| matches!(named, Named::File(_)));
-        inside.map(|(path, _)| path.name().to_owned()).collect()
+        let children = self.children(directory).filter(|(_, inode)| matches!(inode, Inode::File(_)));
+        children.map(|(path, _)| path.name().to_owned()).collect()
     }
 
-    /// What a file holds.
+    /// The current content of a file.
     pub fn content(&self, path: &DiskPath) -> Option<Bytes> {
         match self.names.get(path)? {
-            Named::File(file) => Some(locked(file).bytes.clone()),
-            Named::Directory => None,
+            Inode::File(file) => Some(locked(file).bytes.clone()),
+            Inode::Directory => None,
         }
     }
 
-    /// The disk holds this from now on, flushed, without any operation; with `None` the file is gone.
+    /// Durably replaces a file, or removes it with `None`, bypassing injected failures.
     pub fn put(&mut self, path: &DiskPath, content: Option<Bytes>) {
         self.unflushed.remove(path);
-        self.name(path.clone(), content.map(Named::file));
+        self.set_entry(path.clone(), content.map(Inode::file));
     }
 
-    fn name(&mut self, path: DiskPath, named: Option<Named>) {
-        match named {
-            Some(named) => self.names.insert(path, named),
+    fn set_entry(&mut self, path: DiskPath, inode: Option<Inode>) {
+        match inode {
+            Some(inode) => self.names.insert(path, inode),
             None => self.names.remove(&path),
         };
     }
 
-    /// Changes what a name stands for, until its directory is flushed only in memory.
-    fn rename(&mut self, path: DiskPath, named: Option<Named>) {
+    /// Changes the target of a path. The change is volatile until its directory is flushed.
+    fn change_entry(&mut self, path: DiskPath, inode: Option<Inode>) {
         let was = self.names.get(&path).cloned();
         self.unflushed.entry(path.clone()).or_insert(was);
-        self.name(path, named);
+        self.set_entry(path, inode);
     }
 
-    fn inside(&self, directory: &DiskPath) -> impl Iterator<Item = (&DiskPath, &Named)> {
+    fn children(&self, directory: &DiskPath) -> impl Iterator<Item = (&DiskPath, &Inode)> {
         self.names.iter().filter(move |(path, _)| path.parent().as_ref() == Some(directory))
     }
 
     fn is_directory(&self, path: &DiskPath) -> bool {
-        *path == DiskPath::root() || matches!(self.names.get(path), Some(Named::Directory))
+        *path == DiskPath::root() || matches!(self.names.get(path), Some(Inode::Directory))
     }
 
     fn directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
         self.is_directory(path).then_some(()).ok_or(DiskErrorKind::NotFound)
     }
 
-    fn handle(&mut self, path: DiskPath, target: Named, dsync: bool) -> DiskAnswer {
+    fn handle(&mut self, path: DiskPath, target: Inode, dsync: bool) -> DiskAnswer {
         self.last_handle += 1;
         self.handles.insert(self.last_handle, Handle { path, target, dsync });
         DiskAnswer::File(FileHandle(self.last_handle))
     }
 
-    fn with<T>(&self, file: FileHandle, act: impl FnOnce(&mut Content) -> T) -> Result<T, DiskErrorKind> {
+    fn with_content<T>(
+        &self,
+        file: FileHandle,
+        act: impl FnOnce(&mut Content) -> T,
+    ) -> Result<T, DiskErrorKind> {
         match self.handles.get(&file.0) {
-            Some(Handle { target: Named::File(file), .. }) => Ok(act(&mut locked(file))),
+            Some(Handle { target: Inode::File(file), .. }) => Ok(act(&mut locked(file))),
             _ => Err(DiskErrorKind::BadHandle),
         }
     }
@@ -199,7 +203,7 @@ impl Disk {
             found if options.create_new && (found.is_some() || self.is_directory(&path)) => {
                 return Err(DiskErrorKind::AlreadyExists);
             }
-            Some(file @ Named::File(content)) => {
+            Some(file @ Inode::File(content)) => {
                 if options.truncate {
                     locked(content).set_len(0)?;
                 }
@@ -209,8 +213,8 @@ impl Disk {
             _ if !options.may_create() => return Err(DiskErrorKind::NotFound),
             _ => {
                 self.directory(&path.parent().expect("a file has a directory"))?;
-                let file = Named::file(Bytes::new());
-                self.rename(path.clone(), Some(file.clone()));
+                let file = Inode::file(Bytes::new());
+                self.change_entry(path.clone(), Some(file.clone()));
                 file
             }
         };
@@ -219,21 +223,21 @@ impl Disk {
 
     fn write(&self, file: FileHandle, offset: u64, bytes: Bytes) -> Result<(), DiskErrorKind> {
         let dsync = self.handles.get(&file.0).is_some_and(|handle| handle.dsync);
-        self.with(file, |content| content.write(offset, bytes, dsync))?
+        self.with_content(file, |content| content.write(offset, bytes, dsync))?
     }
 
     fn file_effect(&mut self, request: FileRequest) -> Outcome {
         match request {
             FileRequest::OpenWith { path, options } => self.open_with(path, options),
             FileRequest::Append { file, bytes } => {
-                self.write(file, self.with(file, |content| content.len())?, bytes)?;
+                self.write(file, self.with_content(file, |content| content.len())?, bytes)?;
                 self.effect(DiskRequest::Length { file })
             }
             FileRequest::ReadAt { file, offset, length } => {
-                self.with(file, |content| DiskAnswer::Bytes(content.read_at(offset, length)))
+                self.with_content(file, |content| DiskAnswer::Bytes(content.read_at(offset, length)))
             }
             FileRequest::SetLen { file, length } => {
-                self.with(file, |content| content.set_len(length))?.map(|()| DiskAnswer::Done)
+                self.with_content(file, |content| content.set_len(length))?.map(|()| DiskAnswer::Done)
             }
             FileRequest::FlushData { file } => self.effect(DiskRequest::Flush { file }),
         }
@@ -245,33 +249,33 @@ impl Disk {
                 return self.open_with(path, OpenOptions::new().create(true).truncate(true));
             }
             DiskRequest::Open { path } => match self.names.get(&path).cloned() {
-                Some(file @ Named::File(_)) => return Ok(self.handle(path, file, false)),
+                Some(file @ Inode::File(_)) => return Ok(self.handle(path, file, false)),
                 _ => return Err(DiskErrorKind::NotFound),
             },
             DiskRequest::Write { file, offset, bytes } => self.write(file, offset, bytes)?,
-            DiskRequest::Flush { file } => self.with(file, Content::flush)?,
+            DiskRequest::Flush { file } => self.with_content(file, Content::flush)?,
             DiskRequest::Read { file } => {
-                return self.with(file, |content| DiskAnswer::Bytes(content.bytes.clone()));
+                return self.with_content(file, |content| DiskAnswer::Bytes(content.bytes.clone()));
             }
             DiskRequest::Length { file } => {
-                return self.with(file, |content| DiskAnswer::Length(content.len()));
+                return self.with_content(file, |content| DiskAnswer::Length(content.len()));
             }
             DiskRequest::Rename { from, to } => {
-                let named = self.names.get(&from).cloned().ok_or(DiskErrorKind::NotFound)?;
-                self.rename(from, None);
-                self.rename(to, Some(named));
+                let inode = self.names.get(&from).cloned().ok_or(DiskErrorKind::NotFound)?;
+                self.change_entry(from, None);
+                self.change_entry(to, Some(inode));
             }
             DiskRequest::Remove { path } => {
                 self.names.get(&path).ok_or(DiskErrorKind::NotFound)?;
-                self.rename(path, None);
+                self.change_entry(path, None);
             }
             DiskRequest::CreateDirectory { path } if self.is_directory(&path) => {
                 return Err(DiskErrorKind::AlreadyExists);
             }
-            DiskRequest::CreateDirectory { path } => self.rename(path, Some(Named::Directory)),
+            DiskRequest::CreateDirectory { path } => self.change_entry(path, Some(Inode::Directory)),
             DiskRequest::List { path } => {
                 self.directory(&path)?;
-                return Ok(DiskAnswer::Entries(self.inside(&path).map(entry).collect()));
+                return Ok(DiskAnswer::Entries(self.children(&path).map(entry).collect()));
             }
             DiskRequest::FlushDirectory { path } => {
                 self.directory(&path)?;
@@ -282,28 +286,28 @@ impl Disk {
                 if !self.locked.insert(path.clone()) {
                     return Err(DiskErrorKind::Locked);
                 }
-                return Ok(self.handle(path, Named::Directory, false));
+                return Ok(self.handle(path, Inode::Directory, false));
             }
             DiskRequest::RemoveDirectory { path } => {
                 self.directory(&path)?;
-                if path == DiskPath::root() || self.inside(&path).next().is_some() {
+                if path == DiskPath::root() || self.children(&path).next().is_some() {
                     return Err(DiskErrorKind::WrongKind);
                 }
                 self.locked.remove(&path);
-                self.rename(path, None);
+                self.change_entry(path, None);
             }
         }
         Ok(DiskAnswer::Done)
     }
 }
 
-fn entry((path, named): (&DiskPath, &Named)) -> DirectoryEntry {
-    let (kind, length) = match named {
-        Named::File(file) => {
+fn entry((path, inode): (&DiskPath, &Inode)) -> DirectoryEntry {
+    let (kind, length) = match inode {
+        Inode::File(file) => {
             let file = locked(file);
             (EntryKind::File, Some(file.bytes.len() as u64))
         }
-        Named::Directory => (EntryKind::Directory, None),
+        Inode::Directory => (EntryKind::Directory, None),
     };
     DirectoryEntry { name: path.name().to_owned(), kind, length }
 }

@@ -1,7 +1,7 @@
-//! A machine in memory, whose time passes when its owner says so: what an engine would do, without waiting for it.
+//! An in-memory machine with manually advanced time, for testing an engine without real waits.
 //!
-//! Promise: the same calls give the same run. Everything that is due happens in its order, and everything that can go on
-//! without time passing has gone on before time passes.
+//! It is deterministic: the same calls give the same run. Timers fire in order, and every runnable task runs
+//! until it blocks before time advances.
 
 mod content;
 pub(super) mod disk;
@@ -26,11 +26,11 @@ use tokio::sync::oneshot;
 
 type Task = BoxFuture<'static, ()>;
 
-/// See the module.
+/// A deterministic [`Machine`] with an in-memory disk and manually advanced clocks.
 #[derive(Default)]
 pub struct MemoryMachine {
     state: Mutex<State>,
-    /// Locked while tasks run, which spawn others into the state.
+    /// Locked while tasks are polled, so new tasks are queued in `State::spawned` instead.
     tasks: Mutex<FuturesUnordered<Task>>,
 }
 
@@ -38,12 +38,12 @@ pub struct MemoryMachine {
 struct State {
     disk: Disk,
     now: MonotonicNs,
-    /// What the wall clock said when it was set, and the monotonic clock then.
+    /// The readings of the wall clock and the monotonic clock when the wall clock was last set.
     wall_set: (WallMs, MonotonicNs),
     spawned: Vec<Task>,
-    /// Who sleeps until when, and in which order they fell asleep.
+    /// Pending timers, ordered by deadline and then by creation.
     sleepers: BTreeMap<(MonotonicNs, u64), oneshot::Sender<()>>,
-    asleep: u64,
+    timers_created: u64,
 }
 
 impl MemoryMachine {
@@ -52,37 +52,37 @@ impl MemoryMachine {
         Arc::default()
     }
 
-    /// The machine as engines hold it.
+    /// Returns a [`Host`] for this machine.
     pub fn host(self: &Arc<Self>) -> Host {
         Host::new(Arc::clone(self) as Arc<dyn Machine>)
     }
 
-    /// The wall clock is set, forward or back.
+    /// Steps the wall clock forward or back.
     pub fn set_wall(&self, now: WallMs) {
         let mut state = locked(&self.state);
         state.wall_set = (now, state.now);
     }
 
-    /// Time passes on both clocks, and whatever is due on the way happens.
+    /// Advances both clocks, firing the timers that become due.
     pub fn pass(&self, duration: Duration) {
         let until = locked(&self.state).now.plus(duration);
         while self.wake_next(until) {}
         locked(&self.state).now = until;
     }
 
-    /// Time passes until the next task wakes; `false` where none sleeps.
+    /// Advances time to the next timer and fires it. Returns `false` if there is none.
     pub fn pass_to_next(&self) -> bool {
         let woke = self.wake_next(MonotonicNs(u64::MAX));
         self.settle();
         woke
     }
 
-    /// Runs everything that can go on without time passing.
+    /// Runs all tasks until they block, without advancing time.
     pub fn settle(&self) {
         self.pass(Duration::ZERO);
     }
 
-    /// Polls every task that was woken, until none is.
+    /// Polls tasks until none is runnable.
     fn run(&self) {
         let mut tasks = locked(&self.tasks);
         let woken = Arc::new(Woken(AtomicBool::new(false)));
@@ -98,20 +98,20 @@ impl MemoryMachine {
         }
     }
 
-    /// The process dies, and everything that it ran with it. The disk keeps what was written.
+    /// Simulates a process crash, which drops all tasks. The disk keeps everything that was written.
     pub fn crash(&self) {
         self.end_tasks();
         locked(&self.state).disk.crash();
     }
 
-    /// The power fails, and the disk keeps only what was flushed: the worst that may happen.
+    /// Simulates the worst power failure: all tasks are dropped, and the disk keeps only what was flushed.
     pub fn lose_power(&self) {
         self.end_tasks();
         locked(&self.state).disk.lose_power();
     }
 
     fn end_tasks(&self) {
-        // What a task drops may ask for the state.
+        // Drop the tasks outside the locks, because their destructors may lock the state.
         let tasks = std::mem::take(&mut *locked(&self.tasks));
         let (spawned, sleepers) = {
             let mut state = locked(&self.state);
@@ -120,12 +120,12 @@ impl MemoryMachine {
         drop((tasks, spawned, sleepers));
     }
 
-    /// The next operation of this verb (`write`, `flush`, `rename`, `flush directory`, ...) on a path that contains `part`
-    /// fails without any effect.
+    /// Makes the next `verb` operation (`write`, `flush`, `rename`, `flush directory`, ...) on a path that
+    /// contains `part` fail without effect.
     pub fn fail(&self, verb: &'static str, part: &str, kind: DiskErrorKind) {
         let part = part.to_owned();
-        let strikes = Box::new(move |path: &DiskPath| path.as_str().contains(&part));
-        locked(&self.state).disk.failures.push(Failure { verb, strikes, kind, after_effect: false });
+        let matches_path = Box::new(move |path: &DiskPath| path.as_str().contains(&part));
+        locked(&self.state).disk.failures.push(Failure { verb, matches_path, kind, after_effect: false });
     }
 
     /// The names of the files in a directory.
@@ -134,17 +134,18 @@ impl MemoryMachine {
         locked(&self.state).disk.files(directory)
     }
 
-    /// What a file holds.
+    /// The current content of a file.
     pub fn content(&self, path: &DiskPath) -> Option<Bytes> {
         locked(&self.state).disk.content(path)
     }
 
-    /// Something else than the engine changes a file for good, or takes it away with `None`.
+    /// Durably replaces a file behind the engine's back, or removes it with `None`.
     pub fn put(&self, path: &DiskPath, content: Option<Bytes>) {
         locked(&self.state).disk.put(path, content);
     }
 
-    /// Wakes who is due next, and no later than `until`, at its time.
+    /// Runs all tasks, then advances to the next timer and fires it. Returns `false` if none is due by
+    /// `until`.
     fn wake_next(&self, until: MonotonicNs) -> bool {
         self.run();
         let mut state = locked(&self.state);
@@ -153,7 +154,7 @@ impl MemoryMachine {
         };
         let ((due, _), sleeper) = next.remove_entry();
         state.now = due;
-        // Who was asleep may be gone.
+        // The sleep may have been cancelled.
         let _ = sleeper.send(());
         true
     }
@@ -180,10 +181,10 @@ impl Machine for MemoryMachine {
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
         let mut state = locked(&self.state);
-        let (due, place) = (state.now.plus(duration), state.asleep);
+        let (due, timer_number) = (state.now.plus(duration), state.timers_created);
         let (sender, woken) = oneshot::channel();
-        state.sleepers.insert((due, place), sender);
-        state.asleep += 1;
+        state.sleepers.insert((due, timer_number), sender);
+        state.timers_created += 1;
         // The sender is dropped only with the task that waits here.
         Box::pin(async move { woken.await.unwrap_or(()) })
     }

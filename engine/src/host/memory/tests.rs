@@ -1,15 +1,15 @@
-//! Time that passes when it is told to, and a disk that keeps what was flushed.
+//! Tests of the in-memory machine's timers and durability.
 
 use super::*;
 use futures_util::FutureExt;
 
-/// Runs disk work, which a machine in memory does at once.
+/// Runs a disk operation, which completes immediately on this machine.
 fn now<T>(work: impl Future<Output = T>) -> T {
     work.now_or_never().expect("no operation waits")
 }
 
 #[test]
-fn sleepers_wake_in_their_order_and_each_at_its_time() {
+fn timers_fire_in_order_at_their_deadlines() {
     let machine = MemoryMachine::new();
     machine.set_wall(WallMs(5_000));
     let woken = Arc::new(Mutex::new(Vec::new()));
@@ -25,11 +25,11 @@ fn sleepers_wake_in_their_order_and_each_at_its_time() {
     let expected = [("early", 10, 5_010), ("also early", 10, 5_010), ("late", 30, 5_030)];
     assert_eq!(*woken.lock().unwrap(), expected);
     machine.crash();
-    assert!(!machine.pass_to_next(), "who died does not wake");
+    assert!(!machine.pass_to_next(), "a crash cancels all timers");
 }
 
 #[test]
-fn a_power_failure_takes_whatever_was_not_flushed_and_a_crash_takes_nothing() {
+fn a_power_failure_loses_unflushed_changes_and_a_crash_loses_none() {
     let machine = MemoryMachine::new();
     let (host, directory) = (machine.host(), DiskPath::new("data"));
     let [kept, unnamed, replaced] = ["kept", "unnamed", "replaced"].map(|name| directory.join(name));

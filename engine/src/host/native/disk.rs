@@ -1,4 +1,4 @@
-//! Requests of the disk, answered by the operating system. Every function here blocks.
+//! Performs disk requests on the real file system. Every function here blocks.
 
 use super::super::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
@@ -25,8 +25,8 @@ pub(super) struct Files {
     open: Mutex<Handles>,
     /// Serializes appends, striped by inode. `O_APPEND` would also redirect the handle's positional writes on Linux.
     append_locks: [Mutex<()>; 32],
-    /// Whether nothing may be created, not even a lock's file.
-    only_looks: bool,
+    /// Whether the machine only inspects the disk, and so must not create even a lock file.
+    read_only: bool,
 }
 
 #[derive(Debug, Default)]
@@ -44,8 +44,8 @@ struct OpenFile {
 /// Creates `base`, and flushes it and its ancestors, deepest first, up to the mount point or the first that this process
 /// may not open.
 ///
-/// A base that is there is the operator's and is never created anew, not even where an earlier call created it and could
-/// not flush it: a name that such a failure left unwritten would then be believed.
+/// An existing `base` belongs to the operator and is never recreated. That holds even if an earlier call
+/// created it and failed to flush it, in which case its name is trusted although it may not be durable.
 pub(super) fn prepare_base(base: &Path) -> Result<(), (PathBuf, io::Error)> {
     fs::create_dir_all(base).map_err(|error| (base.to_owned(), error))?;
     let base = base.canonicalize().map_err(|error| (base.to_owned(), error))?;
@@ -74,9 +74,9 @@ fn up_to_mount_point(base: &Path, device: impl Fn(&Path) -> io::Result<u64>) -> 
 }
 
 impl Files {
-    /// For whoever `only_looks` a lock is asked for, and its file never made.
-    pub(super) fn new(base: &Path, only_looks: bool) -> Self {
-        Self { base: base.to_owned(), open: Mutex::default(), append_locks: Default::default(), only_looks }
+    /// If `read_only` is set, directory locks are shared and no lock file is created.
+    pub(super) fn new(base: &Path, read_only: bool) -> Self {
+        Self { base: base.to_owned(), open: Mutex::default(), append_locks: Default::default(), read_only }
     }
 
     pub(super) fn close(&self, handle: FileHandle) {
@@ -101,9 +101,9 @@ impl Files {
 
     fn answer_file(&self, request: &FileRequest) -> Result<DiskAnswer, DiskErrorKind> {
         let answer = match request {
-            FileRequest::OpenWith { .. } if self.only_looks => return Err(DiskErrorKind::ReadOnly),
+            FileRequest::OpenWith { .. } if self.read_only => return Err(DiskErrorKind::ReadOnly),
             FileRequest::OpenWith { path, options } => {
-                open_with(&self.real(path), *options).map(|file| self.opened(file, path.clone()))
+                open_with(&self.real_path(path), *options).map(|file| self.opened(file, path.clone()))
             }
             FileRequest::Append { file, bytes } => {
                 self.append(&*self.file(*file)?, bytes).map(DiskAnswer::Length)
@@ -129,46 +129,48 @@ impl Files {
 
     fn answer(&self, request: DiskRequest) -> Result<DiskAnswer, DiskErrorKind> {
         match request {
-            DiskRequest::Create { path } => return Ok(self.opened(File::create(self.real(&path))?, path)),
-            DiskRequest::Open { path } => return Ok(self.opened(open_file(&self.real(&path))?, path)),
+            DiskRequest::Create { path } => {
+                return Ok(self.opened(File::create(self.real_path(&path))?, path));
+            }
+            DiskRequest::Open { path } => return Ok(self.opened(open_file(&self.real_path(&path))?, path)),
             DiskRequest::Write { file, offset, bytes } => self.file(file)?.write_all_at(&bytes, offset)?,
             DiskRequest::Flush { file } => self.file(file)?.sync_all()?,
             DiskRequest::Read { file } => return Ok(DiskAnswer::Bytes(read(self.file(file)?.as_ref())?)),
             DiskRequest::Length { file } => {
                 return Ok(DiskAnswer::Length(self.file(file)?.metadata()?.len()));
             }
-            DiskRequest::Rename { from, to } => fs::rename(self.real(&from), self.real(&to))?,
-            DiskRequest::Remove { path } => fs::remove_file(self.real(&path))?,
-            DiskRequest::CreateDirectory { path } => fs::create_dir(self.real(&path))?,
-            DiskRequest::List { path } => return Ok(DiskAnswer::Entries(list(&self.real(&path))?)),
-            DiskRequest::FlushDirectory { path } => File::open(self.real(&path))?.sync_all()?,
+            DiskRequest::Rename { from, to } => fs::rename(self.real_path(&from), self.real_path(&to))?,
+            DiskRequest::Remove { path } => fs::remove_file(self.real_path(&path))?,
+            DiskRequest::CreateDirectory { path } => fs::create_dir(self.real_path(&path))?,
+            DiskRequest::List { path } => return Ok(DiskAnswer::Entries(list(&self.real_path(&path))?)),
+            DiskRequest::FlushDirectory { path } => File::open(self.real_path(&path))?.sync_all()?,
             DiskRequest::LockDirectory { path } => return self.lock(path),
             DiskRequest::RemoveDirectory { path } => self.remove_directory(&path)?,
         }
         Ok(DiskAnswer::Done)
     }
 
-    /// The file that carries the lock goes first, or the directory would not be empty.
+    /// Removes an empty directory. Its lock file is removed first, or the directory would not be empty.
     fn remove_directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
-        let real = self.real(path);
-        let is_directory = fs::symlink_metadata(&real)?.is_dir();
-        if path.as_str().is_empty() || !is_directory || !list(&real)?.is_empty() {
+        let real_path = self.real_path(path);
+        let is_directory = fs::symlink_metadata(&real_path)?.is_dir();
+        if path.as_str().is_empty() || !is_directory || !list(&real_path)?.is_empty() {
             return Err(DiskErrorKind::WrongKind);
         }
         let own_handle = self.lock_handle(path);
         let borrowed_lock = match own_handle {
-            None if real.join(LOCK_FILE).try_exists()? => Some(lock::exclusive(&real)?),
+            None if real_path.join(LOCK_FILE).try_exists()? => Some(lock::exclusive(&real_path)?),
             _ => None,
         };
         if own_handle.is_some() || borrowed_lock.is_some() {
-            fs::remove_file(real.join(LOCK_FILE))?;
+            fs::remove_file(real_path.join(LOCK_FILE))?;
         }
         // NFS keeps an unlinked file in its directory, under another name, until it is closed.
         drop(borrowed_lock);
         if let Some(handle) = own_handle {
             self.close(handle);
         }
-        let Err(error) = fs::remove_dir(&real) else { return Ok(()) };
+        let Err(error) = fs::remove_dir(&real_path) else { return Ok(()) };
         if let Some(handle) = own_handle {
             self.lock_again(handle, path)?;
         }
@@ -178,14 +180,14 @@ impl Files {
 
     /// The handle through which this machine holds the directory's lock, if it does.
     fn lock_handle(&self, path: &DiskPath) -> Option<FileHandle> {
-        let directory = self.real(path);
+        let directory = self.real_path(path);
         let is_lock = |open: &OpenFile| open.path == *path && lock::is_current(&open.file, &directory);
         locked(&self.open).files.iter().find(|(_, open)| is_lock(open)).map(|(handle, _)| FileHandle(*handle))
     }
 
     /// Restores the lock of an empty directory that could not be removed, because its owner goes on using it.
     fn lock_again(&self, handle: FileHandle, path: &DiskPath) -> Result<(), DiskErrorKind> {
-        let directory = self.real(path);
+        let directory = self.real_path(path);
         let file = Arc::new(lock::exclusive(&directory)?);
         if !list(&directory)?.is_empty() {
             // Another process used the directory in the meantime, so the owner's listing is out of date.
@@ -196,12 +198,12 @@ impl Files {
     }
 
     fn lock(&self, path: DiskPath) -> Result<DiskAnswer, DiskErrorKind> {
-        let directory = self.real(&path);
-        let file = if self.only_looks { lock::shared(&directory)? } else { lock::exclusive(&directory)? };
+        let directory = self.real_path(&path);
+        let file = if self.read_only { lock::shared(&directory)? } else { lock::exclusive(&directory)? };
         Ok(self.opened(file, path))
     }
 
-    fn real(&self, path: &DiskPath) -> PathBuf {
+    fn real_path(&self, path: &DiskPath) -> PathBuf {
         if path.as_str().is_empty() { self.base.clone() } else { self.base.join(path.as_str()) }
     }
 
@@ -219,7 +221,8 @@ impl Files {
     }
 }
 
-/// Opens a file. A pipe or a device is refused: its open, or its read, might never end.
+/// Opens a file for reading. Pipes and devices are refused, because opening or reading them may block
+/// forever.
 fn open_file(path: &Path) -> io::Result<File> {
     let kind = fs::metadata(path)?.file_type();
     if kind.is_file() || kind.is_dir() { File::open(path) } else { Err(ErrorKind::IsADirectory.into()) }

@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-/// The file that carries a directory's lock; no listing shows it.
+/// The name of a directory's lock file. Listings omit it.
 pub(super) const LOCK_FILE: &str = ".lock";
 
 /// Locks the directory for its one writer, until the returned file is closed.

@@ -61,14 +61,14 @@ impl NativeMachine {
         Self::over(base, true)
     }
 
-    fn over(base: &Path, only_looks: bool) -> Result<Arc<Self>, NativeError> {
+    fn over(base: &Path, read_only: bool) -> Result<Arc<Self>, NativeError> {
         let runtime = Handle::try_current().map_err(|_| NativeError::NoRuntime)?;
-        if !only_looks {
+        if !read_only {
             disk::prepare_base(base).map_err(|(path, source)| NativeError::Base { path, source })?;
         }
         Ok(Arc::new(Self {
             runtime,
-            files: Arc::new(Files::new(base, only_looks)),
+            files: Arc::new(Files::new(base, read_only)),
             booted: Instant::now(),
             going_down: AtomicBool::new(false),
             watch: OnceLock::new(),
@@ -122,7 +122,8 @@ impl Machine for NativeMachine {
         if self.going_down.load(Ordering::SeqCst) {
             return Err(Unscheduled);
         }
-        // Detached: a runtime that has shut down drops the task, and with it whatever waits for the task.
+        // The task is detached. A runtime that has shut down drops it, which closes any channel that waits
+        // for it.
         drop(self.runtime.spawn(task));
         Ok(())
     }
@@ -187,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listing_is_ordered_and_knows_kinds() {
+    fn a_listing_is_sorted_and_reports_entry_kinds() {
         on_a_machine(async |host, base, _| {
             std::fs::write(base.join("b"), b"12").expect("a file");
             std::fs::create_dir(base.join("a")).expect("a directory");
@@ -223,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn who_only_looks_makes_no_lock_file_and_still_meets_an_owner() {
+    fn an_inspecting_machine_creates_no_lock_file_but_detects_an_owner() {
         on_a_machine(async |host, base, _| {
             let looking = NativeMachine::only_looking(base).expect("a machine").host();
             let seen = looking.lock_directory(&DiskPath::root()).await.expect("nobody holds it");
@@ -252,7 +253,7 @@ mod tests {
             host.remove(&store.join("a")).await.expect("removed");
             kind(&store).await.expect("it is empty");
             assert!(!base.join("store").exists());
-            host.create_directory(&store).await.expect("created anew");
+            host.create_directory(&store).await.expect("recreated");
             host.lock_directory(&store).await.expect("nobody holds the new one");
             host.close(old);
         });
@@ -275,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn an_operation_begun_goes_on_though_its_future_is_dropped() {
+    fn a_started_operation_completes_after_its_future_is_dropped() {
         on_a_machine(async |host, base, _| {
             let path = DiskPath::new("begun");
             {
@@ -292,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_goes_down_starts_nothing() {
+    fn spawn_fails_after_shutdown() {
         on_a_machine(async |host, _, machine| {
             let (sender, receiver) = tokio::sync::oneshot::channel();
             host.spawn("before", async { sender.send(()).expect("the test waits") }).expect("started");

@@ -1,53 +1,53 @@
-//! What every engine reports whose state is committed to a store.
+//! The events of the record store and group commit, shared by all durable engines.
 
 use super::{BatchNumber, RecordName, Roles, Step, TransitionNumber};
 use std::fmt;
 
-/// Record states that a line names of those that a result was computed from.
-const MOST_DEPENDS: usize = 3;
+/// The maximum number of dependencies listed in the text of a `Released` event.
+const MAX_LISTED_DEPENDENCIES: usize = 3;
 
 crate::events! {
-    /// One thing that a store or its group commit reports.
+    /// An event reported by a store or its group commit.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     CommitEvent<'a>,
     /// The kinds of [`CommitEvent`]s.
     CommitKind;
 
-    /// The store was scanned and the engine is about to give its first result. `unrestorable` records do not restore (the set
-    /// U); `next_batch` is the first of this life.
+    /// The store was scanned, and the engine is about to return its first result. `unrestorable` counts the
+    /// records that could not be restored. `next_batch` is the first batch of this boot.
     Opened = 32 "opened" { restored: u32, unrestorable: u32, next_batch: BatchNumber, };
-    /// A result is returned to its caller now. `depends` has every record state that it was computed from: the record, and the
-    /// batch that wrote that state. A record that the batch removed is not among them: its absence is no state that a disk
-    /// could be asked for.
+    /// A result is returned to its caller. `depends` lists each record version that it was computed from, as
+    /// the record and the batch that wrote it. Records that the batch removed are omitted, because they have
+    /// no version on disk.
     Released = 34 "release" { transition: TransitionNumber, depends: &'a [(RecordName, BatchNumber)], };
-    /// The gathering batch is closed and its writing begins; `transitions` is how many wait for it. `records` has what it will
-    /// write, and each value's length in bytes; `None` for a removal. After a failed batch the next one also writes the failed
-    /// one's records anew, as they are in memory.
+    /// The gathering batch was closed and its write begins. `transitions` counts the transitions that wait
+    /// for it. `records` lists what it writes, with each value's length in bytes, or `None` for a removal.
+    /// The batch after a failed one also rewrites the failed batch's records from memory.
     BatchClosed = 35 "batch-closed" {
         batch: BatchNumber,
         transitions: u32,
         records: &'a [(RecordName, Option<u32>)],
     };
-    /// A place in the writing of a batch was reached; during open, of the next one, whose number is zero until the scan has told
-    /// it. `roles` are those of what is touched: one record, or the whole batch.
+    /// A step of writing a batch was reached. During open, `batch` is the next batch, or 0 until the scan has
+    /// determined it. `roles` describes what the step touches: one record or the whole batch.
     Step = 36 "step" { step: Step, batch: BatchNumber, roles: Roles, };
     /// A batch is durable.
     BatchDurable = 37 "batch-durable" { batch: BatchNumber, };
-    /// A batch failed; it and the batch gathering on top of it are undone, `undone` transitions in all. Reported after that,
-    /// with a digest of the engine's state then: see [`State::digest`](crate::commit::State::digest).
+    /// A batch failed. It and the batch gathering after it were undone, `undone` transitions in total.
+    /// `state_digest` is the [`State::digest`](crate::commit::State::digest) after the undo.
     BatchFailed = 38 "batch-failed" { batch: BatchNumber, undone: u32, state_digest: [u8; 32], };
     /// A transition's caller was gone before its result was returned.
     CallerGone = 39 "caller-gone" { transition: TransitionNumber, };
-    /// The scan failed as a whole: nothing was restored, and the next open scans again. Counts as a persistence failure.
-    /// `reason` is the typed error's name.
+    /// The whole scan failed: nothing was restored, and the next open scans again. Counts as a persistence
+    /// failure. `reason` is the error's id.
     LoadFailed = 48 "load-failed" { reason: &'static str, };
 }
 
 impl CommitEvent<'_> {
-    /// Says in words what happened.
+    /// Writes a description of the event for a timeline.
     ///
     /// # Errors
-    /// Those of `out`.
+    /// If writing to `out` fails.
     pub fn say(&self, out: &mut dyn fmt::Write) -> fmt::Result {
         match *self {
             Self::Opened { restored, unrestorable, next_batch } => {
@@ -56,10 +56,10 @@ impl CommitEvent<'_> {
             }
             Self::Released { transition, depends } => {
                 write!(out, "{}", transition.0)?;
-                for (record, batch) in depends.iter().take(MOST_DEPENDS) {
+                for (record, batch) in depends.iter().take(MAX_LISTED_DEPENDENCIES) {
                     write!(out, " on record {} of batch {}", record.short(), batch.0)?;
                 }
-                match depends.len().saturating_sub(MOST_DEPENDS) {
+                match depends.len().saturating_sub(MAX_LISTED_DEPENDENCIES) {
                     0 => Ok(()),
                     more => write!(out, " and {more} more"),
                 }
@@ -81,14 +81,14 @@ impl CommitEvent<'_> {
 }
 
 impl RecordName {
-    /// Its first digits, for people.
+    /// The first three bytes in hex, for display.
     pub fn short(&self) -> String {
         let [a, b, c, ..] = self.0;
         format!("{a:02x}{b:02x}{c:02x}")
     }
 }
 
-/// As a line goes on: `, 2 sender records, 1 receiver record`.
+/// Formats as the continuation of a line: `, 2 sender records, 1 receiver record`.
 impl fmt::Display for Roles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (number, what) in [(self.leases, "sender record"), (self.windows, "receiver record")] {

@@ -1,34 +1,34 @@
-//! Events as bytes, for a fingerprint and for telling two events apart.
+//! The binary encoding of events, used for fingerprints and for comparing events.
 //!
-//! Promise: two events that differ in anything give different bytes, and no encoding is a prefix of another, so that a
-//! sequence of encodings reads back one way only. The one exception is stated here: values that are themselves hashes
-//! enter abbreviated, a digest by its first 16 bytes, a DID and a record's name by their first 8. A fingerprint guards
-//! against accident, where 64 bits are plenty.
+//! Different events have different encodings, and no encoding is a prefix of another, so a concatenation is
+//! unambiguous. The exception is that hashes are truncated: a digest to its first 16 bytes, and a DID or
+//! record name to its first 8. That is enough, because a fingerprint only guards against accidental
+//! collisions.
 
 use super::{BatchNumber, RecordName, Roles, Step, Table, TransitionNumber};
 use crate::host::disk::DiskErrorKind;
 use crate::identity::Did;
 use crate::units::{Sequence, WallMs};
 
-/// Bytes of a digest that enter an encoding.
+/// The number of bytes of a digest that are encoded.
 const DIGEST_BYTES: usize = 16;
-/// Bytes of a DID or a record's name that enter an encoding.
+/// The number of bytes of a DID or record name that are encoded.
 const NAME_BYTES: usize = 8;
 
-/// One event of a list that [`events!`](crate::events) makes.
+/// An event declared with [`events!`](crate::events).
 pub trait Event: Encode {
-    /// The number of its kind, below 64, which no other kind of event of a run has.
+    /// The number of its kind: below 64, and unique among the kinds of event in a run.
     fn kind(&self) -> u8;
-    /// The word that a timeline opens its line with.
+    /// The first word of its line in a timeline.
     fn word(&self) -> &'static str;
 }
 
-/// A value that is a field of an event. It either has a fixed length in bytes or says where it ends.
+/// A value that can be a field of an event. Its encoding must have a fixed length or be self-delimiting.
 pub trait Encode {
-    /// Appends it.
+    /// Appends the encoding to `out`.
     fn encode(&self, out: &mut Vec<u8>);
 
-    /// Appends one that may be missing.
+    /// Appends the encoding of an optional value to `out`.
     fn encode_option(this: &Option<Self>, out: &mut Vec<u8>)
     where
         Self: Sized,
@@ -40,7 +40,7 @@ pub trait Encode {
     }
 }
 
-/// Appends a number: seven bits a byte, the lowest first; the last byte has its top bit clear.
+/// Appends a number as LEB128: seven bits per byte, lowest first, with the top bit clear in the last byte.
 #[inline]
 pub fn number(mut number: u64, out: &mut Vec<u8>) {
     while number >= 0x80 {
@@ -102,7 +102,7 @@ impl Encode for DiskErrorKind {
     }
 }
 
-/// Encodes types by what each is as a byte, as a number, or as bytes of which there are always as many.
+/// Implements `Encode` for types that convert to a byte, a number or a fixed number of bytes.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! encoded {
@@ -152,34 +152,34 @@ encoded! {
     bytes RecordName: |name| &name.0[..NAME_BYTES];
 }
 
-/// Events: for each its number, which no other kind has and which never changes meaning, the word that a timeline opens its
-/// line with, and its fields in the order in which they are encoded.
+/// Declares an enum of events and an enum of their kinds. Each event has a unique number that never changes
+/// meaning, the first word of its timeline line, and fields in encoding order.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! events {
     (
-        $(#[$about:meta])* $event:ident $(<$life:lifetime>)?, $(#[$kinds:meta])* $kind:ident;
-        $( $(#[$says:meta])* $variant:ident = $number:literal $word:literal
-            $({ $( $(#[$field_says:meta])* $field:ident: $type:ty, )* })?; )*
+        $(#[$event_attr:meta])* $event:ident $(<$lifetime:lifetime>)?, $(#[$kind_attr:meta])* $kind:ident;
+        $( $(#[$variant_attr:meta])* $variant:ident = $number:literal $word:literal
+            $({ $( $(#[$field_attr:meta])* $field:ident: $type:ty, )* })?; )*
     ) => {
-        $(#[$about])*
+        $(#[$event_attr])*
         #[derive(Clone, Copy, Debug)]
-        pub enum $event $(<$life>)? {
-            $( $(#[$says])* $variant $({ $( $(#[$field_says])* $field: $type, )* })?, )*
+        pub enum $event $(<$lifetime>)? {
+            $( $(#[$variant_attr])* $variant $({ $( $(#[$field_attr])* $field: $type, )* })?, )*
         }
 
-        $(#[$kinds])*
+        $(#[$kind_attr])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u8)]
         pub enum $kind {
-            $( $(#[$says])* $variant = $number, )*
+            $( $(#[$variant_attr])* $variant = $number, )*
         }
 
         impl $kind {
             /// Every kind.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// The word that a timeline opens its line with.
+            /// The first word of this kind's lines in a timeline.
             pub const fn word(self) -> &'static str {
                 match self {
                     $( Self::$variant => $word, )*
@@ -187,7 +187,7 @@ macro_rules! events {
             }
         }
 
-        impl $(<$life>)? $event $(<$life>)? {
+        impl $(<$lifetime>)? $event $(<$lifetime>)? {
             /// Its kind.
             #[inline]
             pub const fn kind(&self) -> $kind {
@@ -197,7 +197,7 @@ macro_rules! events {
             }
         }
 
-        impl $(<$life>)? $crate::host::observe::Event for $event $(<$life>)? {
+        impl $(<$lifetime>)? $crate::host::observe::Event for $event $(<$lifetime>)? {
             fn kind(&self) -> u8 {
                 self.kind() as u8
             }
@@ -207,7 +207,7 @@ macro_rules! events {
             }
         }
 
-        impl $(<$life>)? $crate::host::observe::Encode for $event $(<$life>)? {
+        impl $(<$lifetime>)? $crate::host::observe::Encode for $event $(<$lifetime>)? {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 match self {

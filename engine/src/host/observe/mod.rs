@@ -1,7 +1,8 @@
-//! What an engine says about itself: reported events, which mechanism invariants may read and outcome invariants may not.
+//! The events that an engine reports about itself. Invariants on mechanisms may read them; invariants on
+//! outcomes may not.
 //!
-//! Promise: observing is write-only. Nothing an engine does depends on whether anybody listens. What every durable engine
-//! has in common is a [`CommitEvent`]; what is a protection's own is [`Reported`].
+//! An engine's behaviour never depends on whether it is observed. All durable engines report
+//! [`CommitEvent`]s, and each protection's own events implement [`Reported`].
 
 mod commit;
 mod encode;
@@ -16,24 +17,24 @@ use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::fmt;
 
-/// One thing that a protection reports, whatever it is: enough to tell it apart, to hash it and to read it. Whoever knows the
-/// protection finds the event itself behind it.
+/// A type-erased event of a protection, which can be compared, hashed and displayed. Code that knows the
+/// protection can downcast it.
 pub trait Reported: Event + Any + fmt::Debug {
-    /// Says in words what happened, as the line goes on.
+    /// Writes the rest of the event's timeline line, after its first word.
     ///
     /// # Errors
-    /// Those of `out`.
+    /// If writing to `out` fails.
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result;
 }
 
-/// Whose record: of what its node issued, or of what it accepted.
+/// Whether a record tracks sequences that the node issued or accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[repr(u8)]
 pub enum Table {
-    /// What this node signs for.
+    /// Sequences that this node issues.
     Sender,
-    /// What this node admits.
+    /// Sequences that this node admits.
     Receiver,
 }
 
@@ -53,48 +54,49 @@ impl fmt::Debug for RecordName {
     }
 }
 
-/// A batch's number. Rises by one a batch over all lives of a store, and is the generation of every record value that
-/// the batch writes: the frame of a record file carries it.
+/// A batch's number, which increases by one per batch across all boots of a store. It is stored in the frame
+/// of each record that the batch writes, as the record's generation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BatchNumber(pub u64);
 
-/// One transition of one life of an engine, numbered in lock order from zero.
+/// The number of a transition within one boot of an engine, counted from 0 in lock order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransitionNumber(pub u64);
 
 crate::named! {
-    /// A place in the writing of one batch where a life may be ended ("after the third rename of batch 5").
+    /// A point in writing a batch or opening a store at which a crash can be injected ("after the third
+    /// rename of batch 5").
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     #[serde(rename_all = "kebab-case")]
     #[repr(u8)]
     pub enum Step {
-        /// A transition has joined the gathering batch, which nothing has begun to write. Once a transition.
+        /// A transition has joined the gathering batch, whose write has not begun. Once per transition.
         Gathering = "gathering",
-        /// One record's temporary is written and flushed. Once a record.
+        /// A record's temporary file is written and flushed. Once per record.
         TemporaryFlushed = "temporary-flushed",
-        /// One record's temporary is renamed into place. Once a record.
+        /// A record's temporary file is renamed into place. Once per record.
         Renamed = "renamed",
-        /// The directory flush that makes the renames durable has returned. Once a batch.
+        /// The directory flush that makes the renames durable has returned. Once per batch.
         DirectoryFlushed = "directory-flushed",
-        /// The batch is durable and nothing of it is released yet. Once a batch.
+        /// The batch is durable, and none of its results is released yet. Once per batch.
         BeforeRelease = "before-release",
-        /// One presence marker is created. Once a new record.
+        /// A presence marker is created. Once per new record.
         Marked = "marked",
-        /// Open: an ancestor or the directory is flushed. Once a directory.
+        /// Open: the store's directory or an ancestor is flushed. Once per directory.
         OpenDirectoryFlushed = "open-directory-flushed",
-        /// Open: one stale temporary is removed.
+        /// Open: a stale temporary file is removed.
         OpenTemporaryRemoved = "open-temporary-removed",
-        /// Open: one record of the last batch is written anew and renamed into place.
+        /// Open: a record of the last batch is rewritten and renamed into place.
         OpenRewritten = "open-rewritten",
-        /// Open: one unmarked record is marked.
+        /// Open: a missing presence marker is created.
         OpenMarked = "open-marked",
-        /// Open: everything is done but the first result.
+        /// Open: complete, but no result has been returned yet.
         Opened = "opened",
     }
 }
 
 impl Step {
-    /// Every step, in its order.
+    /// Every step, in declaration order.
     pub const ALL: &'static [Step] = &[
         Step::Gathering,
         Step::TemporaryFlushed,
@@ -110,7 +112,7 @@ impl Step {
     ];
 }
 
-/// Which roles a batch or a record serves: a sender's leases, a receiver's windows, or both.
+/// The numbers of sender records (leases) and receiver records (windows) that an operation touches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Roles {
     /// Sender records touched.
@@ -120,7 +122,7 @@ pub struct Roles {
 }
 
 impl Roles {
-    /// One record of each of `tables`.
+    /// Counts one record for each item of `tables`.
     pub fn of(tables: impl IntoIterator<Item = Table>) -> Self {
         let mut roles = Self::default();
         for table in tables {
