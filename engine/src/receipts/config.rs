@@ -1,4 +1,4 @@
-//! The limits of one device's receipts.
+//! The configuration of a device's receipt protocol.
 
 use super::frame::Kind;
 use crate::bugs::Bugs;

@@ -1,36 +1,36 @@
-//! The messages whose sender's introduction is in flight: they are held, and their handler is tried again.
+//! The queue of deferred messages, whose handler is retried while their sender's introduction is in flight.
 //!
-//! Promise: a message that is held was answered when it arrived, so nothing is sent for it here, whatever becomes of it. The
-//! queue is bounded, and nothing stays in it longer than its ceiling.
+//! A deferred message was acknowledged on arrival, so nothing more is sent for it. Both the queue's length
+//! and the time in it are bounded.
 
 use super::config::ReceiptsConfig;
 use crate::units::MonotonicNs;
 use std::time::Duration;
 
 crate::named! {
-    /// Why a message was given up whose handler could not do its work yet. Its sender is not told.
+    /// Why a deferred message was abandoned. Its sender is not notified.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum GaveUp {
         /// The introduction that it waited for was abandoned.
         #[error("the introduction of its sender was abandoned")]
         Abandoned = "introduction-abandoned",
-        /// It was held as long as may be.
+        /// It reached the time limit for deferral.
         #[error("its sender was not introduced within {} s", ceiling.as_secs_f64())]
         Expired { ceiling: Duration } = "held-too-long",
-        /// There was no place for it.
+        /// The queue was full.
         #[error("the deferred queue is full with {capacity} messages")]
         QueueFull { capacity: usize } = "deferred-queue-full",
     }
 }
 
-/// A place in the queue, given back to [`Deferred::leaves`].
+/// A slot in the queue. Return it with [`Deferred::leaves`].
 #[derive(Debug)]
 pub struct Held {
     since: MonotonicNs,
 }
 
-/// The queue's places. Each message is kept by the task that tries its handler.
+/// Counts the queue's occupied slots. Each message itself is owned by the task that retries its handler.
 #[derive(Debug)]
 pub struct Deferred {
     config: ReceiptsConfig,
@@ -43,13 +43,13 @@ impl Deferred {
         Self { config, held: 0 }
     }
 
-    /// How many messages are held.
+    /// The number of deferred messages.
     #[cfg(test)]
     pub(super) const fn held(&self) -> usize {
         self.held
     }
 
-    /// A message takes a place.
+    /// Takes a slot for a message.
     ///
     /// # Errors
     /// [`GaveUp::QueueFull`].
@@ -62,7 +62,7 @@ impl Deferred {
         Ok(Held { since: now })
     }
 
-    /// How long to wait before the handler is tried again. The last try is at the ceiling.
+    /// Returns the delay before the handler's next run. The last run is at the time limit.
     ///
     /// # Errors
     /// [`GaveUp::Expired`].
@@ -75,7 +75,7 @@ impl Deferred {
         Ok(left.min(Duration::from_millis(self.config.deferred_retry_ms.get())))
     }
 
-    /// A message was handled or given up.
+    /// Frees the slot of a message that was handled or abandoned.
     pub fn leaves(&mut self, _: Held) {
         self.held -= 1;
     }
@@ -95,7 +95,7 @@ mod tests {
     };
 
     #[test]
-    fn a_full_queue_refuses_until_one_leaves() {
+    fn a_full_queue_refuses_until_a_slot_is_freed() {
         let mut queue = Deferred::new(CONFIG);
         let first = queue.hold(MonotonicNs(0)).unwrap();
         let _second = queue.hold(MonotonicNs(0)).unwrap();
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_try_is_at_the_ceiling() {
+    fn the_last_retry_is_at_the_time_limit() {
         let mut queue = Deferred::new(CONFIG);
         let held = queue.hold(MonotonicNs(5 * S)).unwrap();
         let after = |now_s| queue.again_after(&held, MonotonicNs(now_s * S));

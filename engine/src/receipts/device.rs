@@ -1,4 +1,4 @@
-//! What a device does for its receipts: it sends frames, and acts on what arrives.
+//! The interface to a device's transport and message handlers.
 
 use super::deferred::GaveUp;
 use super::frame::{Attempt, Message, MessageId};

@@ -1,8 +1,8 @@
-//! The receipts of one device: what arrives is recorded, then answered, then handled.
+//! The receiving side of the receipt protocol: a message is recorded, then acknowledged, then handled.
 //!
-//! Promise: the answer to a message waits for nothing but its record and the connection, never for a handler. Two copies of
-//! one attempt are both answered, and handled once for as long as the seen table remembers the first. A handler starts once the
-//! answer was handed over or has failed. What becomes of it is never sent: what fails or is given up is counted.
+//! A receipt waits only for the connection, never for a handler. Every copy of an attempt is acknowledged,
+//! but only the first is handled while the seen table remembers it. The handler starts once the receipt is
+//! written or has failed. Its result is never sent; failures and abandoned messages are only counted.
 
 use super::deferred::{Deferred, GaveUp, Held};
 use super::events::ReceiptEvent;
@@ -75,7 +75,8 @@ pub(super) struct Inner {
     pub(super) host: Host,
     pub(super) device: Arc<dyn Device>,
     pub(super) config: ReceiptsConfig,
-    turns: Semaphore,
+    /// Limits the number of concurrent handlers.
+    handler_permits: Semaphore,
     tables: Mutex<Tables>,
 }
 
@@ -113,9 +114,9 @@ impl Receipts {
             deferred: Deferred::new(config),
             counters: Counters::default(),
         };
-        let turns = Semaphore::new((config.handlers.get() as usize).min(Semaphore::MAX_PERMITS));
+        let handler_permits = Semaphore::new((config.handlers.get() as usize).min(Semaphore::MAX_PERMITS));
         let host = host.clone();
-        Self(Arc::new(Inner { host, device, config, turns, tables: Mutex::new(tables) }))
+        Self(Arc::new(Inner { host, device, config, handler_permits, tables: Mutex::new(tables) }))
     }
 
     /// Records an arriving frame immediately. Its receipt and handler run in the background.
@@ -150,7 +151,7 @@ impl Receipts {
         let attempt = Attempt { peer: from.identity(), message: message.id, number };
         let kind = message.kind;
         let is_introduction = kind.is_introduction();
-        // An introduction cannot prove who it is from, since it is there to establish that.
+        // An introduction cannot prove its sender's identity, because its purpose is to establish it.
         let is_exempt = is_introduction && !config.bugs.has(Bug::IntroductionNeedsTrust);
         let mut tables = self.0.locked();
         let dropped = match from {
@@ -183,11 +184,11 @@ impl Inner {
         self.tables.lock().expect("nothing panics while it holds the tables")
     }
 
-    /// Hands a frame to the connection, for as long as anybody waits for it.
-    pub(super) async fn hand_over(&self, to: Did, frame: &Frame, window: Duration) -> Result<(), Cause> {
+    /// Writes a frame to the connection, and fails if that takes the whole `window`.
+    pub(super) async fn write_frame(&self, to: Did, frame: &Frame, window: Duration) -> Result<(), Cause> {
         select_biased! {
             sent = self.device.send(to, frame.encode()).fuse() => sent,
-            // A block, so that no timer is set where the connection takes the bytes at once.
+            // The async block avoids creating a timer if the write completes immediately.
             () = async { self.host.sleep(window).await }.fuse() => Err(Stalled { window }.into()),
         }
     }
@@ -216,11 +217,12 @@ impl Inner {
             Kind::Opening => Frame::OpeningArrived { id },
             Kind::Reply | Kind::Ordinary => Frame::Receipt { id, attempt: number },
         };
-        let is_sent = self.hand_over(peer, &answer, self.config.window(kind)).await.is_ok();
+        let is_sent = self.write_frame(peer, &answer, self.config.window(kind)).await.is_ok();
         self.locked().counters.answers_not_sent += u64::from(!is_sent);
         self.host.report(&ReceiptEvent::Answered { attempt, is_sent });
     }
 
+    /// Runs the handler, and reruns it while the message is deferred.
     async fn handle(&self, attempt: Attempt, message: Message) {
         let (mut held, mut run) = (None, 1);
         let given_up = loop {
@@ -246,7 +248,7 @@ impl Inner {
     }
 
     async fn run_handler(&self, attempt: Attempt, message: &Message, run: u32) -> Handled {
-        let _turn = self.turns.acquire().await.expect("nobody closes it");
+        let _permit = self.handler_permits.acquire().await.expect("the semaphore is never closed");
         self.host.report(&ReceiptEvent::HandlerStarted { attempt, run });
         let work = async { self.device.handle(attempt.peer, message.clone()).await };
         let handled = AssertUnwindSafe(work).catch_unwind().await.unwrap_or(Handled::Failed);
@@ -255,7 +257,8 @@ impl Inner {
         handled
     }
 
-    /// How long to wait before the next run of the handler of a message, which takes a place in the queue if it has none.
+    /// Returns the delay before the handler's next run. Takes a slot in the deferred queue if `held` has
+    /// none.
     fn again_after(&self, held: &mut Option<Held>) -> Result<Duration, GaveUp> {
         let (now, deferred) = (self.host.monotonic_now(), &mut self.locked().deferred);
         let held = match held {

@@ -1,4 +1,4 @@
-//! Why a message is not sent, and why a frame comes to nothing.
+//! The errors of sending a message and of receiving a frame.
 
 use super::device::Cause;
 use super::frame::{Attempt, Malformed};

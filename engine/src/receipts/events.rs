@@ -1,7 +1,7 @@
-//! What receipts report.
+//! The events that the receipt protocol reports.
 //!
-//! Promise: what the tables decide is reported under their lock, in the order in which it happened; what is sent or handled,
-//! when it happens.
+//! Table decisions are reported under the tables' lock, so they appear in order. Writes and handler runs are
+//! reported when they happen.
 
 use super::device::Handled;
 use super::frame::{Attempt, Kind, MessageId};
@@ -10,38 +10,40 @@ use crate::identity::Did;
 use std::fmt;
 
 crate::events! {
-    /// One thing that the receipts of a device report. A `reason` is a typed error's name.
+    /// An event reported by a device's receipt protocol. Each `reason` is an error's id.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     ReceiptEvent,
     /// The kinds of [`ReceiptEvent`]s.
     ReceiptKind;
 
-    /// A message passed the gate and was looked for in the seen table. `is_new` where the table did not know it, so that it will
+    /// A message passed the sender and rate checks and was looked up in the seen table. If `is_new`, it will
     /// be handled.
     Recorded = 33 "record" { attempt: Attempt, kind: Kind, is_new: bool, };
     /// A frame that claims to come from `peer` was dropped, and nothing is sent back.
     Dropped = 40 "drop" { peer: Did, reason: &'static str, };
-    /// A message was answered: by its receipt, or by the signal of an opening. `is_sent` where the answer's bytes are away.
+    /// A message was answered with a receipt, or with an arrival notice if it is an opening. `is_sent` is
+    /// whether the write succeeded.
     Answered = 41 "answer" { attempt: Attempt, is_sent: bool, };
-    /// A handler starts. `run` is 1, and more where the attempt was deferred.
+    /// A handler started. `run` counts from 1, and is higher for the reruns of a deferred message.
     HandlerStarted = 42 "handle" { attempt: Attempt, run: u32, };
     /// A handler ended.
     HandlerEnded = 43 "handled" { attempt: Attempt, handled: Handled, };
-    /// A message was given up whose receipt was sent. `total` were since the start, this one included.
+    /// A message was abandoned after its receipt was sent. `total` counts those since the boot, including
+    /// this one.
     GaveUp = 44 "give-up" { attempt: Attempt, reason: &'static str, total: u64, };
-    /// The audit record of a message that was given up could not be written.
+    /// The audit record of an abandoned message could not be written.
     AuditLost = 45 "audit-lost" { attempt: Attempt, };
-    /// A send is refused: nothing of it leaves.
+    /// A send was refused before anything was written.
     SendRefused = 46 "refuse-send" { peer: Did, message: MessageId, reason: &'static str, };
-    /// An attempt begins that waits for its receipt. So many sends wait now, this one included.
+    /// An attempt began. `waits` is the number of waiting sends, including this one.
     AttemptBegan = 47 "attempt" { attempt: Attempt, waits: u32, };
-    /// The window of an attempt closed without a receipt. `is_last` where the send is over with it.
+    /// An attempt's window closed without a receipt. If `is_last`, the send has failed.
     TimedOut = 49 "time-out" { attempt: Attempt, is_last: bool, };
-    /// A receipt came in time: the send is over.
+    /// A receipt arrived in time and completed the send.
     Acknowledged = 50 "acknowledge" { attempt: Attempt, };
-    /// A send ended with its bytes away and nothing proven.
+    /// A send completed once it was written, without confirmation.
     SentUnproven = 51 "sent" { peer: Did, message: MessageId, };
-    /// The caller gave a send up that waited for its receipt.
+    /// The caller cancelled a send that was waiting for its receipt.
     Abandoned = 53 "abandon-send" { peer: Did, message: MessageId, };
 }
 

@@ -1,7 +1,7 @@
-//! What goes over the connection between two devices.
+//! The wire format of the receipt protocol.
 //!
-//! Promise: a frame is read back as it was written, and a frame that does not read is refused whole. A receipt has no field
-//! for success: it says that a message arrived, and nothing of what came of it.
+//! A frame decodes to exactly what was encoded, and a malformed one is rejected entirely. A receipt has no
+//! success flag: it proves arrival, not the result of handling.
 
 use crate::identity::Did;
 use bytes::Bytes;
@@ -26,12 +26,12 @@ pub enum Kind {
     Opening,
     /// Answers an introduction. The sender waits for a receipt.
     Reply,
-    /// It comes from a device that is known. Its sender waits for the receipt.
+    /// A message from a known device. The sender waits for a receipt.
     Ordinary,
 }
 
 impl Kind {
-    /// Whether it establishes who its sender is, and so cannot be asked to prove that first.
+    /// Whether the message establishes its sender's identity, and so cannot be authenticated first.
     pub const fn is_introduction(self) -> bool {
         matches!(self, Kind::Opening | Kind::Reply)
     }
@@ -72,16 +72,16 @@ pub enum Frame {
     OpeningArrived { id: MessageId },
 }
 
-/// The bytes are no frame.
+/// The bytes are not a valid frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid frame of {length} bytes")]
 pub struct Malformed {
-    /// How many there are.
+    /// The length of the input in bytes.
     pub length: usize,
 }
 
 impl Frame {
-    /// Its bytes.
+    /// Encodes the frame. A message's body follows its header.
     pub fn encode(&self) -> Bytes {
         let mut bytes = postcard::to_stdvec(self).expect("a frame is plain data");
         if let Frame::Message { message, .. } = self {
@@ -90,7 +90,7 @@ impl Frame {
         bytes.into()
     }
 
-    /// The frame that these bytes are. The body stays where it is.
+    /// Decodes a frame. A message's body shares the input buffer.
     ///
     /// # Errors
     /// [`Malformed`].
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_read_is_refused_whole() {
+    fn malformed_frames_are_rejected() {
         let receipt = Frame::Receipt { id: ID, attempt: 1 }.encode();
         let longer: Bytes = [&receipt[..], b"!"].concat().into();
         for bytes in [Bytes::new(), receipt.slice(..17), longer, Bytes::from_static(&[9; 40])] {
@@ -129,7 +129,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_frame_is_read_back_as_it_was_written(
+        fn frames_round_trip(
             kind in prop_oneof![Just(Kind::Opening), Just(Kind::Reply), Just(Kind::Ordinary)],
             id: [u8; 16],
             attempt: u32,
@@ -143,7 +143,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_a_frame_or_an_error(bytes: Vec<u8>) {
+        fn decoding_arbitrary_bytes_never_panics(bytes: Vec<u8>) {
             let _ = Frame::decode(&bytes.into());
         }
     }

@@ -1,31 +1,30 @@
-//! The one limit that all introductions share, whoever they say they are from.
+//! The rate limit that all introductions share, regardless of their claimed sender.
 //!
-//! Promise: in any span of time at most the burst passes and what the rate gains in that span. What is refused uses up
-//! nothing. A stranger can use all of it: the limit cannot ask who a message is from, since the message is there to
-//! establish that.
+//! In any interval, at most the burst plus the rate times the interval passes. A refusal uses no tokens. One
+//! attacker can use the whole limit: it cannot be per sender, because introductions are not authenticated.
 
 use crate::units::MonotonicNs;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-/// The limit. Its whole state is one instant.
+/// A token bucket, stored as the time at which it is full again.
 #[derive(Clone, Copy, Debug)]
 pub struct RateLimit {
     per_s: NonZeroU32,
     burst: NonZeroU32,
-    /// When the whole burst is free again.
+    /// When the bucket is full again.
     free: MonotonicNs,
 }
 
 impl RateLimit {
-    /// A limit that nothing has used yet: so many a second in the long run, and so many at once after a silence.
+    /// Creates a full bucket with a sustained rate of `per_s` per second and a capacity of `burst`.
     pub const fn new(per_s: NonZeroU32, burst: NonZeroU32) -> Self {
         Self { per_s, burst, free: MonotonicNs(0) }
     }
 
-    /// Whether one more passes now; if so, it is counted.
+    /// Takes a token if one is available at `now`, and returns whether it did.
     pub fn passes(&mut self, now: MonotonicNs) -> bool {
-        // Rounded up, so that a rate that does not divide a second is not passed.
+        // Round up, so that a rate that does not divide a second is never exceeded.
         let each = Duration::from_nanos(1_000_000_000_u64.div_ceil(self.per_s.get().into()));
         let free = self.free.max(now).plus(each);
         let passes = free.since(now) <= each * self.burst.get();
@@ -57,7 +56,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_span_lets_more_pass_than_the_burst_and_its_gain(
+        fn no_interval_exceeds_the_burst_plus_the_refill(
             steps_ns in proptest::collection::vec(0..3 * ONE_AFTER_NS, 1..80),
         ) {
             let mut limit = LIMIT;

@@ -1,56 +1,56 @@
-//! The attempts that were recorded lately, so that a second copy of one is answered and not handled again.
+//! The seen table: an LRU set of recent attempts, so that a duplicate is acknowledged but not handled again.
 //!
-//! Promise: an attempt is new once for as long as it is remembered. It is remembered until as many others as the table holds
-//! were seen after it; what was forgotten is new again.
+//! An attempt is evicted once `capacity` other attempts have been seen after it. It then counts as new again.
 
 use super::frame::Attempt;
 use crate::bugs::{Bug, Bugs};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
-/// The table.
+/// An LRU set of attempts.
 #[derive(Clone, Debug)]
 pub struct Seen {
     capacity: NonZeroUsize,
-    /// The number of the sight that each attempt was seen last at. Not hashed: strangers choose the messages' ids.
-    last_sights: BTreeMap<Attempt, u64>,
-    /// The same by number, so that the one to forget is found at once.
-    by_sight: BTreeMap<u64, Attempt>,
+    /// The logical time at which each attempt was last seen. Not a hash map, because untrusted peers choose
+    /// message ids.
+    last_seen: BTreeMap<Attempt, u64>,
+    /// The inverse map, for finding the least recently seen attempt.
+    by_time: BTreeMap<u64, Attempt>,
     bugs: Bugs,
 }
 
 impl Seen {
     /// An empty table that remembers `capacity` attempts.
     pub const fn new(capacity: NonZeroUsize, bugs: Bugs) -> Self {
-        Self { capacity, last_sights: BTreeMap::new(), by_sight: BTreeMap::new(), bugs }
+        Self { capacity, last_seen: BTreeMap::new(), by_time: BTreeMap::new(), bugs }
     }
 
     /// Whether this attempt is remembered.
     pub fn remembers(&self, attempt: Attempt) -> bool {
-        self.last_sights.contains_key(&self.key(attempt))
+        self.last_seen.contains_key(&self.key(attempt))
     }
 
     /// Records an attempt; `true` if it is new.
     pub fn record(&mut self, attempt: Attempt) -> bool {
         let attempt = self.key(attempt);
-        if self.bugs.has(Bug::SeenForgetsByFirstSight) && self.last_sights.contains_key(&attempt) {
+        if self.bugs.has(Bug::SeenForgetsByFirstSight) && self.last_seen.contains_key(&attempt) {
             return false;
         }
-        let sight = self.by_sight.last_key_value().map_or(0, |(last, _)| last + 1);
-        let before = self.last_sights.insert(attempt, sight);
-        self.by_sight.insert(sight, attempt);
+        let time = self.by_time.last_key_value().map_or(0, |(last, _)| last + 1);
+        let before = self.last_seen.insert(attempt, time);
+        self.by_time.insert(time, attempt);
         if let Some(before) = before {
-            self.by_sight.remove(&before);
-        } else if self.by_sight.len() > self.capacity.get() {
-            let (_, forgotten) = self.by_sight.pop_first().expect("it holds more than none");
+            self.by_time.remove(&before);
+        } else if self.by_time.len() > self.capacity.get() {
+            let (_, evicted) = self.by_time.pop_first().expect("the table is over capacity");
             tracing::debug!(
                 "evicts attempt {} of message {} from the seen table",
-                forgotten.number,
-                forgotten.message
+                evicted.number,
+                evicted.message
             );
-            self.last_sights.remove(&forgotten);
+            self.last_seen.remove(&evicted);
         }
-        assert_eq!(self.by_sight.len(), self.last_sights.len(), "each attempt has one last sight");
+        assert_eq!(self.by_time.len(), self.last_seen.len(), "both maps hold the same attempts");
         before.is_none()
     }
 
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn sender_message_and_attempt_tell_apart() {
+    fn sender_message_and_attempt_are_all_part_of_the_key() {
         let mut seen = seen(8, Bugs::NONE);
         for new in [attempt(1, 1, 1), attempt(2, 1, 1), attempt(1, 2, 1), attempt(1, 1, 2)] {
             assert!(seen.record(new), "{new:?}");
@@ -138,7 +138,7 @@ mod tests {
         }
 
         #[test]
-        fn by_first_sight_a_copy_that_keeps_coming_is_forgotten() {
+        fn insertion_order_eviction_forgets_a_recently_seen_duplicate() {
             let again = |bugs| {
                 let mut seen = seen(2, bugs);
                 let _ = [1, 2, 1, 3].map(|message| seen.record(attempt(1, message, 1)));
@@ -151,7 +151,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_remembers_exactly_those_seen_last(
+        fn the_table_matches_an_lru_model(
             capacity in 1..6usize,
             arrivals in proptest::collection::vec(0..9u8, 0..60),
         ) {

@@ -1,7 +1,7 @@
-//! Sending a message, and waiting for its receipt where one can come.
+//! The sending side of the receipt protocol: attempts, retries and waiting for a receipt.
 //!
-//! Promise: a send ends within its attempts' windows and the delays between them. It says that a message arrived only if
-//! the device at the other end has said so.
+//! A send ends within the windows of its attempts and the delays between them. It reports arrival only if the
+//! receiver acknowledged the message.
 
 use super::engine::{Inner, Receipts, Received};
 use super::error::{Dropped, SendError};
@@ -44,31 +44,31 @@ impl Receipts {
         }
         let key = (to, message.id);
         let timing = (inner.config.window(message.kind), jitter);
-        let (told, receipt) = oneshot::channel();
+        let (notify, receipt) = oneshot::channel();
         let first = {
             let mut tables = inner.locked();
-            let first = tables.waits.begin(key, timing, told, inner.host.monotonic_now());
+            let first = tables.waits.begin(key, timing, notify, inner.host.monotonic_now());
             inner.host.report(&match first {
                 Ok(begins) => attempt_began(key, begins, tables.waits.len()),
                 Err(why) => ReceiptEvent::SendRefused { peer: to, message: message.id, reason: why.id() },
             });
             first?
         };
-        let given_up = GivenUp { inner, key };
+        let cancel_on_drop = CancelOnDrop { inner, key };
         let result = inner.wait(to, message, first, receipt).await;
-        // It ended by itself.
-        std::mem::forget(given_up);
+        // The send completed, so there is nothing to cancel.
+        std::mem::forget(cancel_on_drop);
         result
     }
 }
 
-/// Frees the place of a send whose caller has dropped it.
-struct GivenUp<'a> {
+/// Removes a send from the wait table if its future is dropped.
+struct CancelOnDrop<'a> {
     inner: &'a Inner,
     key: (Did, MessageId),
 }
 
-impl Drop for GivenUp<'_> {
+impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
         let (peer, message) = self.key;
         if self.inner.locked().waits.give_up(self.key) {
@@ -78,21 +78,21 @@ impl Drop for GivenUp<'_> {
 }
 
 impl Inner {
-    /// A receipt came.
+    /// Completes the send that waits for this receipt.
     pub(super) fn receipt(&self, attempt: Attempt) -> Result<Received, Dropped> {
         let mut tables = self.locked();
-        let told = tables.waits.receipt(attempt, self.host.monotonic_now());
-        let told = told.ok_or(Dropped::NobodyWaits(attempt))?;
+        let notify = tables.waits.receipt(attempt, self.host.monotonic_now());
+        let notify = notify.ok_or(Dropped::NobodyWaits(attempt))?;
         self.host.report(&ReceiptEvent::Acknowledged { attempt });
-        // A caller that is gone gives its send up, and finds it over.
-        let _ = told.send(());
+        // If the caller has just cancelled the send, there is nobody to notify.
+        let _ = notify.send(());
         Ok(Received::Acknowledged)
     }
 
     async fn send_unproven(&self, to: Did, message: Message) -> Result<Delivery, SendError> {
         let (id, window) = (message.id, self.config.window(message.kind));
         let frame = Frame::Message { message, attempt: 1 };
-        self.hand_over(to, &frame, window).await.map_err(SendError::NotSent)?;
+        self.write_frame(to, &frame, window).await.map_err(SendError::NotSent)?;
         self.host.report(&ReceiptEvent::SentUnproven { peer: to, message: id });
         Ok(match self.config.bugs.has(Bug::SentReportedAsProven) {
             true => Delivery::Acknowledged { attempt: 1 },
@@ -100,6 +100,7 @@ impl Inner {
         })
     }
 
+    /// Writes each attempt, until a receipt arrives or the last window closes.
     async fn wait(
         &self,
         to: Did,
@@ -115,11 +116,11 @@ impl Inner {
         let mut sending = attempt(number);
         loop {
             select_biased! {
-                told = (&mut receipt).fuse() => {
-                    told.expect("whoever takes a wait out of the table tells its sender");
+                notified = (&mut receipt).fuse() => {
+                    notified.expect("removing a wait from the table notifies its sender");
                     return Ok(Delivery::Acknowledged { attempt: number });
                 }
-                // Nothing follows from it: bytes that did not leave are lost like any others.
+                // The write's result is ignored: a failed write is treated like a lost frame.
                 _ = sending => continue,
                 () = self.sleep_until(until).fuse() => {}
             }
@@ -132,7 +133,7 @@ impl Inner {
                 Some(Due::TimedOut { next: None, number }) => {
                     return Err(SendError::TimedOut { attempts: number });
                 }
-                // The receipt was quicker than this timer, and is told next.
+                // The receipt arrived before this timer fired. The next iteration sees it.
                 None => until = MonotonicNs(u64::MAX),
             }
         }
@@ -144,7 +145,7 @@ impl Inner {
         self.host.report(&match due {
             Due::Again(begins) => attempt_began(key, begins, tables.waits.len()),
             Due::TimedOut { number, next } => {
-                ReceiptEvent::TimedOut { attempt: of(key, number), is_last: next.is_none() }
+                ReceiptEvent::TimedOut { attempt: attempt_of(key, number), is_last: next.is_none() }
             }
         });
         Some(due)
@@ -157,10 +158,10 @@ impl Inner {
     }
 }
 
-const fn of((peer, message): (Did, MessageId), number: u32) -> Attempt {
+const fn attempt_of((peer, message): (Did, MessageId), number: u32) -> Attempt {
     Attempt { peer, message, number }
 }
 
 fn attempt_began(key: (Did, MessageId), begins: Begins, waits: usize) -> ReceiptEvent {
-    ReceiptEvent::AttemptBegan { attempt: of(key, begins.number), waits: count(waits) }
+    ReceiptEvent::AttemptBegan { attempt: attempt_of(key, begins.number), waits: count(waits) }
 }

@@ -1,8 +1,8 @@
-//! The sends that wait for a receipt, and when each of them tries again.
+//! The wait table: the sends that wait for a receipt, and their retry schedule.
 //!
-//! Promise: a send has one place in the table from its first attempt until it ends, and ends exactly once: by the receipt of
-//! the attempt that is under way, by the end of its last window, or by its caller, who gives it up. A full table refuses
-//! who comes and touches nobody who is there.
+//! A send occupies one slot from its first attempt until it ends. It ends exactly once: when its current
+//! attempt is acknowledged, its last window closes, or its caller cancels it. A full table refuses new sends
+//! and never evicts one.
 
 use super::frame::{Attempt, MessageId};
 use crate::bugs::{Bug, Bugs};
@@ -27,22 +27,22 @@ pub const MAX_JITTER: Duration = Duration::from_millis(200);
 pub struct Jitter(pub [u16; RETRY_DELAYS.len()]);
 
 crate::named! {
-    /// Why a send does not begin. No other wait is touched.
+    /// Why a send is refused. Other sends are unaffected.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum NoPlace {
-        /// As many sends wait as may.
+        /// The wait table is full.
         #[error(
             "the wait table is full with {limit} messages: retry after one has completed"
         )]
         WaitsFull { limit: usize } = "waits-full",
-        /// This message is being sent to this device.
+        /// This message is already being sent to this device.
         #[error("message {message} is already waiting for its receipt: give each message a unique id")]
         AlreadyWaiting { message: MessageId } = "already-waiting",
     }
 }
 
-/// An attempt begins.
+/// The start of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Begins {
     /// Which attempt, from 1.
@@ -51,12 +51,12 @@ pub struct Begins {
     pub closes: MonotonicNs,
 }
 
-/// What the clock makes of a send.
+/// A deadline of a send that has been reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Due {
-    /// The window of the attempt of this number closed without a receipt. `next` is when the next one begins; `None` after the
-    /// last, with which the send is over.
+    /// The window of attempt `number` closed without a receipt. `next` is when the next attempt begins, or
+    /// `None` if the send has failed.
     TimedOut { number: u32, next: Option<MonotonicNs> },
     /// The next attempt begins.
     Again(Begins),
@@ -65,16 +65,16 @@ pub enum Due {
 #[derive(Debug)]
 struct Wait<T> {
     number: u32,
-    /// Whether the window of that attempt is open, and not the pause after it.
+    /// True during the window of attempt `number`, and false during the delay after it.
     is_open: bool,
-    /// When the one or the other ends.
+    /// When that window or delay ends.
     until: MonotonicNs,
     window: Duration,
     jitter: Jitter,
     sender: T,
 }
 
-/// The table. `T` is how each sender is told of its receipt.
+/// The wait table. `T` is the handle that notifies a sender of its receipt.
 #[derive(Debug)]
 pub struct Waits<T> {
     limit: usize,
@@ -93,12 +93,12 @@ impl<T> Waits<T> {
         Self { limit, attempts, waits: BTreeMap::new(), bugs }
     }
 
-    /// How many sends wait.
+    /// The number of waiting sends.
     pub(super) fn len(&self) -> usize {
         self.waits.len()
     }
 
-    /// Whether none waits.
+    /// Whether no send is waiting.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
         self.waits.is_empty()
@@ -109,7 +109,7 @@ impl<T> Waits<T> {
         self.waits.len() >= self.limit
     }
 
-    /// A send of `message` to `peer` takes a place, and its first attempt begins.
+    /// Adds a send of `message` to `peer`, and begins its first attempt.
     ///
     /// # Errors
     /// [`NoPlace`].
@@ -121,33 +121,35 @@ impl<T> Waits<T> {
         now: MonotonicNs,
     ) -> Result<Begins, NoPlace> {
         if self.is_full() && self.bugs.has(Bug::FullWaitsEvict) {
-            self.strand_the_first();
+            self.evict_earliest();
         }
         let is_full = self.is_full();
-        let Entry::Vacant(place) = self.waits.entry((peer, message)) else {
+        let Entry::Vacant(entry) = self.waits.entry((peer, message)) else {
             return Err(NoPlace::AlreadyWaiting { message });
         };
         if is_full {
             return Err(NoPlace::WaitsFull { limit: self.limit });
         }
         let (number, closes) = (1, now.plus(window));
-        place.insert(Wait { number, is_open: true, until: closes, window, jitter, sender });
+        entry.insert(Wait { number, is_open: true, until: closes, window, jitter, sender });
         Ok(Begins { number, closes })
     }
 
-    /// A receipt came. Gives whom to tell, whose wait is over; `None` if nobody waits for this receipt any more.
+    /// Ends the send that waits for this receipt and returns its handle, or `None` if no send is waiting for
+    /// it.
     pub fn receipt(&mut self, receipt: Attempt, now: MonotonicNs) -> Option<T> {
         let Entry::Occupied(wait) = self.waits.entry((receipt.peer, receipt.message)) else { return None };
         let Wait { number, is_open, until, .. } = *wait.get();
-        let is_its_own = number == receipt.number || self.bugs.has(Bug::ReceiptMatchedByMessage);
+        let is_current_attempt = number == receipt.number || self.bugs.has(Bug::ReceiptMatchedByMessage);
         let is_in_time = is_open && now < until || self.bugs.has(Bug::LateReceiptCounts);
-        (is_its_own && is_in_time).then(|| wait.remove().sender)
+        (is_current_attempt && is_in_time).then(|| wait.remove().sender)
     }
 
-    /// What is due for this send by now; `None` if nothing is, or if it is over.
+    /// Advances a send whose deadline has been reached. Returns `None` if nothing is due or the send has
+    /// ended.
     pub fn due(&mut self, key: (Did, MessageId), now: MonotonicNs) -> Option<Due> {
-        let Entry::Occupied(mut place) = self.waits.entry(key) else { return None };
-        let wait = place.get_mut();
+        let Entry::Occupied(mut entry) = self.waits.entry(key) else { return None };
+        let wait = entry.get_mut();
         if now < wait.until {
             return None;
         }
@@ -161,18 +163,19 @@ impl<T> Waits<T> {
         match next {
             Some(next) => (wait.is_open, wait.until) = (false, next),
             None if self.bugs.has(Bug::WaitKeptAfterTimeout) => wait.until = MonotonicNs(u64::MAX),
-            None => drop(place.remove()),
+            None => drop(entry.remove()),
         }
         Some(Due::TimedOut { number, next })
     }
 
-    /// The caller gives this send up; `false` if it was over.
+    /// Cancels a send. Returns `false` if it had already ended.
     pub fn give_up(&mut self, key: (Did, MessageId)) -> bool {
         self.waits.remove(&key).is_some()
     }
 
-    /// As the injected bug has it: its sender is told neither now nor later.
-    fn strand_the_first(&mut self) {
+    /// For the injected bug `FullWaitsEvict`: evicts the send with the earliest deadline, and leaks its
+    /// handle so that it is never notified.
+    fn evict_earliest(&mut self) {
         let first = self.waits.iter().min_by_key(|(_, wait)| wait.until).map(|(key, _)| *key);
         if let Some((peer, message)) = first {
             tracing::debug!("evicts message {message} from the wait table");

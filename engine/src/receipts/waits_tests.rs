@@ -1,4 +1,4 @@
-//! The table of waits, by instants in milliseconds.
+//! Tests of the wait table. Times are in milliseconds.
 
 use super::*;
 use proptest::prelude::*;
@@ -22,7 +22,8 @@ fn begin(waits: &mut Waits<u8>, message: u8, now_ms: u64) -> Result<Begins, NoPl
     waits.begin(key(message), (WINDOW, Jitter::default()), message, at(now_ms))
 }
 
-/// One send that gets no receipt: each attempt with when it begins, and when the last one ends; at most 5 attempts.
+/// Runs a send that gets no receipt, for at most 5 attempts. Returns each attempt's number and start, and
+/// when the send ended.
 fn unanswered(jitter: Jitter, bugs: Bugs) -> (Vec<(u32, u64)>, Option<u64>) {
     let mut waits = Waits::new(1, bugs);
     let mut until = waits.begin(key(1), (WINDOW, jitter), (), at(0)).unwrap().closes;
@@ -56,7 +57,7 @@ fn jitter_adds_up_to_a_fifth_of_a_second_to_each_retry() {
 
 #[test]
 fn a_receipt_counts_until_its_window_closes_and_for_its_own_attempt() {
-    // When it comes, for which attempt, and whether it ends the wait. The second attempt begins after 12 s.
+    // Arrival time, attempt number, and whether the receipt ends the wait. The second attempt begins at 12 s.
     for (now_ms, number, ends) in [
         (0, 1, true),
         (9_900, 1, true),
@@ -72,8 +73,8 @@ fn a_receipt_counts_until_its_window_closes_and_for_its_own_attempt() {
         for due_ms in [10_000, 12_000].into_iter().filter(|due_ms| now_ms >= *due_ms) {
             waits.due(key(1), at(due_ms)).unwrap();
         }
-        let told = waits.receipt(receipt(1, number), at(now_ms));
-        assert_eq!(told, ends.then_some(1), "attempt {number} after {now_ms} ms");
+        let notified = waits.receipt(receipt(1, number), at(now_ms));
+        assert_eq!(notified, ends.then_some(1), "attempt {number} after {now_ms} ms");
         assert_eq!(waits.is_empty(), ends);
         assert_eq!(waits.receipt(receipt(1, number), at(now_ms)), None, "a wait ends once");
     }
@@ -89,7 +90,7 @@ fn a_receipt_from_another_device_ends_nothing() {
 }
 
 #[test]
-fn a_full_table_refuses_by_name_and_touches_nobody() {
+fn a_full_table_refuses_new_sends_and_keeps_existing_ones() {
     let mut waits = Waits::new(256, Bugs::NONE);
     for message in 0..=255 {
         begin(&mut waits, message, 0).unwrap();
@@ -105,7 +106,7 @@ fn a_full_table_refuses_by_name_and_touches_nobody() {
 }
 
 #[test]
-fn a_send_that_is_over_or_given_up_frees_its_place() {
+fn a_finished_or_cancelled_send_frees_its_slot() {
     let mut waits = Waits::new(1, Bugs::NONE);
     begin(&mut waits, 1, 0).unwrap();
     assert!(waits.give_up(key(1)));
@@ -119,7 +120,7 @@ fn a_send_that_is_over_or_given_up_frees_its_place() {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Act {
+enum Action {
     Begin(u8),
     Receipt(u8, u32),
     Due(u8),
@@ -127,43 +128,43 @@ enum Act {
     Pass(u64),
 }
 
-fn acts() -> impl Strategy<Value = Vec<Act>> {
+fn actions() -> impl Strategy<Value = Vec<Action>> {
     let message = 0..5u8;
-    let act = prop_oneof![
-        message.clone().prop_map(Act::Begin),
-        (message.clone(), 1..5u32).prop_map(|(message, number)| Act::Receipt(message, number)),
-        message.clone().prop_map(Act::Due),
-        message.prop_map(Act::GiveUp),
-        (0..8_000u64).prop_map(Act::Pass),
+    let action = prop_oneof![
+        message.clone().prop_map(Action::Begin),
+        (message.clone(), 1..5u32).prop_map(|(message, number)| Action::Receipt(message, number)),
+        message.clone().prop_map(Action::Due),
+        message.prop_map(Action::GiveUp),
+        (0..8_000u64).prop_map(Action::Pass),
     ];
-    proptest::collection::vec(act, 0..200)
+    proptest::collection::vec(action, 0..200)
 }
 
 proptest! {
     #[test]
-    fn every_send_ends_once_and_attempts_follow_one_another(acts in acts()) {
+    fn every_send_ends_once_and_attempts_follow_one_another(actions in actions()) {
         let mut waits = Waits::new(3, Bugs::NONE);
-        // Of each send that has not ended: the attempt that it is at.
+        // The current attempt number of each send that has not ended.
         let mut open = [None; 5];
         let mut now_ms = 0;
-        for act in acts {
+        for action in actions {
             let waiting = open.iter().flatten().count();
             prop_assert_eq!(waits.len(), waiting);
-            match act {
-                Act::Pass(ms) => now_ms += ms,
-                Act::Begin(message) => {
+            match action {
+                Action::Pass(ms) => now_ms += ms,
+                Action::Begin(message) => {
                     let may = open[usize::from(message)].is_none() && waiting < 3;
                     prop_assert_eq!(begin(&mut waits, message, now_ms).is_ok(), may);
                     if may {
                         open[usize::from(message)] = Some(1);
                     }
                 }
-                Act::Receipt(message, number) => {
-                    if let Some(told) = waits.receipt(receipt(message, number), at(now_ms)) {
-                        prop_assert_eq!((told, open[usize::from(message)].take()), (message, Some(number)));
+                Action::Receipt(message, number) => {
+                    if let Some(notified) = waits.receipt(receipt(message, number), at(now_ms)) {
+                        prop_assert_eq!((notified, open[usize::from(message)].take()), (message, Some(number)));
                     }
                 }
-                Act::Due(message) => match (waits.due(key(message), at(now_ms)), &mut open[usize::from(message)]) {
+                Action::Due(message) => match (waits.due(key(message), at(now_ms)), &mut open[usize::from(message)]) {
                     (None, _) => {}
                     (Some(Due::TimedOut { number, next }), open) => {
                         prop_assert_eq!(*open, Some(number));
@@ -177,7 +178,7 @@ proptest! {
                         prop_assert_eq!(open.replace(begins.number), Some(begins.number - 1));
                     }
                 },
-                Act::GiveUp(message) => {
+                Action::GiveUp(message) => {
                     prop_assert_eq!(waits.give_up(key(message)), open[usize::from(message)].take().is_some());
                 }
             }
@@ -189,7 +190,7 @@ proptest! {
 mod bugs {
     use super::*;
 
-    /// What `judge` says with the bug, and without it.
+    /// The results of `judge` with and without the bug.
     fn with_and_without<T>(bug: Bug, judge: impl Fn(Bugs) -> T) -> [T; 2] {
         [Bugs::NONE.with(bug), Bugs::NONE].map(judge)
     }

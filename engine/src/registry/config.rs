@@ -1,4 +1,5 @@
-//! The limits of a registry, and when a message is valid: by whole seconds of this node's wall clock, the last one included.
+//! The limits of a registry, and the validity of messages. Expiry is in whole seconds of this node's wall
+//! clock, and includes the last second.
 
 use super::{Message, NotReserved};
 use crate::bugs::{Bug, Bugs};
@@ -38,7 +39,7 @@ pub struct RegistryConfig {
 }
 
 impl RegistryConfig {
-    /// Most ids at one time.
+    /// The effective capacity in ids.
     pub(super) fn entries(&self) -> usize {
         match self.max_entries {
             0 if self.bugs.has(Bug::ZeroIsUnlimited) => usize::MAX,
@@ -61,7 +62,7 @@ impl RegistryConfig {
         Ok(())
     }
 
-    /// Whether an id may be forgotten: exactly when no message that bears it is valid any more.
+    /// Whether an id may be removed, which is exactly when its message has expired.
     pub(super) fn is_forgettable(&self, expires_at_s: u32, now: WallMs) -> bool {
         let (expires_at_s, now_s) = (u64::from(expires_at_s), now.0 / 1_000);
         now_s > expires_at_s

@@ -80,7 +80,7 @@ impl Registry {
         Ok(self.reserve(message, certificate).await?)
     }
 
-    /// Reserves an id. The lock is held from the question whether it is free to the answer.
+    /// Reserves an id. The check and the insertion happen under one lock.
     async fn reserve(
         &self,
         message: Message,
@@ -97,7 +97,7 @@ impl Registry {
             let mut reservations = locked(&self.reservations);
             let now = self.host.wall_now();
             if self.config.bugs.has(Bug::CertificateWithoutReservation) {
-                reservations.saw(certificate);
+                reservations.record_certificate(certificate);
             }
             for id in reservations.forget_expired(now) {
                 self.host.report(&RegistryEvent::Forgotten { id });
@@ -107,13 +107,13 @@ impl Registry {
                 return insert(reservations);
             }
         }
-        // Only an engine with an injected bug lets another delivery in between the question and the answer.
+        // The injected bug `NotAtomic` lets another delivery run between the check and the insertion.
         self.host.sleep(Duration::from_millis(1)).await;
         insert(locked(&self.reservations))
     }
 }
 
-/// An id whose handler may run, until this is dropped.
+/// A reservation whose handler may run. Dropping it records how the handler ended.
 struct Reserved<'a> {
     registry: &'a Registry,
     message: Message,

@@ -1,12 +1,12 @@
-//! Why a message is refused.
+//! The registry's errors.
 //!
-//! Promise: every refusal names what it met, and has one name in kebab case.
+//! Every refusal carries the values that caused it, and has a kebab-case id.
 
 use super::MessageId;
 
 crate::named! {
-    /// Why the registry refuses a message before its handler runs. Seconds count from the Unix epoch, and `now_s` is the one that
-    /// this node's clock shows.
+    /// Why the registry refuses a message before its handler runs. Times are Unix seconds, and `now_s` is
+    /// read from this node's clock.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum NotReserved {

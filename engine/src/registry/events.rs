@@ -1,6 +1,6 @@
-//! What a registry reports.
+//! The events that a registry reports.
 //!
-//! Promise: each is reported in the order in which it happened; what changes the registry is reported under its lock.
+//! Events appear in the order in which they happened. Changes to the registry are reported under its lock.
 
 use super::MessageId;
 use crate::host::observe::{Encode, Reported, Whose};
@@ -17,24 +17,24 @@ crate::named! {
         Rejected = "rejected",
         /// It panicked, which counts as a rejection.
         Panicked = "panicked",
-        /// Its caller went away first: what it did is not known.
+        /// The caller cancelled it, so its effect is unknown.
         Abandoned = "abandoned",
     }
 }
 
 crate::events! {
-    /// One thing that a registry reports.
+    /// An event reported by a registry.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     RegistryEvent,
     /// The kinds of [`RegistryEvent`]s.
     RegistryKind;
 
-    /// An id is reserved, and its handler is about to run. Its message is valid up to the second `expires_at_s` since the Unix
-    /// epoch; `held` ids count against the limit now.
+    /// An id was reserved, and its handler is about to run. The message is valid through the Unix second
+    /// `expires_at_s`. `held` ids now count against the limit.
     Reserved = 40 "reserve" { id: MessageId, expires_at_s: u32, held: u64, };
-    /// A submission is refused, and its handler does not run. `reason` is the typed error's name.
+    /// A submission was refused without running its handler. `reason` is the error's id.
     Refused = 41 "refuse" { id: MessageId, reason: &'static str, };
-    /// The handler of an id ended. `is_freed` where the id is free again, before its message expires.
+    /// A handler ended. `is_freed` is whether its id was released before its expiry.
     Handled = 42 "handled" { id: MessageId, ending: Ending, is_freed: bool, };
     /// An id is forgotten: its message has expired.
     Forgotten = 43 "forget" { id: MessageId, };

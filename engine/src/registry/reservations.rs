@@ -1,4 +1,4 @@
-//! Which ids are reserved: pure logic, without a clock of its own and without a lock.
+//! The table of reserved ids. The caller provides the time and the locking.
 
 use super::{Certificate, Message, MessageId, NotReserved, RegistryConfig};
 use crate::bugs::Bug;
@@ -10,12 +10,12 @@ use std::collections::BTreeSet;
 #[derive(Debug, Default)]
 pub(super) struct Reservations {
     config: RegistryConfig,
-    /// Each id, and whether its handler runs. One whose handler outlives its message stays until that ends, so that no id
-    /// ever has two handlers at once.
+    /// Each id, and whether its handler is running. An id that expires during its handler stays until the
+    /// handler ends, so it never has two concurrent handlers.
     ids: FxHashMap<MessageId, bool>,
-    /// Those whose messages are valid, the first to expire first. These alone count against the limit.
+    /// The unexpired ids, ordered by expiry. Only these count against the limit.
     live: BTreeSet<(u32, MessageId)>,
-    /// The newest certificate of each signer: one for each signer whose messages were authentic.
+    /// The newest certificate number of each signer that has had a message reserved.
     certificates: FxHashMap<[u8; 32], u64>,
 }
 
@@ -34,7 +34,7 @@ impl Reservations {
         self.ids.len()
     }
 
-    /// Forgets every id whose message is no longer valid, and says which.
+    /// Expires every id whose message is no longer valid, and returns those ids.
     pub fn forget_expired(&mut self, now: WallMs) -> Vec<MessageId> {
         let config = self.config;
         let mut forgotten = Vec::new();
@@ -51,7 +51,7 @@ impl Reservations {
         forgotten
     }
 
-    /// Whether a message's id may be reserved now. Expired ids are forgotten already.
+    /// Checks whether a message's id may be reserved. Call [`Self::forget_expired`] first.
     pub fn check(
         &self,
         message: &Message,
@@ -63,14 +63,14 @@ impl Reservations {
             self.config.check_lifetime(message, now)?;
         }
         if bugs.has(Bug::FullBeforeDuplicate) {
-            self.has_room()?;
+            self.check_capacity()?;
         }
         if bugs.has(Bug::CertificateBeforeDuplicate) {
-            self.is_current(certificate)?;
+            self.check_certificate(certificate)?;
         }
         self.is_new(message.id)?;
-        self.has_room()?;
-        self.is_current(certificate)
+        self.check_capacity()?;
+        self.check_certificate(certificate)
     }
 
     fn is_new(&self, id: MessageId) -> Result<(), NotReserved> {
@@ -81,13 +81,13 @@ impl Reservations {
         }
     }
 
-    fn has_room(&self) -> Result<(), NotReserved> {
+    fn check_capacity(&self) -> Result<(), NotReserved> {
         let entries = self.config.entries();
         let is_full = self.len() >= entries && !self.config.bugs.has(Bug::EvictsOldest);
         if is_full { Err(NotReserved::Full { entries }) } else { Ok(()) }
     }
 
-    fn is_current(&self, certificate: Option<Certificate>) -> Result<(), NotReserved> {
+    fn check_certificate(&self, certificate: Option<Certificate>) -> Result<(), NotReserved> {
         let Some(Certificate { signer, number }) = certificate else { return Ok(()) };
         match self.certificates.get(&signer) {
             Some(newest) if number < *newest => Err(NotReserved::OldCertificate { number, newest: *newest }),
@@ -105,18 +105,18 @@ impl Reservations {
         }
         self.ids.insert(message.id, true);
         self.live.insert((message.expires_at_s, message.id));
-        self.saw(certificate);
+        self.record_certificate(certificate);
     }
 
-    /// A certificate was used.
-    pub fn saw(&mut self, certificate: Option<Certificate>) {
+    /// Advances the signer's newest certificate number.
+    pub fn record_certificate(&mut self, certificate: Option<Certificate>) {
         if let Some(Certificate { signer, number }) = certificate {
             let newest = self.certificates.entry(signer).or_default();
             *newest = number.max(*newest);
         }
     }
 
-    /// The handler of a reserved id ended. Its id is free then if it is to be, and if its message expired meanwhile.
+    /// Records the end of a handler. The id is removed if `is_freed` is set or its message has expired.
     pub fn handled(&mut self, message: &Message, is_freed: bool) {
         let reserved = (message.expires_at_s, message.id);
         if is_freed {

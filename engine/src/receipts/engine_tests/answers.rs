@@ -1,4 +1,4 @@
-//! What is answered, and when.
+//! Tests which frames are acknowledged, and when.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted, Recorded};
@@ -17,7 +17,7 @@ async fn a_message_is_recorded_then_answered_then_handled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_attempt_is_acknowledged_as_soon_whatever_the_handler_takes() {
+async fn the_receipt_does_not_wait_for_a_slow_handler() {
     for seconds in [0, 20, 60] {
         let world = World::new();
         let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
@@ -78,34 +78,34 @@ async fn only_an_introduction_needs_no_proof_of_its_sender() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stranger_can_use_up_the_limit_that_all_introductions_share() {
+async fn one_sender_can_exhaust_the_shared_introduction_limit() {
     let world = World::new();
     let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
     let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
     world.device(Did([3; 20]), ReceiptsConfig::SEED, at_once);
-    let stranger = Sender::Claimed(Did([3; 20]));
+    let attacker = Sender::Claimed(Did([3; 20]));
     let flood = async {
         for copy in 0.. {
-            let _ = bob.receive(stranger, &frame(Kind::Opening, 9, copy));
+            let _ = bob.receive(attacker, &frame(Kind::Opening, 9, copy));
             world.pass(25).await;
         }
     };
     let honest = alice.send(BOB, message(Kind::Reply, 1), Jitter::default());
-    // The first attempt finds what is left of the burst.
+    // Exhaust the burst, so that the first attempt is dropped too.
     for _ in 0..33 {
-        let _ = bob.receive(stranger, &frame(Kind::Opening, 8, 1));
+        let _ = bob.receive(attacker, &frame(Kind::Opening, 8, 1));
     }
     let result = futures_util::select_biased! {
         result = Box::pin(honest).fuse() => result,
-        () = Box::pin(flood).fuse() => unreachable!("it goes on"),
+        () = Box::pin(flood).fuse() => unreachable!("the flood never ends"),
     };
     assert!(matches!(result, Err(SendError::TimedOut { attempts: 3 })), "{result:?}");
     let ordinary = alice.send(BOB, message(Kind::Ordinary, 2), Jitter::default()).await;
-    assert_eq!(ordinary.unwrap(), Delivery::Acknowledged { attempt: 1 }, "no other message is concerned");
+    assert_eq!(ordinary.unwrap(), Delivery::Acknowledged { attempt: 1 }, "ordinary messages are unaffected");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_frame_that_does_not_read_or_that_nobody_waits_for_is_dropped() {
+async fn malformed_frames_and_unexpected_receipts_are_dropped() {
     let world = World::new();
     let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
     let malformed = bob.receive(Sender::Bound(ALICE), &Bytes::from_static(b"?"));
@@ -118,7 +118,7 @@ async fn a_frame_that_does_not_read_or_that_nobody_waits_for_is_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_receipt_that_does_not_leave_is_counted_and_the_message_is_handled() {
+async fn a_failed_receipt_is_counted_and_the_message_is_handled() {
     for (wire, after_ms) in [(Wire::Fails, 0), (Wire::Stalls, 10_000)] {
         let world = World::new();
         let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
@@ -131,7 +131,7 @@ async fn a_receipt_that_does_not_leave_is_counted_and_the_message_is_handled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_machine_that_goes_down_answers_nothing() {
+async fn nothing_is_acknowledged_after_shutdown() {
     let world = World::new();
     let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
     world.machine.shutdown();

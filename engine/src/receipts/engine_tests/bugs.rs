@@ -1,10 +1,11 @@
-//! What each injected bug does, and that nothing of it happens without it. Those of the tables alone are shown beside them.
+//! Tests each injected bug against the correct engine. Bugs confined to one table are tested in that table's
+//! module.
 
 use super::*;
 use crate::bugs::{Bug, Bugs};
 use ReceiptKind::{Acknowledged, Answered, HandlerEnded};
 
-/// Alice and Bob, and a message from her to him.
+/// A sender (Alice) and a receiver (Bob).
 struct Case {
     world: World,
     alice: Receipts,
@@ -64,7 +65,7 @@ async fn a_receipt_before_the_record_lets_a_copy_in_between_be_handled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_copy_without_an_answer_costs_a_needless_attempt() {
+async fn an_unacknowledged_duplicate_costs_an_extra_attempt() {
     let mut deliveries = Vec::new();
     for config in with_and_without(Bug::DuplicateNotAnswered) {
         let case = case(config, at_once);
@@ -85,8 +86,8 @@ async fn a_copy_without_an_answer_costs_a_needless_attempt() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn full_waits_that_block_keep_a_sender_for_37_seconds() {
-    let mut after_ms = Vec::new();
+async fn a_blocking_wait_table_delays_a_send_for_37_seconds() {
+    let mut delay = Vec::new();
     for config in with_and_without(Bug::FullWaitsBlock) {
         let case = case(ReceiptsConfig { waits: 1, ..config }, at_once);
         case.world.wire(|_| Wire::Loses);
@@ -97,28 +98,28 @@ async fn full_waits_that_block_keep_a_sender_for_37_seconds() {
             // It is refused at once, or else its first attempt begins when the first send is over.
             futures_util::select_biased! {
                 refused = Box::pin(send(&case, Kind::Reply)).fuse() => assert_eq!(refused, Err("waits-full")),
-                () = Box::pin(second_attempt_of_two(&case.world)).fuse() => {}
+                () = Box::pin(wait_for_fourth_attempt(&case.world)).fuse() => {}
             }
             start.elapsed().as_secs()
         };
-        after_ms.push(futures_util::future::join(first, second).await.1);
+        delay.push(futures_util::future::join(first, second).await.1);
     }
-    assert_eq!(after_ms, [37, 0]);
+    assert_eq!(delay, [37, 0]);
 }
 
-/// Until four attempts have begun: three of the first send, and one of the second.
-async fn second_attempt_of_two(world: &World) {
+/// Waits until four attempts have begun: three of the first send, and one of the second.
+async fn wait_for_fourth_attempt(world: &World) {
     while world.count(ReceiptKind::AttemptBegan) < 4 {
         world.pass(50).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deferred_message_that_is_answered_late_is_answered_to_nobody() {
+async fn a_second_receipt_for_a_deferred_message_is_dropped() {
     let mut dropped = Vec::new();
     for config in with_and_without(Bug::DeferredSendsReceipt) {
-        let says = |run| if run == 1 { Handled::NotYet } else { Handled::Done };
-        let case = case(config, move |_, run| std::future::ready(says(run)));
+        let outcome = |run| if run == 1 { Handled::NotYet } else { Handled::Done };
+        let case = case(config, move |_, run| std::future::ready(outcome(run)));
         assert_eq!(send(&case, Kind::Ordinary).await, Ok(Delivery::Acknowledged { attempt: 1 }));
         case.world.pass(10_000).await;
         dropped.push(case.world.count(ReceiptKind::Dropped));
@@ -127,7 +128,7 @@ async fn a_deferred_message_that_is_answered_late_is_answered_to_nobody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dropped_message_that_is_answered_is_never_sent_again() {
+async fn dropped_message_answered_acknowledges_a_dropped_message() {
     let mut answered = Vec::new();
     for config in with_and_without(Bug::DroppedMessageAnswered) {
         let case = case(config, at_once);
@@ -147,7 +148,7 @@ async fn an_introduction_that_needs_trust_is_never_answered() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_send_that_is_reported_as_proven_may_have_arrived_nowhere() {
+async fn sent_reported_as_proven_acknowledges_a_lost_message() {
     let mut deliveries = Vec::new();
     for config in with_and_without(Bug::SentReportedAsProven) {
         let case = case(ReceiptsConfig { reads_receipts: false, ..config }, at_once);
@@ -158,7 +159,7 @@ async fn a_send_that_is_reported_as_proven_may_have_arrived_nowhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_message_that_is_given_up_uncounted_is_lost_in_silence() {
+async fn give_up_not_counted_hides_an_abandoned_message() {
     let mut counted = Vec::new();
     for config in with_and_without(Bug::GiveUpNotCounted) {
         let case = case(config, |_, _| std::future::ready(Handled::Abandoned));

@@ -1,16 +1,16 @@
-//! Messages whose sender's introduction is in flight.
+//! Tests of messages that are deferred while their sender's introduction is in flight.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted};
 
-/// One message arrives, and its handler says this at each run.
+/// Delivers one message. `outcome` gives the handler's result for each run.
 async fn arrives(
     config: ReceiptsConfig,
-    says: impl Fn(u32) -> Handled + Send + Sync + 'static,
+    outcome: impl Fn(u32) -> Handled + Send + Sync + 'static,
 ) -> (World, Receipts) {
     let world = World::new();
     world.device(ALICE, ReceiptsConfig::SEED, at_once);
-    let bob = world.device(BOB, config, move |_, run| std::future::ready(says(run)));
+    let bob = world.device(BOB, config, move |_, run| std::future::ready(outcome(run)));
     bob.receive(Sender::Bound(ALICE), &frame(Kind::Ordinary, 1, 1)).unwrap();
     world.pass(100_000).await;
     assert_eq!(world.reported(&[Answered]), [(0, Answered, 1)], "it is answered once, when it arrived");
@@ -19,33 +19,33 @@ async fn arrives(
 
 #[tokio::test(start_paused = true)]
 async fn a_message_is_handled_again_until_its_sender_is_introduced() {
-    let says = |run| if run < 4 { Handled::NotYet } else { Handled::Done };
-    let (world, bob) = arrives(ReceiptsConfig::SEED, says).await;
+    let outcome = |run| if run < 4 { Handled::NotYet } else { Handled::Done };
+    let (world, bob) = arrives(ReceiptsConfig::SEED, outcome).await;
     let runs = [0, 1_000, 2_000, 3_000].map(|ms| (ms, HandlerStarted, 1));
     assert_eq!(world.reported(&[HandlerStarted]), runs);
-    assert_eq!((bob.counters(), world.heard()), (Counters::default(), vec![]));
+    assert_eq!((bob.counters(), world.callbacks()), (Counters::default(), vec![]));
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_given_up_is_counted_and_audited() {
+async fn abandoned_messages_are_counted_and_audited() {
     let abandoned = |run| if run == 1 { Handled::NotYet } else { Handled::Abandoned };
     let (_, bob) = arrives(ReceiptsConfig::SEED, abandoned).await;
     assert_eq!(bob.counters(), Counters { given_up: 1, ..Counters::default() });
 
     let (world, bob) = arrives(ReceiptsConfig::SEED, |_| Handled::NotYet).await;
     let ceiling = Duration::from_mins(1);
-    assert_eq!(world.heard(), [Heard::GaveUp(GaveUp::Expired { ceiling })]);
+    assert_eq!(world.callbacks(), [Callback::GaveUp(GaveUp::Expired { ceiling })]);
     assert_eq!(world.reported(&[HandlerEnded]).last(), Some(&(60_000, HandlerEnded, 1)));
     assert_eq!(bob.counters(), Counters { given_up: 1, ..Counters::default() });
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_queue_gives_up_who_comes_and_a_lost_audit_is_counted() {
+async fn a_full_queue_abandons_new_messages_and_a_lost_audit_is_counted() {
     let config = ReceiptsConfig { deferred_capacity: 0, ..ReceiptsConfig::SEED };
     let (world, bob) = arrives(config, |_| Handled::NotYet).await;
     bob.receive(Sender::Bound(ALICE), &frame(Kind::Ordinary, 2, 1)).unwrap();
     world.pass(1).await;
-    assert_eq!(world.heard(), [Heard::GaveUp(GaveUp::QueueFull { capacity: 0 }); 2]);
+    assert_eq!(world.callbacks(), [Callback::GaveUp(GaveUp::QueueFull { capacity: 0 }); 2]);
     // The log takes the first record only.
     assert_eq!(bob.counters(), Counters { given_up: 2, audits_lost: 1, ..Counters::default() });
     assert_eq!(world.count(ReceiptKind::AuditLost), 1);

@@ -1,10 +1,10 @@
-//! Handlers that are slow, fail, panic or never end, one after the other or side by side.
+//! Tests handlers that are slow, fail, panic or hang, run serially or concurrently.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted};
 use std::num::NonZeroU32;
 
-/// Two messages arrive at once; gives when each kind of event happened.
+/// Delivers two messages at once to a device that runs up to `handlers` handlers, and lets 100 s pass.
 async fn two_arrive<F: Future<Output = Handled> + Send + 'static>(
     handlers: u32,
     work: impl Fn(Host, u32) -> F + Send + Sync + 'static,
@@ -22,7 +22,7 @@ async fn two_arrive<F: Future<Output = Handled> + Send + 'static>(
 }
 
 #[tokio::test(start_paused = true)]
-async fn handlers_run_one_after_the_other_or_side_by_side() {
+async fn handlers_run_serially_or_concurrently() {
     for (handlers, second_ms) in [(1, 20_000), (2, 0)] {
         let (world, _) = two_arrive(handlers, in_20_s).await;
         let expected = [(0, HandlerStarted, 1), (second_ms, HandlerStarted, 2)];
@@ -41,7 +41,7 @@ async fn a_handler_that_never_ends_holds_back_only_those_behind_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_fails_or_panics_is_counted_and_its_sender_is_not_told() {
+async fn a_failed_or_panicking_handler_is_counted_and_sends_nothing() {
     let fails = |_, run| async move {
         assert!(run != 1, "a handler panics");
         Handled::Failed

@@ -1,4 +1,4 @@
-//! Devices that reach each other over a wire in memory, under a clock that moves on while everybody waits.
+//! Tests of devices connected by an in-memory wire, on tokio's paused clock.
 
 mod answers;
 #[cfg(feature = "bugs")]
@@ -28,7 +28,7 @@ use tokio::time::Instant;
 
 const ALICE: Did = Did([1; 20]);
 const BOB: Did = Did([2; 20]);
-/// From one device to another.
+/// The one-way latency between devices.
 const LATENCY_MS: u64 = 30;
 
 /// What the wire does with a frame.
@@ -40,20 +40,20 @@ enum Wire {
     Stalls,
 }
 
-type Conduct = Box<dyn FnMut(&Frame) -> Wire + Send>;
+type WirePolicy = Box<dyn FnMut(&Frame) -> Wire + Send>;
 type Work = Box<dyn Fn(Host, u32) -> BoxFuture<'static, Handled> + Send + Sync>;
 
 struct World {
     machine: Arc<TestMachine>,
     reports: Arc<Mutex<Vec<(u64, ReceiptEvent)>>>,
     devices: Arc<Mutex<BTreeMap<Did, Receipts>>>,
-    conduct: Arc<Mutex<Conduct>>,
-    /// What each device was told by other ways than events: signals and audits.
-    heard: Arc<Mutex<Vec<Heard>>>,
+    wire_policy: Arc<Mutex<WirePolicy>>,
+    /// The calls to `Device::opening_arrived` and `Device::audit` on all devices.
+    callbacks: Arc<Mutex<Vec<Callback>>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Heard {
+enum Callback {
     OpeningArrived(MessageId),
     GaveUp(GaveUp),
 }
@@ -62,8 +62,8 @@ struct TestDevice {
     own: Did,
     host: Host,
     devices: Arc<Mutex<BTreeMap<Did, Receipts>>>,
-    conduct: Arc<Mutex<Conduct>>,
-    heard: Arc<Mutex<Vec<Heard>>>,
+    wire_policy: Arc<Mutex<WirePolicy>>,
+    callbacks: Arc<Mutex<Vec<Callback>>>,
     work: Work,
     runs: Mutex<u32>,
 }
@@ -71,20 +71,20 @@ struct TestDevice {
 impl Device for TestDevice {
     fn send(&self, to: Did, bytes: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
         let frame = Frame::decode(&bytes).unwrap();
-        match self.conduct.lock().unwrap()(&frame) {
+        match self.wire_policy.lock().unwrap()(&frame) {
             Wire::Delivers => {}
             Wire::Loses => return std::future::ready(Ok(())).boxed(),
             Wire::Fails => return std::future::ready(Err("the connection is closed".into())).boxed(),
             Wire::Stalls => return std::future::pending().boxed(),
         }
-        // Who is being introduced cannot prove yet who it is.
+        // A device that is being introduced cannot prove its identity yet.
         let is_ordinary = matches!(&frame, Frame::Message { message, .. } if message.kind == Kind::Ordinary);
         let from = if is_ordinary { Sender::Bound(self.own) } else { Sender::Claimed(self.own) };
         let (host, devices) = (self.host.clone(), Arc::clone(&self.devices));
         let arrival = async move {
             host.sleep(Duration::from_millis(LATENCY_MS)).await;
             let there = devices.lock().unwrap().get(&to).cloned();
-            let _ = there.expect("frames go to devices that are there").receive(from, &bytes);
+            let _ = there.expect("the destination exists").receive(from, &bytes);
         };
         self.host.spawn("wire", arrival).unwrap();
         std::future::ready(Ok(())).boxed()
@@ -97,13 +97,13 @@ impl Device for TestDevice {
     }
 
     fn opening_arrived(&self, _: Did, message: MessageId) {
-        self.heard.lock().unwrap().push(Heard::OpeningArrived(message));
+        self.callbacks.lock().unwrap().push(Callback::OpeningArrived(message));
     }
 
     fn audit(&self, _: Attempt, why: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
-        let mut heard = self.heard.lock().unwrap();
-        heard.push(Heard::GaveUp(why));
-        let written = if heard.len() == 1 { Ok(()) } else { Err("the log is full".into()) };
+        let mut callbacks = self.callbacks.lock().unwrap();
+        callbacks.push(Callback::GaveUp(why));
+        let written = if callbacks.len() == 1 { Ok(()) } else { Err("the log is full".into()) };
         std::future::ready(written).boxed()
     }
 }
@@ -117,17 +117,17 @@ impl World {
             let event: &ReceiptEvent = event.downcast_ref().expect("receipts report their own events");
             kept.lock().unwrap().push((start.elapsed().as_millis() as u64, *event));
         });
-        let conduct: Conduct = Box::new(|_| Wire::Delivers);
+        let wire_policy: WirePolicy = Box::new(|_| Wire::Delivers);
         Self {
             machine,
             reports,
             devices: Arc::default(),
-            conduct: Arc::new(Mutex::new(conduct)),
-            heard: Arc::default(),
+            wire_policy: Arc::new(Mutex::new(wire_policy)),
+            callbacks: Arc::default(),
         }
     }
 
-    /// A device whose handlers do this; `work` is told which run of a handler it is, from 1.
+    /// Adds a device whose handler is `work`. Its second argument counts the device's handler runs from 1.
     fn device<F: Future<Output = Handled> + Send + 'static>(
         &self,
         own: Did,
@@ -138,8 +138,8 @@ impl World {
             own,
             host: self.machine.host(),
             devices: Arc::clone(&self.devices),
-            conduct: Arc::clone(&self.conduct),
-            heard: Arc::clone(&self.heard),
+            wire_policy: Arc::clone(&self.wire_policy),
+            callbacks: Arc::clone(&self.callbacks),
             work: Box::new(move |host, run| work(host, run).boxed()),
             runs: Mutex::new(0),
         };
@@ -148,16 +148,16 @@ impl World {
         receipts
     }
 
-    /// From now on the wire does this with each frame.
-    fn wire(&self, conduct: impl FnMut(&Frame) -> Wire + Send + 'static) {
-        *self.conduct.lock().unwrap() = Box::new(conduct);
+    /// Sets what the wire does with each later frame.
+    fn wire(&self, wire_policy: impl FnMut(&Frame) -> Wire + Send + 'static) {
+        *self.wire_policy.lock().unwrap() = Box::new(wire_policy);
     }
 
     async fn pass(&self, ms: u64) {
         self.machine.host().sleep(Duration::from_millis(ms)).await;
     }
 
-    /// When events of these kinds happened, in milliseconds, and of which attempt.
+    /// The time in milliseconds, kind and attempt number of each event of these kinds.
     fn reported(&self, kinds: &[ReceiptKind]) -> Vec<(u64, ReceiptKind, u32)> {
         let reports = self.reports.lock().unwrap();
         let of_kinds = reports.iter().filter(|(_, event)| kinds.contains(&event.kind()));
@@ -168,12 +168,12 @@ impl World {
         self.reported(&[kind]).len()
     }
 
-    fn heard(&self) -> Vec<Heard> {
-        self.heard.lock().unwrap().clone()
+    fn callbacks(&self) -> Vec<Callback> {
+        self.callbacks.lock().unwrap().clone()
     }
 }
 
-/// Which attempt an event is about; 0 where it is about none.
+/// The attempt number in an event, or 0 if it has none.
 fn number(event: &ReceiptEvent) -> u32 {
     match event {
         ReceiptEvent::Recorded { attempt, .. }
@@ -210,7 +210,7 @@ async fn in_20_s(host: Host, _: u32) -> Handled {
 }
 
 #[test]
-fn every_event_has_words_and_every_bug_its_own_id() {
+fn every_event_has_a_word_and_every_bug_a_unique_id() {
     assert!(ReceiptKind::ALL.iter().all(|kind| !kind.word().is_empty() && (*kind as u8) < 60));
     let mut ids: Vec<_> = ALL.iter().map(|bug| bug.id()).collect();
     ids.sort_unstable();

@@ -1,4 +1,4 @@
-//! What a sender is told, and what it sends again.
+//! Tests the results and retries of sends.
 
 use super::*;
 use crate::receipts::waits::NoPlace;
@@ -55,12 +55,12 @@ async fn the_opening_of_an_introduction_has_a_signal_and_no_receipt() {
     let opening = message(Kind::Opening, 1);
     assert_eq!(alice.send(BOB, opening.clone(), NO_JITTER).await.unwrap(), Delivery::Sent);
     world.pass(100_000).await;
-    assert_eq!(world.heard(), [Heard::OpeningArrived(opening.id)]);
+    assert_eq!(world.callbacks(), [Callback::OpeningArrived(opening.id)]);
     assert_eq!(world.count(AttemptBegan), 0, "nobody waits, and nothing is sent again");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_device_that_cannot_read_receipts_proves_nothing() {
+async fn a_device_that_cannot_read_receipts_reports_unconfirmed_sends() {
     let world = World::new();
     let mobile = ReceiptsConfig { reads_receipts: false, ..ReceiptsConfig::SEED };
     let alice = world.device(ALICE, mobile, at_once);
@@ -79,7 +79,7 @@ async fn a_device_that_cannot_read_receipts_proves_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_257th_wait_is_refused_at_once_and_no_other_is_touched() {
+async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
     let world = World::new();
     let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
     world.device(BOB, ReceiptsConfig::SEED, at_once);
@@ -88,7 +88,7 @@ async fn the_257th_wait_is_refused_at_once_and_no_other_is_touched() {
         message.id.0[..4].copy_from_slice(&id.to_le_bytes());
         alice.send(BOB, message, NO_JITTER)
     };
-    // Ordinary devices make few introductions at once: these arrive over more than a minute.
+    // Lose every frame, so that all sends keep waiting.
     world.wire(|_| Wire::Loses);
     let mut waiting: Vec<_> = (0..256).map(|id| Box::pin(send(id))).collect();
     for wait in &mut waiting {
@@ -97,7 +97,7 @@ async fn the_257th_wait_is_refused_at_once_and_no_other_is_touched() {
     let refused = send(256).now_or_never().expect("it is refused at once").unwrap_err();
     assert!(matches!(refused, SendError::NoPlace(NoPlace::WaitsFull { limit: 256 })), "{refused:?}");
 
-    // A caller that is gone gives its place to another.
+    // Cancelling a send frees its slot.
     drop(waiting.pop());
     assert_eq!(world.count(ReceiptKind::Abandoned), 1);
     assert!(Box::pin(send(257)).as_mut().now_or_never().is_none());

@@ -1,10 +1,10 @@
-//! Each injected bug shows its symptom, and nothing shows it without the bug.
+//! Tests that each injected bug of the registry shows its symptom, and that the correct engine does not.
 
 use super::*;
 use crate::bugs::{Bug, Bugs};
 
-/// What a server answers over one schedule, and whose handlers ran, with a bug and without.
-fn told(bug: Bug, config: RegistryConfig, schedule: impl Fn(&Server)) -> [String; 2] {
+/// Runs `schedule` with and without the bug. Returns each run's answers and number of handler runs as text.
+fn with_and_without(bug: Bug, config: RegistryConfig, schedule: impl Fn(&Server)) -> [String; 2] {
     [Bugs::NONE.with(bug), Bugs::NONE].map(|bugs| {
         let server = Server::start(RegistryConfig { bugs, ..config });
         schedule(&server);
@@ -13,7 +13,7 @@ fn told(bug: Bug, config: RegistryConfig, schedule: impl Fn(&Server)) -> [String
     })
 }
 
-fn holding(max_entries: i64) -> RegistryConfig {
+fn with_capacity(max_entries: i64) -> RegistryConfig {
     RegistryConfig { max_entries, ..Default::default() }
 }
 
@@ -22,9 +22,9 @@ fn releasing() -> RegistryConfig {
 }
 
 #[test]
-fn copies_are_handled_where_nothing_shared_remembers_them() {
+fn duplicates_are_handled_without_a_shared_registry() {
     for bug in [Bug::NoRegistry, Bug::RegistryPerConnection] {
-        let twice = told(bug, holding(0), |server| {
+        let twice = with_and_without(bug, with_capacity(0), |server| {
             server.submits("", message(1));
             server.submits("", message(1));
         });
@@ -33,23 +33,23 @@ fn copies_are_handled_where_nothing_shared_remembers_them() {
 }
 
 #[test]
-fn copies_at_once_are_handled_where_a_reservation_comes_late() {
+fn concurrent_duplicates_are_handled_if_the_reservation_is_late() {
     for bug in [Bug::NotAtomic, Bug::ReservedAfterHandler] {
-        let at_once = told(bug, holding(0), |server| {
+        let at_once = with_and_without(bug, with_capacity(0), |server| {
             server.submits("", Submission { handler_ms: 50, ..message(1) });
             server.submits("", Submission { handler_ms: 50, ..message(1) });
             server.pass_ms(100);
             server.submits("", message(1));
         });
-        let right = "already-received accept already-received; 1 handled";
-        assert_eq!(at_once, ["accept accept already-received; 2 handled", right], "{bug:?}");
+        let expected = "already-received accept already-received; 1 handled";
+        assert_eq!(at_once, ["accept accept already-received; 2 handled", expected], "{bug:?}");
     }
 }
 
 #[test]
-fn a_copy_in_the_last_second_is_handled_where_ids_are_forgotten_early() {
+fn a_duplicate_in_the_last_second_is_handled_if_ids_expire_early() {
     for bug in [Bug::ForgottenAtExpiry, Bug::ForgottenWithinTheSecond] {
-        let last_second = told(bug, holding(0), |server| {
+        let last_second = with_and_without(bug, with_capacity(0), |server| {
             server.submits("", message(1));
             server.pass_ms(60_500);
             server.submits("", message(1));
@@ -63,8 +63,8 @@ fn a_copy_in_the_last_second_is_handled_where_ids_are_forgotten_early() {
 }
 
 #[test]
-fn a_full_registry_stays_full_lies_or_forgets() {
-    let full = |bug, schedule: fn(&Server)| told(bug, holding(1), schedule);
+fn capacity_bugs_stay_full_misreport_duplicates_or_evict() {
+    let full = |bug, schedule: fn(&Server)| with_and_without(bug, with_capacity(1), schedule);
     let expired = full(Bug::NeverMakesRoom, |server| {
         server.submits("", message(1));
         server.pass_ms(61_000);
@@ -85,9 +85,12 @@ fn a_full_registry_stays_full_lies_or_forgets() {
 }
 
 #[test]
-fn limits_of_zero_and_below_are_taken_for_others() {
+fn limit_bugs_misread_zero_and_negative_capacities() {
     let one = |server: &Server| server.submits("", message(1));
-    assert_eq!(told(Bug::NegativeIsUsual, holding(-1), one), ["accept; 1 handled", "full; 0 handled"]);
+    assert_eq!(
+        with_and_without(Bug::NegativeIsUsual, with_capacity(-1), one),
+        ["accept; 1 handled", "full; 0 handled"]
+    );
     let many = |server: &Server| {
         for number in 0..=u16::try_from(USUAL_ENTRIES).unwrap() {
             let mut id = [0; 32];
@@ -100,12 +103,15 @@ fn limits_of_zero_and_below_are_taken_for_others() {
             server.answers.lock().unwrap().extend(refused);
         }
     };
-    assert_eq!(told(Bug::ZeroIsUnlimited, holding(0), many), ["; 0 handled", "full; 0 handled"]);
+    assert_eq!(
+        with_and_without(Bug::ZeroIsUnlimited, with_capacity(0), many),
+        ["; 0 handled", "full; 0 handled"]
+    );
 }
 
 #[test]
-fn a_forged_copy_takes_the_place_of_the_real_message() {
-    let forged_first = told(Bug::ReservedBeforeAuthentication, holding(0), |server| {
+fn reserving_before_authentication_lets_a_forgery_block_the_real_message() {
+    let forged_first = with_and_without(Bug::ReservedBeforeAuthentication, with_capacity(0), |server| {
         server.submits("", Submission { authentic: false, ..message(1) });
         server.submits("", message(1));
     });
@@ -113,16 +119,16 @@ fn a_forged_copy_takes_the_place_of_the_real_message() {
 }
 
 #[test]
-fn certificates_count_too_early() {
+fn certificate_bugs_check_or_advance_the_number_too_early() {
     let certified = |id, number| Submission { certificate: Some(number), ..message(id) };
-    let copy = told(Bug::CertificateBeforeDuplicate, holding(0), |server| {
+    let copy = with_and_without(Bug::CertificateBeforeDuplicate, with_capacity(0), |server| {
         server.submits("", certified(1, 1));
         server.submits("", certified(2, 2));
         server.submits("", certified(1, 1));
     });
-    let right = "accept accept already-received; 2 handled";
-    assert_eq!(copy, ["accept accept old-certificate; 2 handled", right]);
-    let refused = told(Bug::CertificateWithoutReservation, holding(1), |server| {
+    let expected = "accept accept already-received; 2 handled";
+    assert_eq!(copy, ["accept accept old-certificate; 2 handled", expected]);
+    let refused = with_and_without(Bug::CertificateWithoutReservation, with_capacity(1), |server| {
         server.submits("", message(1));
         server.submits("", certified(2, 2));
         server.pass_ms(61_000);
@@ -132,14 +138,14 @@ fn certificates_count_too_early() {
 }
 
 #[test]
-fn expired_messages_are_handled_where_their_lifetime_is_not_checked_in_time() {
+fn lifetime_bugs_handle_expired_messages() {
     let expired = Submission { expires_at_s: NOW_S - 1, ..message(1) };
-    let unchecked = told(Bug::LifetimeUnchecked, holding(0), |server| {
+    let unchecked = with_and_without(Bug::LifetimeUnchecked, with_capacity(0), |server| {
         server.submits("", expired);
         server.submits("", expired);
     });
     assert_eq!(unchecked, ["accept accept; 2 handled", "expired expired; 0 handled"]);
-    let slow = told(Bug::LifetimeCheckedOnce, holding(0), |server| {
+    let slow = with_and_without(Bug::LifetimeCheckedOnce, with_capacity(0), |server| {
         server.submits("", Submission { authentication_ms: 61_000, ..message(1) });
         server.pass_ms(61_000);
     });
@@ -148,7 +154,7 @@ fn expired_messages_are_handled_where_their_lifetime_is_not_checked_in_time() {
 
 #[test]
 fn the_end_of_an_old_handler_frees_the_id_of_a_newer_one() {
-    let overtaken = told(Bug::LateEndFreesNewer, releasing(), |server| {
+    let overtaken = with_and_without(Bug::LateEndFreesNewer, releasing(), |server| {
         server.submits("", Submission { handler: Handler::Rejects, handler_ms: 70_000, ..message(1) });
         server.pass_ms(61_000);
         let newer = Submission { expires_at_s: NOW_S + 500, handler_ms: 60_000, ..message(1) };
@@ -158,13 +164,13 @@ fn the_end_of_an_old_handler_frees_the_id_of_a_newer_one() {
         server.submits("", newer);
         server.pass_ms(100_000);
     });
-    let right = "already-received rejected already-received accept; 2 handled";
-    assert_eq!(overtaken, ["rejected already-received accept accept; 3 handled", right]);
+    let expected = "already-received rejected already-received accept; 2 handled";
+    assert_eq!(overtaken, ["rejected already-received accept accept; 3 handled", expected]);
 }
 
 #[test]
 fn a_panic_keeps_an_id_that_a_rejection_frees() {
-    let panicked = told(Bug::PanicKeepsId, releasing(), |server| {
+    let panicked = with_and_without(Bug::PanicKeepsId, releasing(), |server| {
         server.submits("", Submission { handler: Handler::Panics, ..message(1) });
         server.submits("", message(1));
     });

@@ -1,4 +1,4 @@
-//! Validity and forgetting have the same edge, to the second.
+//! Tests that a message and its id expire at the same instant.
 
 use super::*;
 
@@ -56,7 +56,7 @@ fn an_id_never_has_two_handlers_at_once_not_even_after_its_message_expired() {
         server.pass_ms(61_000);
         let anew = Submission { expires_at_s: NOW_S + 500, handler_ms: 100_000, ..message(1) };
         assert_eq!(server.answer(anew), "already-received");
-        // It takes no room, however long its handler needs.
+        // The expired id does not count against the limit while its handler runs.
         assert_eq!(server.answer(Submission { expires_at_s: NOW_S + 62, ..message(2) }), "accept");
         server.pass_ms(39_000);
         assert_eq!(server.answers(), [("old", "rejected")]);

@@ -1,4 +1,4 @@
-//! What a full registry says, and to whom.
+//! Tests of the registry's capacity.
 
 use super::*;
 
@@ -7,20 +7,20 @@ fn limited(max_entries: i64) -> Server {
 }
 
 #[test]
-fn a_full_registry_refuses_new_ids_and_knows_the_old_ones() {
+fn a_full_registry_refuses_new_ids_and_still_detects_duplicates() {
     let server = limited(2);
     let short = Submission { expires_at_s: NOW_S + 5, ..message(1) };
     assert_eq!([server.answer(short), server.answer(message(2))], ["accept"; 2]);
     assert_eq!(server.answer(message(3)), "full");
     assert_eq!([server.answer(short), server.answer(message(2))], ["already-received"; 2]);
-    // Room is made by the first submission after an id expired, without any timer.
+    // The next submission removes the expired id; there is no timer.
     server.pass_ms(6_000);
     assert_eq!(server.answer(message(3)), "accept");
     assert_eq!(server.answer(message(4)), "full");
 }
 
 #[test]
-fn zero_is_the_usual_limit_and_a_negative_one_refuses_everything() {
+fn zero_selects_the_default_limit_and_a_negative_limit_refuses_everything() {
     let (usual, none) = (limited(0), limited(-1));
     let message = |number: usize| {
         let mut id = [0; 32];

@@ -1,4 +1,4 @@
-//! The registry over a machine whose time passes when a test says so.
+//! Tests of the registry on a machine with manually advanced time.
 
 #[cfg(feature = "bugs")]
 mod bugs;
@@ -13,19 +13,19 @@ use crate::units::WallMs;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// The second at which tests begin.
+/// The Unix second at which each test begins.
 const NOW_S: u32 = 1_000_000;
 
-/// One server: its machine, and what became of its submissions.
+/// A server, with the results of its submissions.
 struct Server {
     machine: Arc<MemoryMachine>,
     registry: Registry,
     answers: Arc<Mutex<Vec<(&'static str, &'static str)>>>,
-    /// Whose handlers began, in their order.
+    /// The names of the submissions whose handler started, in order.
     handled: Arc<Mutex<Vec<&'static str>>>,
 }
 
-/// A submission: what the network brings, and what the handler makes of it.
+/// A message, and how its authentication and handler behave.
 #[derive(Clone, Copy)]
 struct Submission {
     id: u8,
@@ -65,7 +65,7 @@ impl Server {
         Self { machine, registry, answers: Arc::default(), handled: Arc::default() }
     }
 
-    /// Somebody submits over a connection of its own; `name` says whose answer it is.
+    /// Submits a message over a new connection. `name` labels its answer.
     fn submits(&self, name: &'static str, submission: Submission) {
         let (host, registry) = (self.machine.host(), self.registry.clone());
         let (answers, handled) = (Arc::clone(&self.answers), Arc::clone(&self.handled));
@@ -98,7 +98,7 @@ impl Server {
         self.machine.pass(Duration::from_millis(ms));
     }
 
-    /// The answers so far, which are then forgotten.
+    /// Removes and returns the answers so far.
     fn answers(&self) -> Vec<(&'static str, &'static str)> {
         std::mem::take(&mut self.answers.lock().unwrap())
     }

@@ -1,9 +1,9 @@
-//! One delivery of a live id reaches the handler.
+//! Tests that only one delivery of an unexpired id reaches the handler.
 
 use super::*;
 
 #[test]
-fn copies_one_after_the_other_and_at_once_reach_the_handler_once_over_all_connections() {
+fn sequential_and_concurrent_duplicates_are_handled_once_across_connections() {
     let server = Server::start(RegistryConfig::default());
     server.submits("first", Submission { handler_ms: 5_000, ..message(1) });
     server.submits("while it is handled", message(1));
@@ -21,7 +21,7 @@ fn copies_one_after_the_other_and_at_once_reach_the_handler_once_over_all_connec
 }
 
 #[test]
-fn of_two_that_are_authenticated_at_once_the_first_to_reserve_is_handled() {
+fn the_first_of_two_concurrent_submissions_to_reserve_is_handled() {
     let server = Server::start(RegistryConfig::default());
     server.submits("slow", Submission { authentication_ms: 20, ..message(1) });
     server.submits("fast", Submission { authentication_ms: 10, ..message(1) });
@@ -35,12 +35,12 @@ fn a_forged_copy_reserves_nothing() {
     let server = Server::start(RegistryConfig::default());
     assert_eq!(server.answer(Submission { authentic: false, ..message(1) }), "invalid");
     assert_eq!(server.answer(message(1)), "accept");
-    // Not even a forged copy of what is known is told that it is.
+    // A forged copy must not reveal that the id is known.
     assert_eq!(server.answer(Submission { authentic: false, ..message(1) }), "invalid");
 }
 
 #[test]
-fn a_submission_whose_caller_goes_away_keeps_its_id_until_the_message_expires() {
+fn a_cancelled_submission_keeps_its_id() {
     let server = Server::start(RegistryConfig { when_rejected: WhenRejected::Release, ..Default::default() });
     server.submits("cut", Submission { handler_ms: 5_000, ..message(1) });
     server.machine.crash();
@@ -49,7 +49,7 @@ fn a_submission_whose_caller_goes_away_keeps_its_id_until_the_message_expires() 
 }
 
 #[test]
-fn an_older_certificate_of_a_signer_is_refused_and_what_is_refused_counts_for_nothing() {
+fn an_older_certificate_is_refused_and_a_refusal_does_not_advance_it() {
     let server = Server::start(RegistryConfig { max_entries: 2, ..Default::default() });
     let certified = |id, number| Submission { certificate: Some(number), ..message(id) };
     assert_eq!(server.answer(certified(1, 4)), "accept");

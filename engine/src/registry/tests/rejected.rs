@@ -1,4 +1,4 @@
-//! What becomes of an id whose handler does not accept its message.
+//! Tests whether an id stays reserved after its handler rejects the message.
 
 use super::*;
 
@@ -19,7 +19,7 @@ fn a_rejected_id_stays_reserved_unless_it_is_to_be_released() {
 }
 
 #[test]
-fn a_copy_waits_for_no_rejection() {
+fn a_duplicate_is_refused_without_waiting_for_the_handlers_result() {
     let server = server(WhenRejected::Release);
     server.submits("first", Submission { handler: Handler::Rejects, handler_ms: 100, ..message(1) });
     server.submits("copy", message(1));
