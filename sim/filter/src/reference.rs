@@ -26,9 +26,9 @@ pub(crate) enum Reason {
 /// The history of one filter.
 pub(crate) struct Reference<'a> {
     promise: &'a Promise,
-    items: Items,
-    /// Marks the latest offer of each item.
-    latest: Counted,
+    items: OfferTable,
+    /// Marks the latest offer of each item, so that a prefix sum counts distinct items.
+    latest: FenwickTree,
     offers: usize,
     /// The offer that stored or renewed each item that may still occupy the log, and its time.
     held: VecDeque<(usize, u64)>,
@@ -47,7 +47,7 @@ struct Sender {
 
 /// The latest offer and acceptance of an item. Offers are numbered from 1, and 0 means never.
 #[derive(Clone, Copy, Default)]
-struct Offered {
+struct OfferRecord {
     /// The sender, the epoch and the position.
     key: (u32, u32, u64),
     last: usize,
@@ -60,8 +60,8 @@ impl<'a> Reference<'a> {
     pub(crate) fn new(promise: &'a Promise, offers: usize) -> Self {
         Self {
             promise,
-            items: Items::new(offers),
-            latest: Counted(vec![0; offers + 1]),
+            items: OfferTable::new(offers),
+            latest: FenwickTree(vec![0; offers + 1]),
             offers: 0,
             held: VecDeque::new(),
             senders: vec![Sender::default(); promise.senders as usize],
@@ -88,7 +88,7 @@ impl<'a> Reference<'a> {
         if !item.authentic {
             return Expected::Refused(Reason::Forged);
         }
-        let Offered { last, accepted, renewed_until_ms, .. } = *self.items.of(sender, item);
+        let OfferRecord { last, accepted, renewed_until_ms, .. } = *self.items.of(sender, item);
         if let Some(Lifetime { ms, .. }) = self.promise.lifetime {
             let age_ms = item.now_ms.saturating_sub(item.issued_ms);
             if age_ms > ms && self.promise.refuses_expired {
@@ -115,10 +115,11 @@ impl<'a> Reference<'a> {
 
     /// The number of other distinct items offered since an item was accepted.
     fn others_since(&self, accepted: usize, last: usize) -> u64 {
-        let offered = self.latest.up_to(self.offers) - self.latest.up_to(accepted);
+        let offered = self.latest.prefix_sum(self.offers) - self.latest.prefix_sum(accepted);
         u64::try_from(offered).expect("later sums are larger") - u64::from(last > accepted)
     }
 
+    /// Whether the promise lets the filter refuse this item although it is new.
     fn may_refuse_new(&mut self, sender: u32, item: &Item) -> bool {
         let state = self.senders[sender as usize];
         let future_ms = self.promise.future_ms;
@@ -150,7 +151,7 @@ impl<'a> Reference<'a> {
     }
 
     /// Records an offer and its answer.
-    pub(crate) fn note(&mut self, sender: u32, item: &Item, accepted: bool) {
+    pub(crate) fn record(&mut self, sender: u32, item: &Item, accepted: bool) {
         if !item.authentic {
             return;
         }
@@ -205,15 +206,15 @@ impl<'a> Reference<'a> {
 }
 
 /// An open-addressing hash table. The standard maps are much slower in unoptimized test builds.
-struct Items(Vec<Offered>);
+struct OfferTable(Vec<OfferRecord>);
 
-impl Items {
+impl OfferTable {
     fn new(offers: usize) -> Self {
-        Self(vec![Offered::default(); (offers * 2 + 1).next_power_of_two()])
+        Self(vec![OfferRecord::default(); (offers * 2 + 1).next_power_of_two()])
     }
 
     /// Finds or inserts the entry of an item.
-    fn of(&mut self, sender: u32, item: &Item) -> &mut Offered {
+    fn of(&mut self, sender: u32, item: &Item) -> &mut OfferRecord {
         let last = self.0.len() - 1;
         let key = (sender, item.epoch, item.position);
         let mut index =
@@ -227,9 +228,9 @@ impl Items {
 }
 
 /// A Fenwick tree of counts, indexed from 1.
-struct Counted(Vec<i32>);
+struct FenwickTree(Vec<i32>);
 
-impl Counted {
+impl FenwickTree {
     fn change(&mut self, mut index: usize, by: i32) {
         while index < self.0.len() {
             self.0[index] += by;
@@ -237,7 +238,7 @@ impl Counted {
         }
     }
 
-    fn up_to(&self, mut index: usize) -> i32 {
+    fn prefix_sum(&self, mut index: usize) -> i32 {
         let mut sum = 0;
         while index > 0 {
             sum += self.0[index];

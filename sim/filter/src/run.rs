@@ -59,6 +59,8 @@ pub(crate) fn run(
     }
 }
 
+/// Runs the steps and returns the first wrong answer. Appends each step to `done` before it runs, so that
+/// `done` is complete even if the filter panics.
 fn first_wrong(
     promise: &Promise,
     make: &Make<'_, '_>,
@@ -76,7 +78,7 @@ fn first_wrong(
                 match expected {
                     Expected::Accepted if !accepted => return Some(Wrong::RefusedNew),
                     Expected::Refused(because) if accepted => return Some(Wrong::Accepted(because)),
-                    _ => reference.note(*sender, item, accepted),
+                    _ => reference.record(*sender, item, accepted),
                 }
             }
             Step::Offer(..) => {}
@@ -96,10 +98,10 @@ thread_local!(static QUIET: Cell<bool> = const { Cell::new(false) });
 pub(crate) fn quietly<T>(work: impl FnOnce() -> T) -> T {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
-        let loud = panic::take_hook();
+        let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |panic| {
             if !QUIET.with(Cell::get) {
-                loud(panic);
+                previous_hook(panic);
             }
         }));
     });

@@ -22,8 +22,8 @@ const RANDOM_STEPS: u64 = 120;
 /// All sequences for this promise.
 pub(crate) fn sequences(promise: &Promise) -> impl Iterator<Item = Vec<Step>> + '_ {
     let fixed = match promise.memory {
-        Memory::Window(n) => jumps(promise, n),
-        Memory::Capacity(n, _) => fills(promise, n),
+        Memory::Window(n) => window_patterns(promise, n),
+        Memory::Capacity(n, _) => log_patterns(promise, n),
     };
     let fixed = fixed.into_iter().map(move |pattern| pattern.steps(promise));
     let single = (0..RANDOM_SEQUENCES).map(move |seed| random(promise, seed, 0));
@@ -41,7 +41,7 @@ fn future_replays(promise: &Promise) -> Vec<Vec<Step>> {
     let mut sequences = Vec::new();
     for skew_ms in [unit_ms, promise.future_ms - unit_ms, promise.future_ms] {
         for age_ms in [ms - unit_ms, ms + unit_ms] {
-            let mut steps = Steps::new(promise);
+            let mut steps = SequenceBuilder::new(promise);
             steps.skew_ms = skew_ms;
             steps.offer_all(&[promise.first]);
             steps.now_ms += skew_ms + age_ms;
@@ -86,12 +86,13 @@ fn interleaved(promise: &Promise, seed: u64) -> Vec<Step> {
 /// Four phases of positions to offer, and an event that follows the phase at index `after`.
 struct Pattern {
     phases: [Vec<u64>; 4],
-    between: Between,
+    interlude: Interlude,
     after: usize,
 }
 
+/// The event that a pattern adds to its phases.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Between {
+enum Interlude {
     Nothing,
     Restart,
     /// Each item is preceded by two forgeries, one far ahead and one with the same number.
@@ -102,33 +103,40 @@ enum Between {
     Wait(u64),
 }
 
-fn betweens(promise: &Promise) -> Vec<Between> {
-    let mut all = vec![Between::Nothing];
-    all.extend(promise.restart_keeps.map(|_| Between::Restart));
-    all.extend(promise.forged.then_some(Between::Forged));
-    all.extend(promise.epochs.then_some(Between::Epoch));
+/// The events that this promise covers.
+fn interludes(promise: &Promise) -> Vec<Interlude> {
+    let mut all = vec![Interlude::Nothing];
+    if promise.restart_keeps.is_some() {
+        all.push(Interlude::Restart);
+    }
+    if promise.forged {
+        all.push(Interlude::Forged);
+    }
+    if promise.epochs {
+        all.push(Interlude::Epoch);
+    }
     if let Some(Lifetime { ms, unit_ms }) = promise.lifetime {
         let part = |parts: u64| ms / parts / unit_ms * unit_ms;
         // With waits of just over a third, a log stays full for two phases and has room in the last.
         let waits = [unit_ms, part(3) + unit_ms, part(2), ms - unit_ms, ms, ms + unit_ms];
-        all.extend(waits.map(Between::Wait));
+        all.extend(waits.map(Interlude::Wait));
     }
     all
 }
 
 impl Pattern {
     fn steps(&self, promise: &Promise) -> Vec<Step> {
-        let mut steps = Steps::new(promise);
-        steps.forges = self.between == Between::Forged;
+        let mut steps = SequenceBuilder::new(promise);
+        steps.forges = self.interlude == Interlude::Forged;
         for (phase, positions) in self.phases.iter().enumerate() {
             steps.offer_all(positions);
-            match self.between {
-                Between::Restart if phase == self.after => steps.done.push(Step::Restart),
-                Between::Wait(ms) => steps.now_ms += ms,
+            match self.interlude {
+                Interlude::Restart if phase == self.after => steps.done.push(Step::Restart),
+                Interlude::Wait(ms) => steps.now_ms += ms,
                 _ => {}
             }
         }
-        if self.between == Between::Epoch {
+        if self.interlude == Interlude::Epoch {
             steps.epoch = 1;
             self.phases.iter().for_each(|positions| steps.offer_all(positions));
             for epoch in [0, 1] {
@@ -155,23 +163,23 @@ fn edges(n: u64) -> Vec<u64> {
 }
 
 /// Fills a window with one, all or alternate items, jumps, and then scans it in both directions.
-fn jumps(promise: &Promise, n: u64) -> Vec<Pattern> {
+fn window_patterns(promise: &Promise, n: u64) -> Vec<Pattern> {
     let mut patterns = Vec::new();
-    for between in betweens(promise) {
+    for interlude in interludes(promise) {
         for (filled, every) in [(1, 1), (n, 1), (n, 2)] {
             for jump in edges(n).into_iter().filter(|jump| *jump <= promise.longest_jump()) {
-                for start in starts(promise, jump.saturating_add(filled), jump, between) {
-                    let mut opening = lead(promise, start);
+                for start in starts(promise, jump.saturating_add(filled), jump, interlude) {
+                    let mut opening = lead_in(promise, start);
                     let highest = start.saturating_add(filled - 1);
-                    opening.extend(around(highest, start).into_iter().step_by(every));
+                    opening.extend(scan_positions(highest, start).into_iter().step_by(every));
                     let top = highest.saturating_add(jump);
-                    let upwards = around(top, top.saturating_sub(n.saturating_add(BELOW_WINDOW)));
+                    let upwards = scan_positions(top, top.saturating_sub(n.saturating_add(BELOW_WINDOW)));
                     let downwards: Vec<u64> = upwards.iter().rev().copied().collect();
                     let orders = [[&downwards, &upwards], [&upwards, &downwards]];
                     let orders = if start == promise.first { &orders[..] } else { &orders[..1] };
                     for (after, [one, other]) in orders.iter().enumerate() {
                         let phases = [opening.clone(), vec![top], one.to_vec(), other.to_vec()];
-                        patterns.push(Pattern { phases, between, after });
+                        patterns.push(Pattern { phases, interlude, after });
                     }
                 }
             }
@@ -182,13 +190,15 @@ fn jumps(promise: &Promise, n: u64) -> Vec<Pattern> {
 
 /// Starting positions for a pattern that spans `length` numbers and ends with a jump: the first number, 63 above it,
 /// and positions from which the jump reaches the last number, wraps, or crosses 2^32.
-fn starts(promise: &Promise, length: u64, jump: u64, between: Between) -> Vec<u64> {
+fn starts(promise: &Promise, length: u64, jump: u64, interlude: Interlude) -> Vec<u64> {
     let mut starts = vec![promise.first, promise.first.saturating_add(63)];
-    if between == Between::Nothing {
+    if interlude == Interlude::Nothing {
         let ending_at = |top: u64| top.checked_sub(length - 1);
         let beyond = |end: u64| ending_at(end + 1 + jump / 2);
         starts.extend(if promise.wraps { beyond(promise.last) } else { ending_at(promise.last) });
-        starts.extend(beyond(u32::MAX.into()).filter(|_| !promise.wraps));
+        if !promise.wraps {
+            starts.extend(beyond(u32::MAX.into()));
+        }
     }
     starts.retain(|start| {
         promise.uses(*start) && (start - promise.first) / promise.longest_jump() < MAX_LEADING
@@ -197,16 +207,16 @@ fn starts(promise: &Promise, length: u64, jump: u64, between: Between) -> Vec<u6
 }
 
 /// The jumps that take a sender to a position at which it cannot start.
-fn lead(promise: &Promise, start: u64) -> Vec<u64> {
+fn lead_in(promise: &Promise, start: u64) -> Vec<u64> {
     let jump = promise.longest_jump();
     if promise.may_begin(start) {
         return Vec::new();
     }
-    (0..=(start - promise.first) / jump).map(|jumps| promise.first + jumps * jump).collect()
+    (0..=(start - promise.first) / jump).map(|index| promise.first + index * jump).collect()
 }
 
 /// All positions from `lowest` to `highest`. A long range is reduced to its ends and some word boundaries.
-fn around(highest: u64, lowest: u64) -> Vec<u64> {
+fn scan_positions(highest: u64, lowest: u64) -> Vec<u64> {
     let length = highest - lowest;
     if length < MAX_SCANNED {
         return (lowest..=highest).collect();
@@ -221,70 +231,73 @@ fn around(highest: u64, lowest: u64) -> Vec<u64> {
 }
 
 /// Fills a log and replays it, oldest or newest first. A full log then receives a second batch and a replay of both.
-fn fills(promise: &Promise, n: u64) -> Vec<Pattern> {
+fn log_patterns(promise: &Promise, n: u64) -> Vec<Pattern> {
     let counts = if n > MAX_FILLED { vec![1, MAX_FILLED] } else { vec![1, n - 1, n, n + 1, 2 * n] };
     let full = n.min(MAX_FILLED);
     let mut patterns = Vec::new();
-    let mut add = |count: u64, more: u64, between: Between| {
+    let mut add = |count: u64, more: u64, interlude: Interlude| {
         let (first, second) = (promise.first, promise.first + count);
         let [old, new, all] =
             [first..second, second..second + more, first..second + more].map(Vec::from_iter);
         let all = if more > 0 { all } else { Vec::new() };
         let newest_first = |positions: &[u64]| positions.iter().rev().copied().collect();
         let phases = [old.clone(), newest_first(&old), new.clone(), newest_first(&all)];
-        patterns.push(Pattern { phases: [old.clone(), old, new, all], between, after: 0 });
-        patterns.push(Pattern { phases, between, after: 2 });
+        patterns.push(Pattern { phases: [old.clone(), old, new, all], interlude, after: 0 });
+        patterns.push(Pattern { phases, interlude, after: 2 });
     };
-    counts.into_iter().for_each(|count| add(count, 0, Between::Nothing));
-    betweens(promise).into_iter().for_each(|between| add(full, full, between));
+    counts.into_iter().for_each(|count| add(count, 0, Interlude::Nothing));
+    interludes(promise).into_iter().for_each(|interlude| add(full, full, interlude));
     patterns
 }
 
 /// A random mix of new items, duplicates and items near boundaries.
 fn random(promise: &Promise, seed: u64, sender: u32) -> Vec<Step> {
     let mut draws = 0;
-    let mut below = move |end: u64| {
+    let mut random_below = move |end: u64| {
         draws += 1;
         mixed(mixed(seed) ^ draws) % end
     };
     let (Memory::Window(n) | Memory::Capacity(n, _)) = promise.memory;
-    let (edges, starts) = (edges(n), starts(promise, 64, 0, Between::Nothing));
-    let start = *one_of(&starts, &mut below);
-    let mut steps = Steps::new(promise);
+    let edges = edges(n);
+    let starts = starts(promise, 64, 0, Interlude::Nothing);
+    let start = *one_of(&starts, &mut random_below);
+    let mut steps = SequenceBuilder::new(promise);
     steps.sender = sender;
-    steps.offer_all(&lead(promise, start));
-    let (mut newest, mut highest, mut offered) = (0, start, vec![(0, start)]);
+    steps.offer_all(&lead_in(promise, start));
+    let mut newest_epoch = 0;
+    let mut highest = start;
+    let mut offered = vec![(0, start)];
     for _ in 0..RANDOM_STEPS {
         if let Some(Lifetime { ms, unit_ms }) = promise.lifetime {
             let half = ms / 2 / unit_ms * unit_ms;
-            steps.delay_ms = *one_of(&[0, 0, 0, unit_ms, ms - unit_ms, ms, ms + unit_ms], &mut below);
+            steps.delay_ms = *one_of(&[0, 0, 0, unit_ms, ms - unit_ms, ms, ms + unit_ms], &mut random_below);
             if promise.future_ms > 0 {
                 steps.skew_ms =
-                    *one_of(&[0, unit_ms, promise.future_ms - unit_ms, promise.future_ms], &mut below);
+                    *one_of(&[0, unit_ms, promise.future_ms - unit_ms, promise.future_ms], &mut random_below);
             }
-            if below(4) == 0 {
-                steps.now_ms += one_of(&[unit_ms, half, ms - unit_ms, ms], &mut below);
+            if random_below(4) == 0 {
+                steps.now_ms += one_of(&[unit_ms, half, ms - unit_ms, ms], &mut random_below);
             }
         }
-        let near = match below(4) {
-            0 => *one_of(&edges, &mut below),
-            1 => below(n.saturating_add(BELOW_WINDOW)),
-            _ => below(4),
+        let near = match random_below(4) {
+            0 => *one_of(&edges, &mut random_below),
+            1 => random_below(n.saturating_add(BELOW_WINDOW)),
+            _ => random_below(4),
         };
-        let (epoch, position) = match below(10) {
-            0..=3 => (newest, highest.saturating_add(near.min(promise.longest_jump()))),
-            4..=6 => *one_of(&offered, &mut below),
-            _ => (newest, highest.saturating_sub(near)),
+        let (epoch, position) = match random_below(10) {
+            0..=3 => (newest_epoch, highest.saturating_add(near.min(promise.longest_jump()))),
+            4..=6 => *one_of(&offered, &mut random_below),
+            _ => (newest_epoch, highest.saturating_sub(near)),
         };
         steps.epoch = epoch;
-        match below(40) {
+        match random_below(40) {
             0 if promise.restart_keeps.is_some() => steps.done.push(Step::Restart),
-            1 if promise.epochs => (newest, highest) = (newest + 1, promise.first),
+            1 if promise.epochs => (newest_epoch, highest) = (newest_epoch + 1, promise.first),
             2..=9 if promise.forged => steps.push(position, false),
             _ => {
                 steps.push(position, true);
                 offered.push((epoch, position));
-                if epoch == newest {
+                if epoch == newest_epoch {
                     highest = highest.max(position);
                 }
             }
@@ -293,17 +306,17 @@ fn random(promise: &Promise, seed: u64, sender: u32) -> Vec<Step> {
     steps.done
 }
 
-fn one_of<'v, V>(values: &'v [V], below: &mut impl FnMut(u64) -> u64) -> &'v V {
-    &values[usize::try_from(below(values.len() as u64)).expect("below a length")]
+fn one_of<'v, V>(values: &'v [V], random_below: &mut impl FnMut(u64) -> u64) -> &'v V {
+    &values[usize::try_from(random_below(values.len() as u64)).expect("an index fits in usize")]
 }
 
 /// Builds a sequence in which duplicates keep their timestamps and time never goes backwards.
-struct Steps<'a> {
+struct SequenceBuilder<'a> {
     promise: &'a Promise,
     done: Vec<Step>,
     sender: u32,
     epoch: u32,
-    /// Whether forged items come with each item.
+    /// Whether each item is preceded by forgeries.
     forges: bool,
     /// The time that a new item spends in flight.
     delay_ms: u64,
@@ -313,9 +326,10 @@ struct Steps<'a> {
     issued_ms: BTreeMap<(u32, u64), u64>,
 }
 
-impl<'a> Steps<'a> {
+impl<'a> SequenceBuilder<'a> {
     fn new(promise: &'a Promise) -> Self {
-        let (now_ms, issued_ms) = (promise.start_ms(), BTreeMap::new());
+        let now_ms = promise.start_ms();
+        let issued_ms = BTreeMap::new();
         Self {
             promise,
             done: Vec::new(),

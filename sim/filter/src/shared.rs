@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 /// The number of items to offer, unless the time limit is reached first.
 const ITEMS: u64 = 20_000;
-const LONGEST: Duration = Duration::from_millis(500);
+const TIME_LIMIT: Duration = Duration::from_millis(500);
 /// The number of items per filter instance.
-const AT_ONCE: u64 = 500;
+const ITEMS_PER_FILTER: u64 = 500;
 
 /// Checks that no item is accepted twice when two threads offer it at once.
 ///
@@ -27,12 +27,14 @@ pub fn check_shared<F: Fn(&Item) -> bool + Sync>(promise: Promise, make: impl Fn
         Memory::Capacity(1, Full::Forgets) => {
             panic!("check_shared needs a capacity of at least 2: a log of one item may accept duplicates")
         }
-        Memory::Capacity(n, Full::Refuses) => n.clamp(2, AT_ONCE),
-        _ => AT_ONCE,
+        Memory::Capacity(n, Full::Refuses) => n.clamp(2, ITEMS_PER_FILTER),
+        _ => ITEMS_PER_FILTER,
     };
     let room = room.min((promise.last - promise.first).saturating_add(1));
-    let (begin, mut offered, mut twice) = (Instant::now(), 0, 0);
-    while offered < ITEMS && begin.elapsed() < LONGEST {
+    let begin = Instant::now();
+    let mut offered = 0;
+    let mut twice = 0;
+    while offered < ITEMS && begin.elapsed() < TIME_LIMIT {
         let items: Vec<Item> = (0..room).map(|above| promise.item(promise.first + above)).collect();
         twice += accepted_twice(&make(), &items);
         offered += room;
@@ -52,7 +54,7 @@ fn accepted_twice<F: Fn(&Item) -> bool + Sync>(filter: &F, items: &[Item]) -> us
         let offered = catch_unwind(AssertUnwindSafe(|| {
             let mut accepted = Vec::with_capacity(items.len());
             for (round, pair) in items.chunks(2).enumerate() {
-                meet(&arrived, round);
+                spin_barrier(&arrived, round);
                 match pair {
                     [one, other] if swaps => {
                         let other = filter(other);
@@ -78,12 +80,12 @@ fn accepted_twice<F: Fn(&Item) -> bool + Sync>(filter: &F, items: &[Item]) -> us
 }
 
 /// Waits until both threads are in this round.
-fn meet(arrived: &AtomicUsize, round: usize) {
+fn spin_barrier(arrived: &AtomicUsize, round: usize) {
     arrived.fetch_add(1, Ordering::SeqCst);
-    let mut looks = 0u32;
+    let mut spins = 0u32;
     while arrived.load(Ordering::SeqCst) < 2 * (round + 1) {
-        looks += 1;
-        if looks % 64 == 0 {
+        spins += 1;
+        if spins % 64 == 0 {
             thread::yield_now();
         } else {
             std::hint::spin_loop();

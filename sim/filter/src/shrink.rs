@@ -25,7 +25,7 @@ pub(crate) const TRIES: usize = 20;
 /// Returns the shrunk failure and the number of runs, out of [`TRIES`], that reproduce it.
 pub(crate) fn shrink(promise: &Promise, make: &Make<'_, '_>, found: Failure) -> (Failure, usize) {
     let failing = |failure: &Failure| {
-        let steps = plain(failure);
+        let steps = steps_of(failure);
         (0..TRIES).filter(|_| run(promise, make, &steps).is_err()).count()
     };
     let tries = if failing(&found) == TRIES { 1 } else { TRIES };
@@ -35,13 +35,14 @@ pub(crate) fn shrink(promise: &Promise, make: &Make<'_, '_>, found: Failure) -> 
     (search.best, times)
 }
 
-fn plain(failure: &Failure) -> Vec<Step> {
+/// The steps of a failure, without their expected answers.
+fn steps_of(failure: &Failure) -> Vec<Step> {
     failure.steps.iter().map(|(step, _)| *step).collect()
 }
 
 impl Shrinker<'_, '_, '_> {
     /// Adopts the candidate if it fails in the same way.
-    fn adopts(&mut self, steps: &[Step]) -> bool {
+    fn try_adopt(&mut self, steps: &[Step]) -> bool {
         for _ in 0..self.tries {
             self.offers += steps.len();
             if self.offers > MAX_OFFERS {
@@ -61,12 +62,13 @@ impl Shrinker<'_, '_, '_> {
     /// Removes chunks of steps from the end, doubling the chunk after each success. Returns whether any were removed.
     fn remove_steps(&mut self) -> bool {
         let before = self.best.steps.len();
-        let (mut end, mut length) = (before, 1);
+        let mut end = before;
+        let mut length = 1;
         while end > 0 {
             let start = end.saturating_sub(length);
-            let mut steps = plain(&self.best);
+            let mut steps = steps_of(&self.best);
             steps.drain(start..end);
-            if self.adopts(&steps) {
+            if self.try_adopt(&steps) {
                 end = start.min(self.best.steps.len());
                 length *= 2;
             } else if length > 1 {
@@ -99,30 +101,33 @@ impl Shrinker<'_, '_, '_> {
             }
             self.promise.moved(item, self.promise.first + index as u64)
         });
-        steps != plain(&self.best) && self.adopts(&steps)
+        steps != steps_of(&self.best) && self.try_adopt(&steps)
     }
 
     /// Moves each value towards the next lower one in multiples of `unit`, alone or together with all higher values.
     fn lower_column(&mut self, column: Column, least: u64, unit: u64) -> bool {
-        let (mut values, mut index, mut any) = (self.values(column), 0, false);
+        let mut values = self.values(column);
+        let mut index = 0;
+        let mut changed = false;
         while let Some(value) = values.get(index).copied() {
             let below = if index == 0 { least } else { values[index - 1] };
             let distance = value.saturating_sub(below) / unit;
             // Times may merge, but distinct messages must stay distinct.
             let mut by = if index > 0 && column != Column::Time { distance - 1 } else { distance };
             while by > 0
-                && !self.adopts(&self.lowered(column, value..=u64::MAX, by * unit))
-                && !self.adopts(&self.lowered(column, value..=value, by * unit))
+                && !self.try_adopt(&self.lowered(column, value..=u64::MAX, by * unit))
+                && !self.try_adopt(&self.lowered(column, value..=value, by * unit))
             {
                 by /= 2;
             }
             if by > 0 {
-                (values, any) = (self.values(column), true);
+                values = self.values(column);
+                changed = true;
             } else {
                 index += 1;
             }
         }
-        any
+        changed
     }
 
     /// The distinct values of a column, sorted.
@@ -153,7 +158,7 @@ impl Shrinker<'_, '_, '_> {
     }
 
     fn with_items(&self, mut other: impl FnMut(&mut u32, Item) -> Item) -> Vec<Step> {
-        let mut steps = plain(&self.best);
+        let mut steps = steps_of(&self.best);
         for step in &mut steps {
             if let Step::Offer(sender, item) = step {
                 *item = other(sender, *item);
@@ -163,6 +168,7 @@ impl Shrinker<'_, '_, '_> {
     }
 }
 
+/// A field of an offer that the shrinker lowers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Column {
     Sender,

@@ -63,6 +63,7 @@ fn groups(steps: &[(Step, Expected)]) -> Vec<Group> {
     groups
 }
 
+/// The same step with its number increased by `by`. Restarts and wrapped items are returned unchanged.
 fn raised(step: Step, by: u64) -> Step {
     match step {
         Step::Offer(sender, item) if item.position == item.number => {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 /// Returns a summary of the passed check, or a description of the violation.
 pub(crate) fn verdict(promise: &Promise, make: &Make<'_, '_>) -> Result<String, String> {
-    let jump = quick_jump(promise, make);
+    let jump = longest_testable_jump(promise, make);
     let offered = if jump < promise.longest_jump() { promise.ahead(jump) } else { *promise };
     let mut count = 0;
     let mut offers = 0;
@@ -33,13 +33,13 @@ pub(crate) fn verdict(promise: &Promise, make: &Make<'_, '_>) -> Result<String, 
             }
         }
     }
-    let refused = refused(promise, make)?;
+    let refused = check_refusal_rate(promise, make)?;
     let untested = untested(promise, highest, jump).join(", ");
     Ok(format!("passed {count} sequences ({offers} items){refused}; not tested: {untested}"))
 }
 
 /// The longest jump to test. A filter that iterates over skipped numbers would never finish a very long one.
-fn quick_jump(promise: &Promise, make: &Make<'_, '_>) -> u64 {
+fn longest_testable_jump(promise: &Promise, make: &Make<'_, '_>) -> u64 {
     const ALWAYS_TESTED: u64 = 1 << 17;
     let took = |jump: u64| {
         let steps =
@@ -64,7 +64,7 @@ fn quick_jump(promise: &Promise, make: &Make<'_, '_>) -> u64 {
 }
 
 /// Measures the rate at which new items are refused, if the promise allows any.
-fn refused(promise: &Promise, make: &Make<'_, '_>) -> Result<String, String> {
+fn check_refusal_rate(promise: &Promise, make: &Make<'_, '_>) -> Result<String, String> {
     const MAX_COUNTED: u64 = 100_000;
     let k = match promise.may_refuse_one_in {
         Some(k) => k,
@@ -74,7 +74,8 @@ fn refused(promise: &Promise, make: &Make<'_, '_>) -> Result<String, String> {
         Memory::Capacity(n, Full::Refuses) => n.min(MAX_COUNTED),
         _ => 10 * k,
     };
-    let (mut offered, mut refused) = (0, 0);
+    let mut offered = 0;
+    let mut refused = 0;
     while offered < 10 * k {
         let mut filter = make();
         for _ in 0..room {

@@ -8,20 +8,20 @@ fn each_packet_is_accepted_once() {
     });
 }
 
-// README.md shows what stands above, and what it says if the window has the mistake that is marked here.
+// README.md shows everything above this line, and the failure that it reports if `has_bug` is set.
 
 #[derive(Default)]
 struct ReplayWindow {
     next: u64,
     seen: u64,
-    mistaken: bool,
+    has_bug: bool,
 }
 
 impl ReplayWindow {
     fn accepts(&mut self, number: u64) -> bool {
         if number >= self.next {
             let jump = number + 1 - self.next;
-            let still_inside = if self.mistaken { jump <= 64 } else { jump < 64 };
+            let still_inside = if self.has_bug { jump <= 64 } else { jump < 64 };
             self.seen = if still_inside { self.seen.wrapping_shl(jump as u32) } else { 0 };
             self.next = number + 1;
         }
@@ -33,17 +33,17 @@ impl ReplayWindow {
 }
 
 #[test]
-fn the_readme_shows_this_test_and_what_it_says() {
+fn the_readme_shows_this_test_and_its_failure() {
     let readme = include_str!("../README.md");
     let test = include_str!("readme.rs").split("\n// README.md").next().unwrap();
-    assert!(readme.contains(&format!("```rust\n{test}```")), "the test in README.md is another one");
+    assert!(readme.contains(&format!("```rust\n{test}```")), "the test in README.md differs from this one");
 
-    let complaint = std::panic::catch_unwind(|| {
+    let result = std::panic::catch_unwind(|| {
         check(Promise::window(64), || {
-            let mut window = ReplayWindow { mistaken: true, ..ReplayWindow::default() };
+            let mut window = ReplayWindow { has_bug: true, ..ReplayWindow::default() };
             move |item: &Item| window.accepts(item.number)
         });
     });
-    let text = *complaint.unwrap_err().downcast::<String>().unwrap();
+    let text = *result.unwrap_err().downcast::<String>().unwrap();
     assert!(readme.contains(&format!("```text\n{text}```")), "README.md does not show this:\n{text}");
 }

@@ -1,4 +1,4 @@
-//! One filter of each kind. A mistake is one line, off in [`Bug::None`].
+//! Example filters of each common design, with injectable bugs. [`Bug::None`] selects the correct behaviour.
 
 use groundhog_filter::{Filter, Item};
 use std::collections::VecDeque;
@@ -6,31 +6,31 @@ use std::collections::VecDeque;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
     None,
-    // Of a mask.
+    // Bugs of `Mask`.
     ShiftsByTheFullWidth,
     EdgeOneTooLow,
     LosesTheHighest,
     FollowsLateItems,
-    TakesTooOldForNew,
+    AcceptsBelowTheWindow,
     RefusesAllLateItems,
     MarksBeforeAuthentication,
     MovesBeforeAuthentication,
     KeepsItsWindowInANewEpoch,
-    BeginsAnewForAnOldEpoch,
-    // Of a ring of words.
+    ResetsForAnOldEpoch,
+    // Bugs of `Ring`.
     ClearsOneWordTooFew,
     UsesTheWordThatIsCleared,
     ClearsTheRemainderOfAJump,
     ClearsTheWordItIsIn,
-    CutsTo32Bits,
-    // Of numbers that wrap.
+    TruncatesTo32Bits,
+    // Bugs of `Wrapping`.
     ComparesWithoutWrap,
-    LosesItsPlaceAtTheWrap,
-    // Of a restart.
+    ClearsAtTheWrap,
+    // Bugs in restarts.
     ForgetsAtRestart,
     ResumesAtTheSavedNumber,
     SkipsTwice,
-    // Of a log.
+    // Bugs of `Log` and `Bloom`.
     ForgetsWhenFull,
     ForgetsTheNewest,
     ClearsAllWhenFull,
@@ -38,11 +38,11 @@ pub enum Bug {
     RemembersWhatItRefused,
     NeverForgets,
     ForgetsEarly,
-    TakesExpired,
+    AcceptsExpired,
     TooFewBits,
 }
 
-/// The 64 numbers up to the highest, as the bits of one integer; bit 0 is the highest.
+/// A window of 64 numbers stored as the bits of one integer. Bit 0 is the highest number.
 pub struct Mask {
     pub bug: Bug,
     epoch: u32,
@@ -80,7 +80,7 @@ impl Mask {
         let below = highest - number;
         if below > 63 {
             let edge = if self.bug == Bug::EdgeOneTooLow { 64 } else { 63 };
-            return below <= edge || self.bug == Bug::TakesTooOldForNew;
+            return below <= edge || self.bug == Bug::AcceptsBelowTheWindow;
         }
         if self.bug == Bug::RefusesAllLateItems || self.seen & 1 << below != 0 {
             return false;
@@ -103,7 +103,7 @@ impl Filter for Mask {
             }
             return false;
         }
-        if item.epoch < self.epoch && self.bug != Bug::BeginsAnewForAnOldEpoch {
+        if item.epoch < self.epoch && self.bug != Bug::ResetsForAnOldEpoch {
             return false;
         }
         if item.epoch != self.epoch && self.bug != Bug::KeepsItsWindowInANewEpoch {
@@ -119,7 +119,7 @@ impl Filter for Mask {
     }
 }
 
-/// The ring of words of RFC 6479: the word that the window enters next is empty.
+/// The ring of words from RFC 6479. A word is cleared when the window enters it.
 pub struct Ring {
     bug: Bug,
     highest: u64,
@@ -127,14 +127,14 @@ pub struct Ring {
 }
 
 impl Ring {
-    /// A ring of this many words; its window is one word smaller.
+    /// Creates a ring of `words` words. Its window is one word smaller.
     pub fn new(bug: Bug, words: usize) -> Self {
         Self { bug, highest: 0, words: vec![0; words] }
     }
 
     pub fn accepts(&mut self, number: u64) -> bool {
         let words = self.words.len() as u64;
-        let number = if self.bug == Bug::CutsTo32Bits { number & 0xffff_ffff } else { number };
+        let number = if self.bug == Bug::TruncatesTo32Bits { number & 0xffff_ffff } else { number };
         let window = if self.bug == Bug::UsesTheWordThatIsCleared { words * 64 } else { (words - 1) * 64 };
         let word = number / 64;
         if number > self.highest {
@@ -152,14 +152,15 @@ impl Ring {
         } else if self.highest - number >= window {
             return false;
         }
-        let (word, bit) = (&mut self.words[(word % words) as usize], 1 << (number % 64));
+        let word = &mut self.words[(word % words) as usize];
+        let bit = 1 << (number % 64);
         let new = *word & bit == 0;
         *word |= bit;
         new
     }
 }
 
-/// Numbers of 16 bits that wrap, over a window of 64.
+/// A window of 64 over 16-bit numbers that wrap.
 pub struct Wrapping {
     bug: Bug,
     highest: u16,
@@ -179,7 +180,7 @@ impl Wrapping {
             above != 0 && above < 1 << 15
         };
         if newer {
-            if self.bug == Bug::LosesItsPlaceAtTheWrap && number < self.highest {
+            if self.bug == Bug::ClearsAtTheWrap && number < self.highest {
                 self.seen = 0;
             }
             self.seen = self.seen.checked_shl(above.into()).unwrap_or(0) | 1;
@@ -195,7 +196,8 @@ impl Wrapping {
     }
 }
 
-/// A strict counter that is saved every 16 numbers, and after a restart goes on where the saved one could have got.
+/// A strictly increasing counter that is saved every 16 numbers. A restart skips all numbers that may have
+/// been accepted since the last save.
 pub struct Saved {
     bug: Bug,
     next: u64,
@@ -232,12 +234,12 @@ impl Filter for Saved {
     }
 }
 
-/// A log of nonces: until when each counts, in the order in which a full log forgets them.
+/// A log of nonces with their expiry times, in eviction order.
 pub struct Log {
     bug: Bug,
     room: usize,
     forgets_oldest: bool,
-    keeps_asked: bool,
+    refreshes_on_hit: bool,
     lifetime_ms: u64,
     known: VecDeque<([u8; 16], u64)>,
 }
@@ -245,7 +247,7 @@ pub struct Log {
 impl Log {
     pub fn refusing(bug: Bug, room: usize) -> Self {
         let known = VecDeque::new();
-        Self { bug, room, forgets_oldest: false, keeps_asked: false, lifetime_ms: u64::MAX, known }
+        Self { bug, room, forgets_oldest: false, refreshes_on_hit: false, lifetime_ms: u64::MAX, known }
     }
 
     pub fn first_in_first_out(bug: Bug, room: usize) -> Self {
@@ -253,7 +255,7 @@ impl Log {
     }
 
     pub fn least_recently_used(bug: Bug, room: usize) -> Self {
-        Self { keeps_asked: true, ..Self::first_in_first_out(bug, room) }
+        Self { refreshes_on_hit: true, ..Self::first_in_first_out(bug, room) }
     }
 
     pub fn expiring(self, lifetime_ms: u64) -> Self {
@@ -264,7 +266,7 @@ impl Log {
 impl Filter for Log {
     fn accepts(&mut self, item: &Item) -> bool {
         let expires_ms = item.issued_ms.saturating_add(self.lifetime_ms);
-        if expires_ms <= item.now_ms && self.bug != Bug::TakesExpired {
+        if expires_ms <= item.now_ms && self.bug != Bug::AcceptsExpired {
             return false;
         }
         let forgotten_ms = if self.bug == Bug::ForgetsEarly { item.now_ms + 1_000 } else { item.now_ms };
@@ -272,10 +274,10 @@ impl Filter for Log {
             self.known.retain(|(_, until_ms)| *until_ms > forgotten_ms);
         }
         let nonce = item.nonce();
-        if let Some(place) = self.known.iter().position(|(known, _)| *known == nonce) {
-            if self.keeps_asked {
-                let asked = self.known.remove(place).expect("its place was found");
-                self.known.push_back(asked);
+        if let Some(index) = self.known.iter().position(|(known, _)| *known == nonce) {
+            if self.refreshes_on_hit {
+                let entry = self.known.remove(index).expect("the index is in range");
+                self.known.push_back(entry);
             }
             return false;
         }
@@ -304,7 +306,7 @@ impl Filter for Log {
     }
 }
 
-/// A Bloom filter of eight bits for each item that it has room for, with three bits an item.
+/// A Bloom filter with eight bits per item of capacity and three hashes.
 pub struct Bloom {
     bits: Vec<bool>,
 }
@@ -318,8 +320,8 @@ impl Bloom {
         let mut new = false;
         for hash in nonce.chunks(8) {
             let hash = u64::from_le_bytes(hash.try_into().expect("eight bytes"));
-            let place = (hash % self.bits.len() as u64) as usize;
-            new |= !std::mem::replace(&mut self.bits[place], true);
+            let index = (hash % self.bits.len() as u64) as usize;
+            new |= !std::mem::replace(&mut self.bits[index], true);
         }
         new
     }

@@ -1,7 +1,7 @@
 //! Future timestamps, renewal, empty windows and several senders: each bug fails and its fix passes.
 
 use crate::filters::{Bug, Mask};
-use crate::{complaint, sentence};
+use crate::{failure_summary, panic_message};
 use groundhog_filter::{check, with_sender, Filter, Item, Promise, Refuses};
 use std::collections::BTreeMap;
 
@@ -29,7 +29,10 @@ fn a_nonce_must_outlive_its_future_timestamp() {
     let promise = CACHE.refuses_expired().future_timestamps(TOLERANCE_MS);
     let from_arrival = || nonce_cache(|item| item.now_ms + TOLERANCE_MS);
     check(CACHE.refuses_expired(), from_arrival);
-    assert_eq!(sentence(promise, from_arrival), "accepted twice: 0 dated 2000 ms ahead, 0 after 301000 ms");
+    assert_eq!(
+        failure_summary(promise, from_arrival),
+        "accepted twice: 0 dated 2000 ms ahead, 0 after 301000 ms"
+    );
     for promise in [promise, promise.senders(3)] {
         check(promise, || nonce_cache(|item| item.issued_ms + TOLERANCE_MS));
         check(promise, || nonce_cache(|item| item.now_ms + 2 * TOLERANCE_MS));
@@ -45,7 +48,7 @@ fn a_window_must_start_empty() {
     };
     check(Promise::window(64), starts_full);
     let promise = Promise::window(64).starts_empty();
-    assert_eq!(sentence(promise, starts_full), "refused a new item: 1, 0");
+    assert_eq!(failure_summary(promise, starts_full), "refused a new item: 1, 0");
     check(promise.epochs(), || Mask::new(Bug::None));
 }
 
@@ -68,10 +71,10 @@ fn ttl_cache(max_renewals: u32, ttl_ms: u64) -> impl Filter {
 fn a_duplicate_must_renew_its_entry() {
     check(CACHE, || ttl_cache(0, TOLERANCE_MS));
     assert_eq!(
-        sentence(CACHE.renews(), || ttl_cache(0, TOLERANCE_MS)),
+        failure_summary(CACHE.renews(), || ttl_cache(0, TOLERANCE_MS)),
         "accepted twice: 0, 0 after 1000 ms, 0 after 300000 ms"
     );
-    assert!(sentence(CACHE.renews(), || ttl_cache(2, TOLERANCE_MS)).starts_with("accepted twice"));
+    assert!(failure_summary(CACHE.renews(), || ttl_cache(2, TOLERANCE_MS)).starts_with("accepted twice"));
     // An entry may or may not exist at the instant of its expiry.
     for ttl_ms in [TOLERANCE_MS, TOLERANCE_MS + 1] {
         check(CACHE.renews(), || ttl_cache(u32::MAX, ttl_ms));
@@ -96,10 +99,10 @@ fn senders_must_not_share_or_evict_windows() {
         let mut window = Mask::new(Bug::None);
         with_sender(move |_, item| window.accepts(item))
     };
-    let text = complaint(|| check(promise, shared));
+    let text = panic_message(|| check(promise, shared));
     assert!(text.starts_with("refused a new item: 0 from sender 0, 0 from sender 1\n"), "{text}");
     assert!(text.contains("assert!(filter.accepts_from(1, &Item::new(0)));"), "{text}");
-    assert!(sentence(promise, || windows(99)).starts_with("accepted twice"));
+    assert!(failure_summary(promise, || windows(99)).starts_with("accepted twice"));
     check(promise.epochs().forged(), || windows(100));
 }
 
@@ -113,7 +116,8 @@ fn one_sender_must_not_move_the_window_of_another() {
             highest - item.number < 64 && windows.accepts_from(sender, item)
         })
     };
-    assert!(sentence(Promise::window(64).senders(2), make).starts_with("refused a new item: 64 from sender"));
+    assert!(failure_summary(Promise::window(64).senders(2), make)
+        .starts_with("refused a new item: 64 from sender"));
 }
 
 #[test]
@@ -126,7 +130,7 @@ fn incomplete_promises_are_explained() {
         (window.senders(0), "from 1 to 4,096"),
         (window.senders(2), "use with_sender"),
     ] {
-        let text = complaint(|| check(promise, || Mask::new(Bug::None)));
+        let text = panic_message(|| check(promise, || Mask::new(Bug::None)));
         assert!(text.contains(expected), "{text}");
     }
 }

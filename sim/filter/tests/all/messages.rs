@@ -1,14 +1,14 @@
-//! What people read.
+//! Tests of the failure messages.
 
-use crate::complaint;
 use crate::filters::{Bug, Log, Mask, Ring};
+use crate::panic_message;
 use groundhog_filter::{check, Filter, Highest, Item, Promise, Refuses};
 use std::cell::Cell;
 
 #[test]
-fn a_failure_is_one_sentence_and_the_calls_that_show_it() {
+fn a_failure_has_a_summary_and_the_calls_that_reproduce_it() {
     let text =
-        complaint(|| check(Promise::window(64).forged(), || Mask::new(Bug::MarksBeforeAuthentication)));
+        panic_message(|| check(Promise::window(64).forged(), || Mask::new(Bug::MarksBeforeAuthentication)));
     let expected = "refused a new item: forged 64, 0
 
     let mut filter = make();
@@ -21,7 +21,7 @@ fn a_failure_is_one_sentence_and_the_calls_that_show_it() {
 #[test]
 fn the_calls_can_be_pasted() {
     let make = || Log::refusing(Bug::ForgetsWhenFull, 8).expiring(1_000);
-    let text = complaint(|| check(Promise::capacity(8, Refuses).lifetime(1_000, 1), make));
+    let text = panic_message(|| check(Promise::capacity(8, Refuses).lifetime(1_000, 1), make));
     let calls = "
     let mut filter = make();
     for number in 0..=7 { assert!(filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(number) })); }
@@ -36,14 +36,15 @@ fn the_calls_can_be_pasted() {
     }
     let _either = filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(8) });
     let last = filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(0) });
-    assert!(last, "the mistake shows again");
+    assert!(last, "the calls reproduce the bug");
 }
 
 #[test]
 fn a_panic_of_the_filter_is_a_failure() {
-    let text = complaint(|| {
+    let text = panic_message(|| {
         check(Promise::window(64), || {
-            let (mut highest, mut seen) = (0u64, 0u64);
+            let mut highest = 0u64;
+            let mut seen = 0u64;
             move |item: &Item| {
                 let below = highest.checked_sub(item.number).expect("a number below the highest");
                 highest = highest.max(item.number);
@@ -58,20 +59,20 @@ fn a_panic_of_the_filter_is_a_failure() {
 }
 
 #[test]
-fn a_filter_that_fails_by_chance_is_told_as_such() {
+fn a_flaky_failure_reports_its_rate() {
     let made = Cell::new(0);
     let make = || {
         made.set(made.get() + 1);
         Mask::new(if made.get() % 4 == 0 { Bug::LosesTheHighest } else { Bug::None })
     };
-    let text = complaint(|| check(Promise::window(64), make));
+    let text = panic_message(|| check(Promise::window(64), make));
     assert!(text.starts_with("accepted twice: 0, 1, 0\n"), "{text}");
     assert!(text.contains("This fails in 5 of 20 runs."), "{text}");
 }
 
 #[test]
-fn who_refuses_the_first_number_is_told_how_to_promise_it() {
-    let text = complaint(|| {
+fn refusing_the_first_number_suggests_setting_the_range() {
+    let text = panic_message(|| {
         check(Promise::window(64), || {
             let mut ring = Ring::new(Bug::None, 2);
             move |item: &Item| item.number != 0 && ring.accepts(item.number)
@@ -82,9 +83,9 @@ fn who_refuses_the_first_number_is_told_how_to_promise_it() {
 }
 
 #[test]
-fn a_restart_that_is_promised_must_be_written() {
+fn a_promise_with_restarts_requires_the_restart_method() {
     let promise = Promise::window(64).restart_keeps(Highest { skips: 0 });
-    let text = complaint(|| {
+    let text = panic_message(|| {
         check(promise, || {
             let mut window = Ring::new(Bug::None, 2);
             move |item: &Item| window.accepts(item.number)
@@ -96,7 +97,7 @@ fn a_restart_that_is_promised_must_be_written() {
 #[test]
 fn a_promise_that_requires_nothing_or_contradicts_itself_is_refused() {
     let window = Promise::window(64);
-    for (promise, says) in [
+    for (promise, expected) in [
         (Promise::window(0), "the size is 0"),
         (Promise::capacity(0, Refuses), "the size is 0"),
         (window.may_refuse_one_in(4), "so a filter that refuses everything would pass"),
@@ -111,15 +112,16 @@ fn a_promise_that_requires_nothing_or_contradicts_itself_is_refused() {
         (Promise::capacity(9, Refuses).numbers(0..=255).wraps(), "cannot distinguish wrapped numbers"),
         (window.ahead(10).restart_keeps(Highest { skips: 10 }), "a restart skips 10 numbers"),
     ] {
-        let text = complaint(|| check(promise, || |_: &Item| false));
-        assert!(text.contains(says), "{text}");
+        let text = panic_message(|| check(promise, || |_: &Item| false));
+        assert!(text.contains(expected), "{text}");
     }
 }
 
 #[test]
-fn a_filter_that_visits_each_number_on_its_way_comes_to_an_end() {
+fn the_check_terminates_if_the_filter_iterates_over_skipped_numbers() {
     check(Promise::window(64), || {
-        let (mut highest, mut seen) = (0u64, 0u64);
+        let mut highest = 0u64;
+        let mut seen = 0u64;
         move |item: &Item| {
             while highest < item.number {
                 highest += 1;

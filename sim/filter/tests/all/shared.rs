@@ -1,7 +1,7 @@
-//! Filters that threads share.
+//! Tests of `check_shared`, with filters that two threads share.
 
-use crate::complaint;
 use crate::filters::{Bug, Mask};
+use crate::panic_message;
 use groundhog_filter::{check_shared, Filter, Forgets, Item, Promise, Refuses};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,8 +16,8 @@ fn a_window_under_one_lock_accepts_nothing_twice() {
 }
 
 #[test]
-fn a_log_that_looks_and_then_writes_accepts_some_twice() {
-    let text = complaint(|| {
+fn a_check_then_insert_race_is_detected() {
+    let text = panic_message(|| {
         check_shared(Promise::capacity(1_000, Refuses), || {
             let seen = Mutex::new(BTreeSet::new());
             move |item: &Item| {
@@ -36,13 +36,13 @@ fn a_log_that_looks_and_then_writes_accepts_some_twice() {
 }
 
 #[test]
-fn bits_that_are_read_and_then_written_lose_those_of_another_thread() {
-    let text = complaint(|| {
+fn a_lost_update_of_a_bitmap_is_detected() {
+    let text = panic_message(|| {
         check_shared(Promise::window(64), || {
             let words: Vec<AtomicU64> = (0..1_024).map(|_| AtomicU64::new(0)).collect();
             move |item: &Item| {
-                let (word, bit) =
-                    (&words[(item.number / 64) as usize % words.len()], 1 << (item.number % 64));
+                let word = &words[(item.number / 64) as usize % words.len()];
+                let bit = 1 << (item.number % 64);
                 let seen = word.load(Ordering::SeqCst);
                 std::thread::yield_now();
                 word.store(seen | bit, Ordering::SeqCst);
@@ -55,7 +55,7 @@ fn bits_that_are_read_and_then_written_lose_those_of_another_thread() {
 
 #[test]
 fn a_panic_in_one_thread_ends_both() {
-    let text = complaint(|| {
+    let text = panic_message(|| {
         check_shared(Promise::window(64), || {
             let window = Mutex::new(Mask::new(Bug::None));
             move |item: &Item| {
@@ -68,7 +68,7 @@ fn a_panic_in_one_thread_ends_both() {
 }
 
 #[test]
-fn a_log_that_forgets_all_but_one_cannot_be_judged() {
-    let text = complaint(|| check_shared(Promise::capacity(1, Forgets), || |_: &Item| true));
+fn an_evicting_log_of_one_item_cannot_be_checked() {
+    let text = panic_message(|| check_shared(Promise::capacity(1, Forgets), || |_: &Item| true));
     assert!(text.contains("a capacity of at least 2"), "{text}");
 }

@@ -1,76 +1,76 @@
-//! Wrong filters, which must always be caught: each has a mistake that is really made.
+//! Filters with realistic bugs, which must always be detected and shrunk to the expected sequence.
 
+use crate::failure_summary;
 use crate::filters::{Bloom, Bug, Log, Mask, Ring, Saved, Wrapping};
-use crate::sentence;
 use groundhog_filter::{All, Forgets, Highest, Item, Promise, Refuses};
 use std::collections::BTreeSet;
 
 #[test]
-fn masks() {
-    for (bug, says) in [
+fn bitmask_bugs_are_detected() {
+    for (bug, expected) in [
         (Bug::ShiftsByTheFullWidth, "refused a new item: 0, 65, 64"),
         (Bug::EdgeOneTooLow, "accepted twice: 64, 0, 0"),
         (Bug::LosesTheHighest, "accepted twice: 0, 1, 0"),
         (Bug::FollowsLateItems, "accepted twice: 1, 0, 1"),
-        (Bug::TakesTooOldForNew, "accepted twice: 64, 0, 0"),
+        (Bug::AcceptsBelowTheWindow, "accepted twice: 64, 0, 0"),
         (Bug::RefusesAllLateItems, "refused a new item: 0, 2, 1"),
         (Bug::MarksBeforeAuthentication, "refused a new item: forged 64, 0"),
         (Bug::MovesBeforeAuthentication, "refused a new item: forged 64, 0"),
         (Bug::KeepsItsWindowInANewEpoch, "refused a new item: 0, 0 in epoch 1"),
-        (Bug::BeginsAnewForAnOldEpoch, "accepted twice: 0, 0 in epoch 1, 0"),
+        (Bug::ResetsForAnOldEpoch, "accepted twice: 0, 0 in epoch 1, 0"),
         (Bug::ForgetsAtRestart, "accepted twice: 0, restart, 0"),
     ] {
         let promise = Promise::window(64).forged().epochs().restart_keeps(All);
-        assert_eq!(sentence(promise, || Mask::new(bug)), says, "{bug:?}");
+        assert_eq!(failure_summary(promise, || Mask::new(bug)), expected, "{bug:?}");
     }
 }
 
 #[test]
-fn rings_of_words() {
-    for (bug, says) in [
+fn ring_bugs_are_detected() {
+    for (bug, expected) in [
         (Bug::ClearsOneWordTooFew, "refused a new item: 0, 320"),
         (Bug::UsesTheWordThatIsCleared, "accepted twice: 1, 320, 1"),
         (Bug::ClearsTheRemainderOfAJump, "refused a new item: 0, 320"),
         (Bug::ClearsTheWordItIsIn, "accepted twice: 0, 1, 0"),
-        (Bug::CutsTo32Bits, "refused a new item: 0, 4294967296"),
+        (Bug::TruncatesTo32Bits, "refused a new item: 0, 4294967296"),
     ] {
         let make = || {
             let mut ring = Ring::new(bug, 5);
             move |item: &Item| ring.accepts(item.number)
         };
-        assert_eq!(sentence(Promise::window(256), make), says, "{bug:?}");
+        assert_eq!(failure_summary(Promise::window(256), make), expected, "{bug:?}");
     }
 }
 
 #[test]
-fn numbers_that_wrap() {
-    for (bug, says) in [
+fn wraparound_bugs_are_detected() {
+    for (bug, expected) in [
         (Bug::ComparesWithoutWrap, "refused a new item: 16384, 32768, 49152, 0"),
-        (Bug::LosesItsPlaceAtTheWrap, "accepted twice: 16321, 32705, 49089, 65473, 0, 65473"),
+        (Bug::ClearsAtTheWrap, "accepted twice: 16321, 32705, 49089, 65473, 0, 65473"),
     ] {
         let make = || {
             let mut window = Wrapping::new(bug);
             move |item: &Item| window.accepts(item.number as u16)
         };
         let promise = Promise::window(64).numbers(0..=u16::MAX.into()).wraps();
-        assert_eq!(sentence(promise, make), says, "{bug:?}");
+        assert_eq!(failure_summary(promise, make), expected, "{bug:?}");
     }
 }
 
 #[test]
-fn saved_counters() {
-    for (bug, says) in [
+fn saved_counter_bugs_are_detected() {
+    for (bug, expected) in [
         (Bug::ResumesAtTheSavedNumber, "accepted twice: 0, restart, 0"),
         (Bug::SkipsTwice, "refused a new item: restart, 17"),
     ] {
         let promise = Promise::window(1).restart_keeps(Highest { skips: Saved::EVERY });
-        assert_eq!(sentence(promise, || Saved::new(bug)), says, "{bug:?}");
+        assert_eq!(failure_summary(promise, || Saved::new(bug)), expected, "{bug:?}");
     }
 }
 
 #[test]
-fn logs_that_refuse_when_full() {
-    for (bug, says) in [
+fn bugs_of_refusing_logs_are_detected() {
+    for (bug, expected) in [
         (Bug::ForgetsWhenFull, "accepted twice: 0..=7, 8, 0"),
         (Bug::ForgetsTheNewest, "accepted twice: 0..=7, 8, 7"),
         (Bug::ClearsAllWhenFull, "accepted twice: 0..=7, 8, 0"),
@@ -78,41 +78,42 @@ fn logs_that_refuse_when_full() {
         (Bug::RemembersWhatItRefused, "refused a new item: 0..=7, 8 after 2000 ms, 8 after 11000 ms"),
         (Bug::NeverForgets, "refused a new item: 0..=7, 8 after 11000 ms"),
         (Bug::ForgetsEarly, "accepted twice: 0, 0 after 9000 ms"),
-        (Bug::TakesExpired, "accepted an expired item: 0 after 11000 ms"),
+        (Bug::AcceptsExpired, "accepted an expired item: 0 after 11000 ms"),
         (Bug::ForgetsAtRestart, "accepted twice: 0, restart, 0"),
     ] {
         let promise =
             Promise::capacity(8, Refuses).lifetime(10_000, 1_000).refuses_expired().restart_keeps(All);
-        assert_eq!(sentence(promise, || Log::refusing(bug, 8).expiring(10_000)), says, "{bug:?}");
+        assert_eq!(failure_summary(promise, || Log::refusing(bug, 8).expiring(10_000)), expected, "{bug:?}");
     }
 }
 
 #[test]
-fn logs_that_forget_when_full() {
-    for (bug, says) in [
+fn bugs_of_evicting_logs_are_detected() {
+    for (bug, expected) in [
         (Bug::ForgetsTheNewest, "accepted twice: 0..=8, 7"),
         (Bug::ClearsAllWhenFull, "accepted twice: 0..=8, 7"),
         (Bug::FullOneTooEarly, "accepted twice: 0..=7, 0"),
     ] {
         let make = || Log::first_in_first_out(bug, 8);
-        assert_eq!(sentence(Promise::capacity(8, Forgets), make), says, "{bug:?}");
+        assert_eq!(failure_summary(Promise::capacity(8, Forgets), make), expected, "{bug:?}");
     }
 }
 
 #[test]
-fn bloom_filters() {
+fn an_undersized_bloom_filter_is_detected() {
     let make = || {
         let mut bloom = Bloom::new(Bug::TooFewBits, 1_000);
         move |item: &Item| bloom.accepts(item.nonce())
     };
-    let says = "refused 175 of 1000 new items, and the promise allows one in 50";
-    assert_eq!(sentence(Promise::capacity(1_000, Refuses).may_refuse_one_in(50), make), says);
+    let expected = "refused 175 of 1000 new items, and the promise allows one in 50";
+    assert_eq!(failure_summary(Promise::capacity(1_000, Refuses).may_refuse_one_in(50), make), expected);
 }
 
 #[test]
-fn the_last_number() {
+fn an_overflow_at_the_last_number_is_detected() {
     let make = || {
-        let (mut next, mut seen) = (0u64, 0u64);
+        let mut next = 0u64;
+        let mut seen = 0u64;
         move |item: &Item| {
             if item.number >= next {
                 seen = seen.checked_shl((item.number - next + 1).try_into().unwrap_or(64)).unwrap_or(0);
@@ -124,14 +125,15 @@ fn the_last_number() {
             new
         }
     };
-    let says = "panicked: 18446744073709551615";
-    assert_eq!(sentence(Promise::window(64).numbers(0..=u64::MAX), make), says);
+    let expected = "panicked: 18446744073709551615";
+    assert_eq!(failure_summary(Promise::window(64).numbers(0..=u64::MAX), make), expected);
 }
 
 #[test]
-fn a_window_that_is_larger_than_it_promises() {
+fn a_replay_beyond_the_promised_window_is_detected() {
     let make = || {
-        let (mut seen, mut highest) = (BTreeSet::new(), 0u64);
+        let mut seen = BTreeSet::new();
+        let mut highest = 0u64;
         move |item: &Item| {
             if item.number >= highest + 2_048 {
                 seen.clear();
@@ -140,5 +142,5 @@ fn a_window_that_is_larger_than_it_promises() {
             highest - item.number <= 2_048 && seen.insert(item.number)
         }
     };
-    assert_eq!(sentence(Promise::window(2_000), make), "accepted twice: 0, 2048, 0");
+    assert_eq!(failure_summary(Promise::window(2_000), make), "accepted twice: 0, 2048, 0");
 }

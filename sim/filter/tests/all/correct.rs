@@ -1,11 +1,11 @@
-//! Right filters, which must never be blamed.
+//! Correct filters, which must always pass.
 
 use crate::filters::{Bloom, Bug::None as NoBug, Log, Mask, Ring, Saved, Wrapping};
 use groundhog_filter::{check, All, Filter, Forgets, Highest, Item, Promise, Refuses};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[test]
-fn a_mask() {
+fn a_bitmask_window_passes() {
     check(Promise::window(64), || Mask::new(NoBug));
     check(Promise::window(64).forged().epochs().restart_keeps(All), || Mask::new(NoBug));
     check(Promise::window(64).numbers(0..=u64::MAX), || Mask::new(NoBug));
@@ -13,10 +13,11 @@ fn a_mask() {
 }
 
 #[test]
-fn a_window_may_end_at_n_or_below() {
+fn a_window_may_be_larger_than_promised() {
     for reach in [7, 8, 9, 100] {
         check(Promise::window(8), || {
-            let (mut seen, mut highest) = (BTreeSet::new(), 0);
+            let mut seen = BTreeSet::new();
+            let mut highest = 0;
             move |item: &Item| {
                 highest = item.number.max(highest);
                 highest - item.number <= reach && seen.insert(item.number)
@@ -26,7 +27,7 @@ fn a_window_may_end_at_n_or_below() {
 }
 
 #[test]
-fn a_ring_of_words() {
+fn a_ring_of_words_passes() {
     for words in [2, 3, 17, 129] {
         let promise = Promise::window((words as u64 - 1) * 64).forged();
         check(promise, || {
@@ -37,7 +38,7 @@ fn a_ring_of_words() {
 }
 
 #[test]
-fn numbers_that_wrap() {
+fn a_window_over_wrapping_numbers_passes() {
     check(Promise::window(64).numbers(0..=u16::MAX.into()).wraps(), || {
         let mut window = Wrapping::new(NoBug);
         move |item: &Item| window.accepts(item.number as u16)
@@ -45,7 +46,7 @@ fn numbers_that_wrap() {
 }
 
 #[test]
-fn a_counter_that_allows_only_small_jumps() {
+fn a_counter_that_limits_jumps_passes() {
     check(Promise::window(1).numbers(1..=u32::MAX.into()).ahead(16_384), || {
         let mut highest = 0;
         move |item: &Item| {
@@ -57,12 +58,12 @@ fn a_counter_that_allows_only_small_jumps() {
 }
 
 #[test]
-fn a_counter_that_is_saved_now_and_then() {
+fn a_periodically_saved_counter_passes() {
     check(Promise::window(1).restart_keeps(Highest { skips: Saved::EVERY }), || Saved::new(NoBug));
 }
 
 #[test]
-fn logs_that_refuse_when_full() {
+fn logs_that_refuse_when_full_pass() {
     for room in [1, 2, 64] {
         check(Promise::capacity(room as u64, Refuses).restart_keeps(All), || Log::refusing(NoBug, room));
         let promise = Promise::capacity(room as u64, Refuses).lifetime(10_000, 1_000);
@@ -71,7 +72,7 @@ fn logs_that_refuse_when_full() {
 }
 
 #[test]
-fn logs_that_forget_when_full() {
+fn logs_that_evict_when_full_pass() {
     for room in [1, 2, 64] {
         check(Promise::capacity(room as u64, Forgets), || Log::first_in_first_out(NoBug, room));
         check(Promise::capacity(room as u64, Forgets), || Log::least_recently_used(NoBug, room));
@@ -79,7 +80,7 @@ fn logs_that_forget_when_full() {
 }
 
 #[test]
-fn a_set_without_a_limit() {
+fn an_unbounded_set_passes() {
     check(Promise::capacity(u64::MAX, Refuses), || {
         let mut seen = BTreeSet::new();
         move |item: &Item| seen.insert(item.nonce::<12>())
@@ -87,7 +88,7 @@ fn a_set_without_a_limit() {
 }
 
 #[test]
-fn a_bloom_filter() {
+fn a_bloom_filter_passes() {
     check(Promise::capacity(1_000, Refuses).may_refuse_one_in(50), || {
         let mut bloom = Bloom::new(NoBug, 1_000);
         move |item: &Item| bloom.accepts(item.nonce())
@@ -95,7 +96,7 @@ fn a_bloom_filter() {
 }
 
 #[test]
-fn a_log_that_keeps_items_for_a_lifetime_after_they_came() {
+fn a_log_that_counts_the_lifetime_from_arrival_passes() {
     check(Promise::capacity(8, Refuses).lifetime(60_000, 1_000), || {
         let mut until_s = BTreeMap::new();
         move |item: &Item| {
@@ -111,9 +112,10 @@ fn a_log_that_keeps_items_for_a_lifetime_after_they_came() {
 }
 
 #[test]
-fn two_generations_of_which_the_older_is_forgotten() {
+fn a_two_generation_cache_passes() {
     check(Promise::capacity(100, Forgets).forged(), || {
-        let (mut older, mut newer) = (BTreeSet::new(), BTreeSet::new());
+        let mut older = BTreeSet::new();
+        let mut newer = BTreeSet::new();
         move |item: &Item| {
             let new = item.authentic && !older.contains(&item.number) && newer.insert(item.number);
             if newer.len() == 100 {
@@ -124,7 +126,7 @@ fn two_generations_of_which_the_older_is_forgotten() {
     });
 }
 
-/// A window that saves the end of a lease of 32 numbers, and takes all below it for seen after a restart.
+/// A window that saves the end of a lease of 32 numbers, and refuses everything below it after a restart.
 struct Leased {
     seen: BTreeSet<u64>,
     highest: u64,
@@ -150,7 +152,7 @@ impl Filter for Leased {
 }
 
 #[test]
-fn a_window_that_saves_a_lease() {
+fn a_window_that_saves_a_lease_passes() {
     check(Promise::window(64).restart_keeps(Highest { skips: 32 }).forged(), || Leased {
         seen: BTreeSet::new(),
         highest: 0,
@@ -159,7 +161,7 @@ fn a_window_that_saves_a_lease() {
     });
 }
 
-/// Accepts each number once that is less than `ahead` above the first that is free.
+/// Accepts each number once, if it is less than `ahead` above the next expected one.
 struct Near {
     next: u64,
     ahead: u64,
@@ -176,7 +178,7 @@ impl Filter for Near {
 }
 
 #[test]
-fn the_first_number_comes_no_further_ahead_than_any_other() {
+fn the_first_item_also_respects_the_jump_limit() {
     for first in [0, 1, 7] {
         let promise = Promise::window(64).numbers(first..=1 << 40).ahead(100);
         check(promise, || Near { next: first, ahead: 100, seen: Default::default() });
