@@ -1,6 +1,6 @@
-//! Runs leave nothing behind: the memory of a process does not grow with the runs that it made.
+//! Tests that the process's memory does not grow with the number of runs.
 
-#[expect(dead_code, reason = "it needs only some of it")]
+#[expect(dead_code, reason = "this test uses only some helpers")]
 #[path = "all/support/mod.rs"]
 mod support;
 
@@ -15,7 +15,7 @@ use groundhog_sim::units::NodeId;
 use resident::resident_kib;
 use support::{burst, fault, quiet_plan};
 
-/// Four nodes that all send, wait, die and boot, cut off by the end of the run while tasks, timers and frames wait.
+/// Four nodes that send, with one crash. The run ends while tasks, timers and frames are still pending.
 fn plan(seed: u64) -> Plan {
     let mut plan = quiet_plan(4);
     (plan.seed, plan.schedule_seed) = (seed, seed);

@@ -1,8 +1,8 @@
-//! What the runtime traces, at whatever level, is a view: nothing that happens depends on who takes it.
+//! Tests that tracing, at any level, does not change a run.
 //!
-//! A file of its own, since whoever subscribes does so for the whole process.
+//! This is its own binary because a tracing subscriber is global to the process.
 
-#[expect(dead_code, reason = "it needs only some of it")]
+#[expect(dead_code, reason = "this test uses only some helpers")]
 #[path = "all/support/mod.rs"]
 mod support;
 
@@ -17,10 +17,10 @@ use support::{burst, fault, quiet_plan};
 
 static TRACED_BYTES: AtomicUsize = AtomicUsize::new(0);
 
-/// Takes what is traced, as a file or a terminal would.
-struct Traced;
+/// A writer that counts the traced bytes.
+struct ByteCounter;
 
-impl Write for Traced {
+impl Write for ByteCounter {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         TRACED_BYTES.fetch_add(bytes.len(), Ordering::Relaxed);
         Ok(bytes.len())
@@ -46,10 +46,10 @@ fn every_level_of_tracing_changes_nothing() {
     tracing_subscriber::fmt()
         .with_max_level(tracing_subscriber::filter::LevelFilter::TRACE)
         .with_span_events(tracing_subscriber::fmt::format::FmtSpan::FULL)
-        .with_writer(|| Traced)
+        .with_writer(|| ByteCounter)
         .init();
     let traced = outcome(&plan);
     let bytes = TRACED_BYTES.load(Ordering::Relaxed);
     assert!(bytes > 100_000, "{bytes} bytes were traced");
-    assert!(traced == untraced, "tracing changes no event and no figure");
+    assert!(traced == untraced, "tracing changes no event and no metric");
 }

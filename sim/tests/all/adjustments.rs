@@ -1,4 +1,4 @@
-//! Every setting is applied as requested, or the plan records that it was not.
+//! Tests that every setting is applied as requested, or that the plan records the adjustment.
 
 use crate::own_protection::scenario;
 use groundhog_sim::plan::{Draw, Key, Plan, Scenario, generate};

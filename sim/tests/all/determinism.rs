@@ -1,6 +1,6 @@
-//! A plan alone fixes a run: whoever runs it, beside whatever, and whoever looks on.
+//! Tests that the plan alone determines a run, regardless of threads, other runs and observers.
 
-use crate::support::{burst, counts, fault, quiet_plan, watch};
+use crate::support::{burst, counts, fault, quiet_plan, record_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::figures::first_unlike;
 use groundhog_sim::invariants::{InvariantKind, InvariantSelection};
@@ -16,12 +16,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Four nodes, every class, copies, callers that give up, an adversary, and a fault of each kind.
+/// Four nodes with every class, duplicates, cancelled calls, an attacker and a fault of each kind.
 fn busy_plan(seed: u64) -> Plan {
     let mut plan = quiet_plan(4);
     (plan.seed, plan.schedule_seed) = (seed, seed ^ 0x5eed);
-    for (place, class) in (0..).zip(Class::ALL) {
-        for (id, (from, to)) in (place * 3..).zip([(1, 0), (2, 1), (2, 3)]) {
+    for (index, class) in (0..).zip(Class::ALL) {
+        for (id, (from, to)) in (index * 3..).zip([(1, 0), (2, 1), (2, 3)]) {
             let mut action = burst(id, 100_000, from, to, class, 60);
             action.act.change(|act: &mut Act| {
                 if let Act::Send(burst) = act {
@@ -33,7 +33,9 @@ fn busy_plan(seed: u64) -> Plan {
             plan.actions.push(action);
         }
     }
-    let (origin, destination, class) = (NodeId(1), NodeId(0), Class::Control);
+    let origin = NodeId(1);
+    let destination = NodeId(0);
+    let class = Class::Control;
     let frame = FrameName { origin, destination, class, sequence: 3, copy: 0 };
     plan.actions.push(Action {
         id: ActionId(100),
@@ -88,12 +90,12 @@ fn fingerprint_of(plan: &Plan) -> [u8; 32] {
 }
 
 #[test]
-fn the_busy_plan_is_busy_and_holds() {
-    let watched = watch(&busy_plan(1));
-    crate::support::assert_held(&watched);
-    crate::support::assert_faults_ended(&watched);
-    let [verdicts, deaths] = ["verdicts", "deaths"].map(|figure| counts(&watched.outcome, figure));
-    let losses = &watched.outcome.losses;
+fn the_busy_plan_exercises_its_faults_and_passes() {
+    let recorded = record_run(&busy_plan(1));
+    crate::support::assert_held(&recorded);
+    crate::support::assert_faults_ended(&recorded);
+    let [verdicts, deaths] = ["verdicts", "deaths"].map(|figure| counts(&recorded.outcome, figure));
+    let losses = &recorded.outcome.losses;
     assert_eq!(deaths.values().sum::<u64>(), 2);
     assert!(verdicts["replay"] > 0 && verdicts["failed-batch"] > 0, "{verdicts:?}");
     for cause in ["link-loss", "caller-gone", "sender-crash"] {
@@ -103,38 +105,42 @@ fn the_busy_plan_is_busy_and_holds() {
 
 #[test]
 fn the_same_plan_gives_the_same_run_and_other_seeds_give_others() {
-    let alone = fingerprint_of(&busy_plan(1));
+    let baseline = fingerprint_of(&busy_plan(1));
     let other = fingerprint_of(&busy_plan(2));
-    assert_eq!(fingerprint_of(&busy_plan(1)), alone, "after another in one process");
-    assert_ne!(other, alone);
+    assert_eq!(fingerprint_of(&busy_plan(1)), baseline, "after another in one process");
+    assert_ne!(other, baseline);
     let scheduled_otherwise = Plan { schedule_seed: 99, ..busy_plan(1) };
-    assert_ne!(fingerprint_of(&scheduled_otherwise), alone, "the order of ready tasks is part of the plan");
+    assert_ne!(
+        fingerprint_of(&scheduled_otherwise),
+        baseline,
+        "the order of ready tasks is part of the plan"
+    );
 }
 
 #[test]
-fn runs_at_once_on_several_threads_are_as_alone() {
-    let alone = [1, 2].map(|seed| fingerprint_of(&busy_plan(seed)));
+fn parallel_runs_equal_sequential_runs() {
+    let baseline = [1, 2].map(|seed| fingerprint_of(&busy_plan(seed)));
     std::thread::scope(|scope| {
         let running = [1, 2, 1, 2].map(|seed| scope.spawn(move || fingerprint_of(&busy_plan(seed))));
-        let beside = running.map(|run| run.join().expect("the run ends"));
-        assert_eq!(beside, [alone[0], alone[1], alone[0], alone[1]]);
+        let parallel = running.map(|run| run.join().expect("the run ends"));
+        assert_eq!(parallel, [baseline[0], baseline[1], baseline[0], baseline[1]]);
     });
 }
 
 #[test]
-fn whoever_looks_on_changes_nothing() {
+fn an_event_sink_does_not_change_the_outcome() {
     let plan = busy_plan(1);
-    let alone = outcome_of(&plan);
+    let baseline = outcome_of(&plan);
     let ledger = LedgerOptions { sink: Some(Box::new(|_| {})), ..LedgerOptions::default() };
-    let looked_at = run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
-    assert_eq!(first_unlike(&looked_at.values(), &alone.values()), None);
-    assert!(looked_at == alone);
+    let observed = run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
+    assert_eq!(first_unlike(&observed.values(), &baseline.values()), None);
+    assert!(observed == baseline);
 }
 
 #[test]
-fn whichever_invariants_are_asked_and_whether_events_are_hashed_changes_no_event_and_no_other_figure() {
+fn invariant_selection_and_hashing_change_no_event_or_other_metric() {
     let plan = busy_plan(1);
-    let alone = outcome_of(&plan);
+    let baseline = outcome_of(&plan);
     let of_invariants = |name: &str| {
         ["deviation", "violation", "figure cases-"].iter().any(|prefix| name.starts_with(prefix))
     };
@@ -150,20 +156,20 @@ fn whichever_invariants_are_asked_and_whether_events_are_hashed_changes_no_event
     for invariants in selections {
         let ledger = LedgerOptions { invariants, ..LedgerOptions::default() };
         let judged = run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
-        assert_eq!((judged.fingerprint, &judged.checkpoints), (alone.fingerprint, &alone.checkpoints));
-        assert_eq!(first_unlike(&others(&judged), &others(&alone)), None);
+        assert_eq!((judged.fingerprint, &judged.checkpoints), (baseline.fingerprint, &baseline.checkpoints));
+        assert_eq!(first_unlike(&others(&judged), &others(&baseline)), None);
     }
     let ledger = LedgerOptions { unhashed: true, ..LedgerOptions::default() };
     let unhashed = run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
-    assert_eq!(first_unlike(&unhashed.values(), &alone.values()), None);
+    assert_eq!(first_unlike(&unhashed.values(), &baseline.values()), None);
 }
 
-/// Every event of a run is somebody's: a task of the node that the event names, or the world's.
+/// Every event is attributed to the world, or to a task of the node that the event names.
 #[test]
-fn every_event_has_a_doer_and_those_of_a_sender_or_reader_are_at_its_own_node() {
-    let told = Arc::new(std::sync::Mutex::new(std::collections::BTreeMap::<String, u64>::new()));
+fn every_event_is_attributed_to_the_world_or_a_task_of_its_node() {
+    let per_task = Arc::new(std::sync::Mutex::new(std::collections::BTreeMap::<String, u64>::new()));
     let mut options = RunOptions::default();
-    let into = Arc::clone(&told);
+    let into = Arc::clone(&per_task);
     options.ledger.sink = Some(Box::new(move |line| {
         if let (Some((at, _)), Some(node)) = (line.doer.place(), line.node) {
             assert_eq!(at, node, "{} by {:?}", line.text, line.doer);
@@ -171,7 +177,7 @@ fn every_event_has_a_doer_and_those_of_a_sender_or_reader_are_at_its_own_node() 
         *into.lock().unwrap().entry(line.doer.task()).or_default() += 1;
     }));
     run(&busy_plan(1), options).expect("the plan runs");
-    let told = told.lock().unwrap();
+    let per_task = per_task.lock().unwrap();
     for task in [
         "open (opens the engine, starts the readers)",
         "sender of control",
@@ -183,26 +189,26 @@ fn every_event_has_a_doer_and_those_of_a_sender_or_reader_are_at_its_own_node() 
         "none: the workload or an attacker acts",
         "none: all faults end",
     ] {
-        assert!(told.get(task).is_some_and(|events| *events > 0), "{task}: {told:?}");
+        assert!(per_task.get(task).is_some_and(|events| *events > 0), "{task}: {per_task:?}");
     }
-    assert!(!told.keys().any(|task| task.contains("nothing was due")), "{told:?}");
+    assert!(!per_task.keys().any(|task| task.contains("nothing was due")), "{per_task:?}");
 }
 
-/// Two nodes, of which the first sends a few messages of one class, so that it is known who signs.
+/// A short burst from node 0 to node 1, so that exactly one task signs messages.
 fn one_sender_plan() -> Plan {
     let mut plan = quiet_plan(2);
     plan.actions.push(burst(0, 100_000, 0, 1, Class::Control, 5));
     plan
 }
 
-fn planted(plant: Plant) -> Outcome {
+fn run_with_nondeterminism(plant: Plant) -> Outcome {
     let options = RunOptions { plant: Some(plant), ..RunOptions::default() };
     run(&one_sender_plan(), options).expect("the plan runs")
 }
 
 #[test]
-fn a_task_that_wakes_itself_for_ever_is_ended_and_named() {
-    let outcome = planted(Plant::TaskWithoutEnd);
+fn a_livelocked_task_stops_the_run_and_is_named() {
+    let outcome = run_with_nondeterminism(Plant::TaskWithoutEnd);
     let last = LastPoll { node: NodeId(0), life: Life(0), task: "sender of control".to_owned() };
     assert!(
         matches!(&outcome.cut, Some(Cut::Livelock { last: Some(by), .. }) if *by == last),
@@ -210,12 +216,12 @@ fn a_task_that_wakes_itself_for_ever_is_ended_and_named() {
         outcome.cut
     );
     assert!(!outcome.held() && outcome.events > 0);
-    assert!(planted(Plant::TaskWithoutEnd) == outcome, "at the same event each time");
+    assert!(run_with_nondeterminism(Plant::TaskWithoutEnd) == outcome, "at the same event each time");
 }
 
 #[test]
-fn a_thread_that_a_task_starts_is_refused_named_and_ends_its_life_alone() {
-    let outcome = planted(Plant::ThreadInside);
+fn a_thread_started_by_a_task_is_refused_and_reported() {
+    let outcome = run_with_nondeterminism(Plant::ThreadInside);
     let [broken] = &outcome.violations[..] else { panic!("{:?}", outcome.violations) };
     assert_eq!((broken.invariant, broken.node), ("engine/no-thread", Some(NodeId(0))));
     assert_eq!(
@@ -223,11 +229,14 @@ fn a_thread_that_a_task_starts_is_refused_named_and_ends_its_life_alone() {
         "an operating-system thread was started by task `sender of control`, in incarnation 0"
     );
     assert_eq!(outcome.cut, None);
-    assert!(planted(Plant::ThreadInside) == outcome, "a refused thread leaves the run deterministic");
+    assert!(
+        run_with_nondeterminism(Plant::ThreadInside) == outcome,
+        "a refused thread leaves the run deterministic"
+    );
 }
 
 #[test]
-fn a_thread_that_the_simulator_itself_starts_is_its_own_defect_and_named() {
+fn a_thread_started_by_the_simulator_aborts_the_run() {
     let mut options = RunOptions::default();
     options.ledger.sink = Some(Box::new(|_| {
         let thread = std::thread::Builder::new();
@@ -238,7 +247,7 @@ fn a_thread_that_the_simulator_itself_starts_is_its_own_defect_and_named() {
 }
 
 #[test]
-fn what_is_planted_before_a_run_makes_two_runs_differ_and_what_madsim_simulates_does_not() {
+fn injected_nondeterminism_changes_runs_unless_madsim_intercepts_it() {
     let outcome = |plant| run(&busy_plan(1), RunOptions { plant: Some(plant), ..RunOptions::default() });
     for (plant, equal) in [
         (Plant::MapBefore, false),
@@ -272,16 +281,16 @@ fn real_signatures_and_keyed_hashes_give_the_same_verdicts() {
 }
 
 #[test]
-fn cutting_an_action_moves_no_latency_of_another_link() {
+fn removing_an_action_does_not_change_latencies_on_another_link() {
     let mut plan = quiet_plan(4);
     plan.actions.push(burst(0, 100_000, 0, 1, Class::Application, 100));
     plan.actions.push(burst(1, 100_000, 2, 3, Class::Application, 100));
     plan.actions.push(burst(2, 100_000, 2, 3, Class::Control, 100));
     let arrivals = |plan: &Plan| {
-        let watched = watch(plan);
-        let delivered = watched.told.into_iter().filter(|told| told.node == Some(NodeId(1)));
-        let arrivals = delivered.filter(|told| told.kind == "dispatch");
-        arrivals.map(|told| (told.at, told.text)).collect::<Vec<_>>()
+        let recorded = record_run(plan);
+        let delivered = recorded.timeline.into_iter().filter(|line| line.node == Some(NodeId(1)));
+        let arrivals = delivered.filter(|line| line.kind == "dispatch");
+        arrivals.map(|line| (line.at, line.text)).collect::<Vec<_>>()
     };
     let whole = arrivals(&plan);
     assert_eq!(whole.len(), 100);
@@ -293,7 +302,7 @@ fn cutting_an_action_moves_no_latency_of_another_link() {
 }
 
 #[test]
-fn cutting_a_message_moves_no_latency_of_the_others() {
+fn removing_messages_does_not_change_the_latency_of_others() {
     let mut plan = quiet_plan(2);
     // Far enough apart that no frame waits for another in its channel.
     for (id, class) in [(0, Class::Control), (1, Class::Storage)] {
@@ -306,14 +315,14 @@ fn cutting_a_message_moves_no_latency_of_the_others() {
         plan.actions.push(action);
     }
     let transits = |plan: &Plan| {
-        let watched = watch(plan);
+        let recorded = record_run(plan);
         let mut sent = std::collections::BTreeMap::new();
         let mut transits = Vec::new();
-        for told in &watched.told {
-            let words: Vec<&str> = told.text.split_whitespace().collect();
-            match told.kind {
-                "send" => drop(sent.insert(words[5].to_owned(), told.at.0)),
-                "deliver" => transits.push((words[7].to_owned(), told.at.0 - sent[words[5]])),
+        for line in &recorded.timeline {
+            let words: Vec<&str> = line.text.split_whitespace().collect();
+            match line.kind {
+                "send" => drop(sent.insert(words[5].to_owned(), line.at.0)),
+                "deliver" => transits.push((words[7].to_owned(), line.at.0 - sent[words[5]])),
                 _ => {}
             }
         }
@@ -351,7 +360,7 @@ fn a_run_is_interrupted_from_outside() {
 }
 
 #[test]
-fn a_plan_that_names_what_does_not_exist_is_not_run() {
+fn a_plan_with_an_invalid_reference_is_rejected() {
     let crash =
         |node| FaultKind::Crash { node: NodeId(node), death: Death::Power, down_us: 0, survivors: None };
     let stalled = LinkFault::StallChannel { channel: 4 };
@@ -359,14 +368,14 @@ fn a_plan_that_names_what_does_not_exist_is_not_run() {
         FaultKind::Link { from: NodeId(0), to: NodeId(1), number: None, one_way: false, fault: stalled };
     let phase = groundhog_sim::plan::Phase::Before;
     let elsewhere = When::Operation { node: NodeId(0), life: Life(0), operation: 1, phase };
-    for (at, kind, says) in [
+    for (at, kind, expected) in [
         (When::Time { us: 0 }, crash(9), "there is no node 9"),
         (When::Time { us: 0 }, link, "no channel 4"),
         (elsewhere, crash(1), "can only crash node 0 itself"),
     ] {
         let mut plan = quiet_plan(2);
         plan.faults.push(Fault { id: FaultId(0), at, until_us: None, kind });
-        let error = run(&plan, RunOptions::default()).expect_err("the plan cannot be").to_string();
-        assert!(error.contains(says), "{error}");
+        let error = run(&plan, RunOptions::default()).expect_err("the plan is invalid").to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }

@@ -1,7 +1,8 @@
-//! The simulated disk against a real one: the same operations, the same answers.
+//! Tests that the simulated and in-memory disks return the same results as a real one.
 //!
-//! Promise: without faults and crashes an engine cannot tell the two apart, but by the answers that differ between file
-//! systems: a directory opened as a file, a file flushed as a directory, a directory renamed. Engines do none of these.
+//! Without faults and crashes, an engine cannot distinguish them. The exceptions are the operations on which
+//! real file systems differ: opening a directory as a file, flushing a file as a directory, and renaming a
+//! directory. Engines do none of these.
 
 use bytes::Bytes;
 use groundhog_engine::host::disk::{
@@ -16,12 +17,12 @@ use proptest::prelude::*;
 use std::sync::Arc;
 use tokio::runtime::Runtime;
 
-/// Paths that stand in each other's way: files, a directory, names below a directory, below nothing and below a file.
+/// Paths chosen to conflict: files, a directory, and names below a directory, a missing directory and a file.
 const PATHS: [&str; 9] = ["", "a", "b", "d", "d/x", "d/y", "d/e", "missing/z", "a/under"];
 
-/// One request, by places in [`PATHS`] and among the handles so far.
+/// One request. Its arguments index into [`PATHS`] and the handles opened so far.
 #[derive(Clone, Debug)]
-enum Act {
+enum Operation {
     Create(usize),
     Open(usize),
     Write(usize, u64, usize, u8),
@@ -86,33 +87,34 @@ async fn transcript(host: Host, requests: &[(u64, FileRequest)]) -> Vec<Result<D
     answers
 }
 
-fn act() -> impl Strategy<Value = Act> {
-    let (path, file) = (0..PATHS.len(), 0_usize..6);
+fn operation() -> impl Strategy<Value = Operation> {
+    let path = 0..PATHS.len();
+    let file = 0_usize..6;
     let offset = prop_oneof![3 => Just(0), 1 => Just(1), 1 => Just(512), 1 => 0_u64..5_000];
     let length = prop_oneof![Just(0_usize), Just(512), 1_usize..2_000];
     let write = (file.clone(), offset, length, any::<u8>());
     prop_oneof![
-        6 => path.clone().prop_map(Act::Create),
-        4 => path.clone().prop_map(Act::Open),
-        6 => write.prop_map(|(file, offset, length, fill)| Act::Write(file, offset, length, fill)),
-        1 => file.clone().prop_map(Act::Flush),
-        4 => file.clone().prop_map(Act::Read),
-        2 => file.clone().prop_map(Act::Length),
-        2 => file.clone().prop_map(Act::Close),
-        5 => (path.clone(), path.clone()).prop_map(|(from, to)| Act::Rename(from, to)),
-        3 => path.clone().prop_map(Act::Remove),
-        4 => path.clone().prop_map(Act::CreateDirectory),
-        4 => path.clone().prop_map(Act::RemoveDirectory),
-        3 => path.clone().prop_map(Act::List),
-        1 => path.clone().prop_map(Act::FlushDirectory),
-        2 => path.prop_map(Act::Lock),
-        30 => (file.clone(), file_request(&PATHS)).prop_map(|(file, request)| Act::File(file, request)),
-        1 => file.prop_map(Act::Unlock),
+        6 => path.clone().prop_map(Operation::Create),
+        4 => path.clone().prop_map(Operation::Open),
+        6 => write.prop_map(|(file, offset, length, fill)| Operation::Write(file, offset, length, fill)),
+        1 => file.clone().prop_map(Operation::Flush),
+        4 => file.clone().prop_map(Operation::Read),
+        2 => file.clone().prop_map(Operation::Length),
+        2 => file.clone().prop_map(Operation::Close),
+        5 => (path.clone(), path.clone()).prop_map(|(from, to)| Operation::Rename(from, to)),
+        3 => path.clone().prop_map(Operation::Remove),
+        4 => path.clone().prop_map(Operation::CreateDirectory),
+        4 => path.clone().prop_map(Operation::RemoveDirectory),
+        3 => path.clone().prop_map(Operation::List),
+        1 => path.clone().prop_map(Operation::FlushDirectory),
+        2 => path.prop_map(Operation::Lock),
+        30 => (file.clone(), file_request(&PATHS)).prop_map(|(file, request)| Operation::File(file, request)),
+        1 => file.prop_map(Operation::Unlock),
     ]
 }
 
-/// Both disks, and what was opened on each.
-struct Both {
+/// A real and a simulated disk, and the handles opened on each.
+struct DiskPair {
     runtime: Runtime,
     real: Arc<NativeMachine>,
     simulated: Disk,
@@ -122,7 +124,7 @@ struct Both {
 
 type Answers = (Result<DiskAnswer, DiskErrorKind>, Result<DiskAnswer, DiskErrorKind>);
 
-impl Both {
+impl DiskPair {
     fn new(base: &std::path::Path, profile: DiskProfile) -> Self {
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
         let real = runtime.block_on(async { NativeMachine::new(base).expect("a machine") });
@@ -136,17 +138,17 @@ impl Both {
         index.map_or((FileHandle(u64::MAX), FileHandle(u64::MAX)), |index| self.files[index])
     }
 
-    /// The same request to each; `request` gets the handle of the disk that it asks.
-    fn ask(&mut self, file: Option<usize>, request: impl Fn(FileHandle) -> DiskRequest) -> Answers {
+    /// Sends the same request to both disks. `request` receives each disk's own handle.
+    fn send(&mut self, file: Option<usize>, request: impl Fn(FileHandle) -> DiskRequest) -> Answers {
         let (real, simulated) = self.handles(file);
         let answer = self.runtime.block_on(self.real.disk(request(real)));
         let other = self.simulated.apply(&request(simulated), None);
         (answer.map_err(|error| error.kind), other.map_err(|error| error.kind))
     }
 
-    /// The same request to each, of one path.
-    fn ask_of(&mut self, place: usize, request: fn(DiskPath) -> DiskRequest) -> Answers {
-        self.ask(None, |_| request(DiskPath::new(PATHS[place])))
+    /// Sends both disks the same request for one path.
+    fn send_for_path(&mut self, index: usize, request: fn(DiskPath) -> DiskRequest) -> Answers {
+        self.send(None, |_| request(DiskPath::new(PATHS[index])))
     }
 
     fn is_directory(&self, path: &DiskPath) -> bool {
@@ -155,56 +157,62 @@ impl Both {
         names.any(|(name, kind)| name == path && kind == EntryKind::Directory)
     }
 
-    /// Whether the answer depends on the file system: see the module.
-    fn is_outside(&self, act: &Act) -> bool {
-        let directory = |place: usize| self.is_directory(&DiskPath::new(PATHS[place]));
-        match *act {
-            Act::Open(path) => directory(path),
-            Act::Rename(from, to) => directory(from) || PATHS[to].is_empty(),
-            Act::FlushDirectory(path) => self.simulated.visible(&DiskPath::new(PATHS[path])).is_some(),
+    /// Whether the result differs between real file systems, and so must not be compared.
+    fn is_unspecified(&self, operation: &Operation) -> bool {
+        let directory = |index: usize| self.is_directory(&DiskPath::new(PATHS[index]));
+        match *operation {
+            Operation::Open(path) => directory(path),
+            Operation::Rename(from, to) => directory(from) || PATHS[to].is_empty(),
+            Operation::FlushDirectory(path) => self.simulated.visible(&DiskPath::new(PATHS[path])).is_some(),
             _ => false,
         }
     }
 
-    /// Does it on both. `None` when there is nothing to compare.
-    fn act(&mut self, act: &Act) -> Option<Answers> {
-        if self.is_outside(act) {
+    /// Performs an operation on both disks. Returns `None` if there is nothing to compare.
+    fn apply(&mut self, operation: &Operation) -> Option<Answers> {
+        if self.is_unspecified(operation) {
             return None;
         }
-        let answers = match *act {
-            Act::Create(place) => self.ask_of(place, |path| DiskRequest::Create { path }),
-            Act::Open(place) => self.ask_of(place, |path| DiskRequest::Open { path }),
-            Act::Remove(place) => self.ask_of(place, |path| DiskRequest::Remove { path }),
-            Act::CreateDirectory(place) => self.ask_of(place, |path| DiskRequest::CreateDirectory { path }),
-            Act::RemoveDirectory(place) => self.ask_of(place, |path| DiskRequest::RemoveDirectory { path }),
-            Act::List(place) => self.ask_of(place, |path| DiskRequest::List { path }),
-            Act::FlushDirectory(place) => self.ask_of(place, |path| DiskRequest::FlushDirectory { path }),
-            Act::Lock(place) => self.ask_of(place, |path| DiskRequest::LockDirectory { path }),
-            Act::Rename(from, to) => {
-                let path = |place: usize| DiskPath::new(PATHS[place]);
-                self.ask(None, |_| DiskRequest::Rename { from: path(from), to: path(to) })
+        let answers = match *operation {
+            Operation::Create(index) => self.send_for_path(index, |path| DiskRequest::Create { path }),
+            Operation::Open(index) => self.send_for_path(index, |path| DiskRequest::Open { path }),
+            Operation::Remove(index) => self.send_for_path(index, |path| DiskRequest::Remove { path }),
+            Operation::CreateDirectory(index) => {
+                self.send_for_path(index, |path| DiskRequest::CreateDirectory { path })
             }
-            Act::Write(file, offset, length, fill) => {
+            Operation::RemoveDirectory(index) => {
+                self.send_for_path(index, |path| DiskRequest::RemoveDirectory { path })
+            }
+            Operation::List(index) => self.send_for_path(index, |path| DiskRequest::List { path }),
+            Operation::FlushDirectory(index) => {
+                self.send_for_path(index, |path| DiskRequest::FlushDirectory { path })
+            }
+            Operation::Lock(index) => self.send_for_path(index, |path| DiskRequest::LockDirectory { path }),
+            Operation::Rename(from, to) => {
+                let path = |index: usize| DiskPath::new(PATHS[index]);
+                self.send(None, |_| DiskRequest::Rename { from: path(from), to: path(to) })
+            }
+            Operation::Write(file, offset, length, fill) => {
                 let bytes = pattern(fill, length);
-                self.ask(Some(file), |file| DiskRequest::Write { file, offset, bytes: bytes.clone() })
+                self.send(Some(file), |file| DiskRequest::Write { file, offset, bytes: bytes.clone() })
             }
-            Act::Flush(file) => self.ask(Some(file), |file| DiskRequest::Flush { file }),
-            Act::Read(file) => self.ask(Some(file), |file| DiskRequest::Read { file }),
-            Act::Length(file) => self.ask(Some(file), |file| DiskRequest::Length { file }),
-            Act::File(file, ref request) => {
+            Operation::Flush(file) => self.send(Some(file), |file| DiskRequest::Flush { file }),
+            Operation::Read(file) => self.send(Some(file), |file| DiskRequest::Read { file }),
+            Operation::Length(file) => self.send(Some(file), |file| DiskRequest::Length { file }),
+            Operation::File(file, ref request) => {
                 let (real, simulated) = self.handles(Some(file));
                 let real = self.runtime.block_on(self.real.file_operation(with_handle(request, real)));
                 let simulated = self.simulated.apply_file(&with_handle(request, simulated), None);
                 (real.map_err(|error| error.kind), simulated.map_err(|error| error.kind))
             }
-            Act::Close(file) => return self.close(self.files.get(file).copied()),
-            Act::Unlock(lock) => return self.close(self.locks.get(lock).copied()),
+            Operation::Close(file) => return self.close(self.files.get(file).copied()),
+            Operation::Unlock(lock) => return self.close(self.locks.get(lock).copied()),
         };
-        Some(self.keep(answers, matches!(act, Act::Lock(_))))
+        Some(self.store_handles(answers, matches!(operation, Operation::Lock(_))))
     }
 
-    /// Keeps what both opened. Handles are the disk's own affair, so that they are not compared.
-    fn keep(&mut self, answers: Answers, lock: bool) -> Answers {
+    /// Stores newly opened handles and removes them from the results, because handle values may differ.
+    fn store_handles(&mut self, answers: Answers, lock: bool) -> Answers {
         match answers {
             (Ok(DiskAnswer::File(real)), Ok(DiskAnswer::File(simulated))) => {
                 let kept = if lock { &mut self.locks } else { &mut self.files };
@@ -215,7 +223,7 @@ impl Both {
         }
     }
 
-    /// Closes a handle on both. It stays known, so that it is used after its end.
+    /// Closes a handle on both disks. It stays in the list, to test use after close.
     fn close(&mut self, handles: Option<(FileHandle, FileHandle)>) -> Option<Answers> {
         let (real, simulated) = handles?;
         self.real.close(real);
@@ -225,7 +233,7 @@ impl Both {
 
     /// Compares everything below a directory.
     fn compare(&mut self, directory: &DiskPath) -> Result<(), TestCaseError> {
-        let (real, simulated) = self.ask(None, |_| DiskRequest::List { path: directory.clone() });
+        let (real, simulated) = self.send(None, |_| DiskRequest::List { path: directory.clone() });
         prop_assert_eq!(&real, &simulated, "{}", directory);
         let Ok(DiskAnswer::Entries(entries)) = real else { panic!("{directory} is listed") };
         for entry in entries {
@@ -234,15 +242,15 @@ impl Both {
                 self.compare(&path)?;
                 continue;
             }
-            let opened = self.ask(None, |_| DiskRequest::Open { path: path.clone() });
+            let opened = self.send(None, |_| DiskRequest::Open { path: path.clone() });
             prop_assert_eq!(
-                self.keep(opened, false),
+                self.store_handles(opened, false),
                 (Ok(DiskAnswer::Done), Ok(DiskAnswer::Done)),
                 "{}",
                 path
             );
             let last = self.files.len() - 1;
-            let (real, simulated) = self.ask(Some(last), |file| DiskRequest::Read { file });
+            let (real, simulated) = self.send(Some(last), |file| DiskRequest::Read { file });
             prop_assert_eq!(real, simulated, "{}", path);
         }
         Ok(())
@@ -255,17 +263,17 @@ proptest! {
     #[test]
     fn the_simulated_disk_answers_as_a_real_one(
         ordered in any::<bool>(),
-        acts in prop::collection::vec(act(), 1..100),
+        operations in prop::collection::vec(operation(), 1..100),
     ) {
         let base = tempfile::tempdir().expect("a temporary directory");
         let profile = if ordered { DiskProfile::Ordered } else { DiskProfile::Strict };
-        let mut both = Both::new(base.path(), profile);
-        for (place, act) in acts.iter().enumerate() {
-            if let Some((real, simulated)) = both.act(act) {
-                prop_assert_eq!(real, simulated, "act {}: {:?}", place, act);
+        let mut disks = DiskPair::new(base.path(), profile);
+        for (index, operation) in operations.iter().enumerate() {
+            if let Some((real, simulated)) = disks.apply(operation) {
+                prop_assert_eq!(real, simulated, "act {}: {:?}", index, operation);
             }
         }
-        both.compare(&DiskPath::root())?;
+        disks.compare(&DiskPath::root())?;
     }
 
     #[test]
@@ -273,7 +281,7 @@ proptest! {
         requests in prop::collection::vec((1_u64..4, file_request(&["", "a", "b", "missing/z"])), 1..60),
     ) {
         let base = tempfile::tempdir().expect("a temporary directory");
-        let Both { runtime, real, .. } = Both::new(base.path(), DiskProfile::Strict);
+        let DiskPair { runtime, real, .. } = DiskPair::new(base.path(), DiskProfile::Strict);
         let expected = runtime.block_on(transcript(real.host(), &requests));
         prop_assert_eq!(runtime.block_on(transcript(MemoryMachine::new().host(), &requests)), expected);
     }

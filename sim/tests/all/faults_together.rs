@@ -1,6 +1,6 @@
-//! Faults of every kind at once, drawn at random: whatever meets whatever, the invariants hold and every fault ends.
+//! Tests random combinations of all kinds of fault: the invariants must hold and every fault must end.
 
-use crate::support::{quiet_plan, watch};
+use crate::support::{quiet_plan, record_run};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::{
@@ -20,7 +20,7 @@ fn node(rng: &mut ChaCha8Rng) -> NodeId {
     NodeId(rng.random_range(0..NODES))
 }
 
-fn when(rng: &mut ChaCha8Rng, node: NodeId) -> When {
+fn random_trigger(rng: &mut ChaCha8Rng, node: NodeId) -> When {
     let life = Life(rng.random_range(0..3));
     match rng.random_range(0..6) {
         0 => {
@@ -37,15 +37,15 @@ fn when(rng: &mut ChaCha8Rng, node: NodeId) -> When {
     }
 }
 
-fn death(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
+fn crash(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
     let death = *[Death::Process, Death::Power].choose(rng).expect("two");
     FaultKind::Crash { node, death, down_us: rng.random_range(0..60_000), survivors: None }
 }
 
 fn disk(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
     use DiskOperation as Op;
-    let (fault, can) = match rng.random_range(0..8) {
-        // What an open reads with is left alone: a record that cannot be read is a tolerated deviation, and another test's.
+    let (fault, operations) = match rng.random_range(0..8) {
+        // Reads are not failed: an unreadable record is a tolerated deviation, and is tested elsewhere.
         0 => (DiskFault::Error, &[Op::Create, Op::Write, Op::Rename, Op::Remove][..]),
         1 => (DiskFault::NoSpace, &[][..]),
         2 => (DiskFault::FailedFlush, &[][..]),
@@ -58,14 +58,16 @@ fn disk(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
             &[Op::Create, Op::Write, Op::Flush, Op::Rename, Op::FlushDirectory][..],
         ),
     };
-    let (skip, count) = (rng.random_range(0..10), rng.random_range(0..6));
-    FaultKind::Disk { node, fault, operations: can.to_vec(), skip, count }
+    let skip = rng.random_range(0..10);
+    let count = rng.random_range(0..6);
+    FaultKind::Disk { node, fault, operations: operations.to_vec(), skip, count }
 }
 
 fn link(rng: &mut ChaCha8Rng) -> FaultKind {
     let from = node(rng);
     let to = NodeId((from.0 + [1, NODES - 1].choose(rng).expect("two")) % NODES);
-    let (per_mille, channel) = (rng.random_range(1..=1_000), rng.random_range(0..4));
+    let per_mille = rng.random_range(1..=1_000);
+    let channel = rng.random_range(0..4);
     let fault = match rng.random_range(0..7) {
         0 => LinkFault::Partition,
         1 => LinkFault::Loss { per_mille },
@@ -89,11 +91,11 @@ fn clock(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
     FaultKind::Clock { node, fault }
 }
 
-fn fault_of(rng: &mut ChaCha8Rng, id: u32) -> Fault {
+fn random_fault(rng: &mut ChaCha8Rng, id: u32) -> Fault {
     let of = node(rng);
-    let at = when(rng, of);
+    let at = random_trigger(rng, of);
     let kind = match rng.random_range(0..10) {
-        0..3 => death(rng, of),
+        0..3 => crash(rng, of),
         3..5 => disk(rng, of),
         5..7 => link(rng),
         7 => clock(rng, of),
@@ -105,7 +107,7 @@ fn fault_of(rng: &mut ChaCha8Rng, id: u32) -> Fault {
     Fault { id: FaultId(id), at, until_us, kind }
 }
 
-fn action_of(rng: &mut ChaCha8Rng, id: u32) -> Action {
+fn random_action(rng: &mut ChaCha8Rng, id: u32) -> Action {
     let from = node(rng);
     let side = *[1, NODES - 1].choose(rng).expect("two");
     let next = NodeId((from.0 + side) % NODES);
@@ -137,7 +139,7 @@ fn action_of(rng: &mut ChaCha8Rng, id: u32) -> Action {
     Action { id: ActionId(id), at_us, node: from, act: act.into() }
 }
 
-fn plan_of(seed: u64) -> Plan {
+fn random_plan(seed: u64) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut plan = quiet_plan(NODES);
     (plan.seed, plan.schedule_seed) = (seed, seed);
@@ -146,8 +148,8 @@ fn plan_of(seed: u64) -> Plan {
         link.channels = rng.random_range(1..=4);
         link.ordered = rng.random_range(0..4) > 0;
     }
-    plan.actions = (0..12).map(|id| action_of(&mut rng, id)).collect();
-    plan.faults = (0..8).map(|id| fault_of(&mut rng, id)).collect();
+    plan.actions = (0..12).map(|id| random_action(&mut rng, id)).collect();
+    plan.faults = (0..8).map(|id| random_fault(&mut rng, id)).collect();
     plan.faults.retain(|fault| match &fault.kind {
         FaultKind::Link { from, to, fault, .. } => {
             let (LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel }) = fault else {
@@ -163,17 +165,18 @@ fn plan_of(seed: u64) -> Plan {
 }
 
 #[test]
-fn whatever_meets_whatever_the_invariants_hold_and_every_fault_ends() {
+fn invariants_hold_and_every_fault_ends_under_random_combinations() {
     let seeds = std::env::var("GROUNDHOG_TEST_SEEDS").ok().and_then(|seeds| seeds.parse().ok());
-    let (mut began, mut failed) = (0, Vec::new());
+    let mut began = 0;
+    let mut failed = Vec::new();
     for seed in 0..seeds.unwrap_or(60) {
-        let watched = watch(&plan_of(seed));
-        crate::support::assert_faults_ended(&watched);
-        began += watched.of("fault").count();
-        if !watched.outcome.held() {
-            failed.push((seed, watched.outcome.violations, watched.outcome.cut));
+        let recorded = record_run(&random_plan(seed));
+        crate::support::assert_faults_ended(&recorded);
+        began += recorded.of("fault").count();
+        if !recorded.outcome.held() {
+            failed.push((seed, recorded.outcome.violations, recorded.outcome.cut));
         }
     }
-    assert!(failed.is_empty(), "seeds and what they broke: {failed:#?}");
+    assert!(failed.is_empty(), "failing seeds and their violations: {failed:#?}");
     assert!(began > 150, "{began} faults began");
 }

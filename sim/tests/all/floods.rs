@@ -1,6 +1,6 @@
-//! Adversaries in a world: what floods take, what they cannot take, and what is refused before it is admitted.
+//! Tests attackers: how many streams a flood can occupy, and what is refused before admission.
 
-use crate::support::{Watched, assert_held, burst, quiet_plan, watch};
+use crate::support::{RecordedRun, assert_held, burst, quiet_plan, record_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::SlotLimits;
 use groundhog_sim::plan::{Action, Plan};
@@ -44,29 +44,29 @@ fn changed(mut action: Action, change: impl FnOnce(&mut Flood)) -> Action {
     action
 }
 
-fn held(plan: &Plan) -> Watched {
-    let watched = watch(plan);
-    assert_held(&watched);
-    watched
+fn run_checked(plan: &Plan) -> RecordedRun {
+    let recorded = record_run(plan);
+    assert_held(&recorded);
+    recorded
 }
 
-/// A column of what floods took.
+/// The column of the `attackers` metric that counts the streams opened by floods.
 const OPENED: &str = "streams opened";
 
-fn refused(watched: &Watched) -> u64 {
-    watched.outcome.counted("refusals", "stream-capacity-exceeded")
+fn refused(recorded: &RecordedRun) -> u64 {
+    recorded.outcome.counted("refusals", "stream-capacity-exceeded")
 }
 
 #[test]
-fn a_flood_takes_its_floor_and_the_pool_and_nobody_else_is_refused() {
+fn a_flood_gets_only_its_floor_and_the_pool() {
     let honest = Class::ALL.map(|class| burst(2 + class.index() as u32, 400_000, 3, 0, class, 3));
     let mut actions = vec![flood(1, 100_000, 1, 50)];
     actions.extend(honest.into_iter().take(2));
-    let watched = held(&plan(SMALL, actions));
-    let flood = |column| watched.outcome.counted("attackers", column);
+    let recorded = run_checked(&plan(SMALL, actions));
+    let flood = |column| recorded.outcome.counted("attackers", column);
     assert_eq!((flood(OPENED), flood("streams refused")), (2 + 4, 44));
     assert_eq!((flood("honest refused below floor"), flood("honest refused above floor")), (0, 0));
-    assert_eq!(watched.outcome.dispatched, 6);
+    assert_eq!(recorded.outcome.dispatched, 6);
 }
 
 #[test]
@@ -74,30 +74,30 @@ fn a_flood_through_a_relay_is_charged_to_the_relay() {
     let through = changed(flood(1, 100_000, 2, 20), |flood| flood.via = Some(NodeId(1)));
     let actions =
         vec![through, burst(2, 600_000, 1, 0, Class::Control, 1), burst(3, 600_000, 3, 0, Class::Control, 1)];
-    let watched = held(&plan(SMALL, actions));
-    assert_eq!(watched.outcome.counted("attackers", OPENED), 6);
+    let recorded = run_checked(&plan(SMALL, actions));
+    assert_eq!(recorded.outcome.counted("attackers", OPENED), 6);
     assert_eq!(
-        watched.outcome.counted("attackers", "honest refused above floor"),
+        recorded.outcome.counted("attackers", "honest refused above floor"),
         1,
         "the relay's own stream"
     );
-    assert_eq!(watched.outcome.dispatched, 1);
+    assert_eq!(recorded.outcome.dispatched, 1);
 }
 
 #[test]
-fn a_refusal_ends_although_more_is_spent_than_one_admission_retires() {
+fn capacity_recovers_even_if_more_streams_are_spent_than_one_admission_retires() {
     let slots = SlotLimits { slots: 3, floor: 1, pool: 400, inbox: 1, self_share: 1 };
     let actions = vec![
         flood(1, 100_000, 1, 391),
         flood(2, 2_500_000, 3, 10),
         burst(3, 4_000_000, 1, 0, Class::Control, 1),
     ];
-    let watched = held(&plan(slots, actions));
-    assert_eq!(watched.outcome.counted("attackers", OPENED), 401);
+    let recorded = run_checked(&plan(slots, actions));
+    assert_eq!(recorded.outcome.counted("attackers", OPENED), 401);
     assert_eq!(
-        watched.outcome.dispatched, 1,
+        recorded.outcome.dispatched, 1,
         "everything of its edge is spent: {:?}",
-        watched.outcome.figures["refusals"]
+        recorded.outcome.figures["refusals"]
     );
 }
 
@@ -108,20 +108,22 @@ fn forged_proofs_are_counted_and_never_admitted() {
         (Forgery::Payload, "bad-payload-signature"),
         (Forgery::Delegation, "delegation"),
     ] {
-        let watched =
-            held(&plan(SMALL, vec![changed(flood(1, 100_000, 1, 5), |flood| flood.forgery = Some(forgery))]));
-        let told: Vec<_> = watched.of("unverified").map(|told| told.text.clone()).collect();
-        assert_eq!(told.len(), 5, "{reason}: {told:?}");
-        assert_eq!(watched.of("arrive").count(), 0, "{forgery:?}");
+        let recorded = run_checked(&plan(
+            SMALL,
+            vec![changed(flood(1, 100_000, 1, 5), |flood| flood.forgery = Some(forgery))],
+        ));
+        let lines: Vec<_> = recorded.of("unverified").map(|line| line.text.clone()).collect();
+        assert_eq!(lines.len(), 5, "{reason}: {lines:?}");
+        assert_eq!(recorded.of("arrive").count(), 0, "{forgery:?}");
     }
 }
 
 #[test]
-fn a_stamp_counts_up_to_the_tolerance() {
+fn a_timestamp_is_accepted_up_to_the_tolerance() {
     for (stamp_ms, taken) in [(3_000, 1), (3_100, 0), (-190, 1), (-300, 0)] {
         let flood = changed(flood(1, 100_000, 1, 1), |flood| flood.stamp_ms = stamp_ms);
-        let watched = held(&plan(SMALL, vec![flood]));
-        assert_eq!(watched.outcome.counted("attackers", OPENED), taken, "{stamp_ms} ms");
+        let recorded = run_checked(&plan(SMALL, vec![flood]));
+        assert_eq!(recorded.outcome.counted("attackers", OPENED), taken, "{stamp_ms} ms");
     }
 }
 
@@ -129,13 +131,13 @@ fn a_stamp_counts_up_to_the_tolerance() {
 fn signals_are_charged_to_the_node_itself() {
     let signals = Act::Signalling { keys: 9, count: 8, every_us: 100 };
     let signals = Action { id: ActionId(1), at_us: 100_000, node: NodeId(0), act: signals.into() };
-    let watched = held(&plan(SMALL, vec![signals, burst(2, 300_000, 1, 0, Class::Control, 1)]));
-    assert_eq!(watched.outcome.counted("verdicts", "first"), 3 + 1);
-    assert_eq!(refused(&watched), 5, "the node's own share has three");
+    let recorded = run_checked(&plan(SMALL, vec![signals, burst(2, 300_000, 1, 0, Class::Control, 1)]));
+    assert_eq!(recorded.outcome.counted("verdicts", "first"), 3 + 1);
+    assert_eq!(refused(&recorded), 5, "the node's own share has three");
 }
 
 #[test]
-fn a_connection_that_is_admitted_anew_takes_the_cleanest_free_slot() {
+fn a_new_connection_takes_the_least_used_free_slot() {
     let reconnect = |id, at_us| {
         let act = Act::Reconnect { peer: NodeId(0), after_us: 10_000 };
         Action { id: ActionId(id), at_us, node: NodeId(1), act: act.into() }
@@ -146,18 +148,18 @@ fn a_connection_that_is_admitted_anew_takes_the_cleanest_free_slot() {
         flood(3, 400_000, 1, 3),
         burst(4, 500_000, 1, 0, Class::Control, 2),
     ];
-    let watched = held(&plan(SMALL, actions));
-    let told =
-        |kind| watched.of(kind).filter(|told| told.node == Some(NodeId(0))).map(|told| told.text.clone());
-    let admitted: Vec<_> = told("connect").collect();
+    let recorded = run_checked(&plan(SMALL, actions));
+    let lines_of =
+        |kind| recorded.of(kind).filter(|line| line.node == Some(NodeId(0))).map(|line| line.text.clone());
+    let admitted: Vec<_> = lines_of("connect").collect();
     assert_eq!(admitted.len(), 3, "{admitted:?}");
     assert!(admitted[2].ends_with("to n1 on slot 2"), "{admitted:?}");
-    assert_eq!(told("disconnect").count(), 1);
-    assert_eq!(watched.outcome.dispatched, 2);
+    assert_eq!(lines_of("disconnect").count(), 1);
+    assert_eq!(recorded.outcome.dispatched, 2);
 }
 
 #[test]
-fn a_disk_that_is_put_back_shows_an_honest_node_as_forking_and_is_a_known_deviation() {
+fn a_restored_backup_makes_an_honest_node_fork_as_a_known_deviation() {
     let put_back = Act::PutBack { taken_us: 200_000, down_us: 20_000 };
     let put_back = Action { id: ActionId(3), at_us: 400_000, node: NodeId(1), act: put_back.into() };
     let actions = vec![
@@ -168,7 +170,7 @@ fn a_disk_that_is_put_back_shows_an_honest_node_as_forking_and_is_a_known_deviat
     ];
     let mut plan = plan(SMALL, actions);
     plan.config.change(|config: &mut Config| config.transaction_lifetime_ms = 600_000);
-    let watched = held(&plan);
-    assert!(watched.outcome.counted("verdicts", "fork") > 0, "{:?}", watched.outcome.figures["verdicts"]);
-    assert!(watched.outcome.deviations["forks-by-two-allocators"] > 0);
+    let recorded = run_checked(&plan);
+    assert!(recorded.outcome.counted("verdicts", "fork") > 0, "{:?}", recorded.outcome.figures["verdicts"]);
+    assert!(recorded.outcome.deviations["forks-by-two-allocators"] > 0);
 }

@@ -1,4 +1,4 @@
-//! Mail end to end: held while its destination is away, drained, taken, and what deaths and lost carriers make of it.
+//! End-to-end tests of mail: holding, draining and taking it, with crashes and lost carriers.
 
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::outcome::Outcome;
@@ -10,8 +10,8 @@ use groundhog_sim::units::{ActionId, FaultId, NodeId};
 const MS: u64 = 1_000;
 const DAY_US: u64 = 86_400_000_000;
 
-/// Node 0 is away from 100 ms on for 400 ms; node 1 sends it `mails` messages meanwhile; then these acts happen.
-fn away(mails: u32, acts: &[(u64, MailAct)]) -> Plan {
+/// Node 0 is down from 100 to 500 ms, while node 1 sends it `mails` messages. `acts` are scheduled at node 0.
+fn absent_receiver_plan(mails: u32, acts: &[(u64, MailAct)]) -> Plan {
     let mut plan = crate::support::quiet_plan(5);
     let mail = MailPlan {
         lifetime_ms: 86_400_000,
@@ -27,7 +27,7 @@ fn away(mails: u32, acts: &[(u64, MailAct)]) -> Plan {
         node: NodeId(0),
         act: Act::Mail(*act).into(),
     }));
-    plan.faults = vec![dies(0, 100 * MS, 400 * MS)];
+    plan.faults = vec![crash(0, 100 * MS, 400 * MS)];
     (plan.quiesce_us, plan.end_us) = (4_000 * MS, 6_000 * MS);
     plan
 }
@@ -37,7 +37,7 @@ fn send(id: u32, at_us: u64, count: u32) -> Action {
     Action { id: ActionId(id), at_us, node: NodeId(1), act: Act::Send(burst).into() }
 }
 
-fn dies(id: u32, us: u64, down_us: u64) -> Fault {
+fn crash(id: u32, us: u64, down_us: u64) -> Fault {
     let kind = FaultKind::Crash { node: NodeId(0), death: Death::Process, down_us, survivors: None };
     Fault { id: FaultId(id), at: When::Time { us }, until_us: None, kind }
 }
@@ -52,15 +52,15 @@ fn mail(outcome: &Outcome, what: &str) -> u64 {
 
 #[test]
 fn mail_is_held_while_its_destination_is_away_and_taken_when_it_is_back() {
-    let outcome = outcome(&away(5, &[]));
+    let outcome = outcome(&absent_receiver_plan(5, &[]));
     assert_eq!(outcome.violations, []);
     assert_eq!((mail(&outcome, "held"), mail(&outcome, "taken"), mail(&outcome, "fetched")), (5, 5, 5));
     assert_eq!((outcome.intended, outcome.dispatched), (5, 5));
 }
 
 #[test]
-fn without_mail_in_the_plan_a_message_to_who_is_away_is_lost() {
-    let mut plan = away(5, &[]);
+fn without_mail_a_message_to_an_absent_node_is_lost() {
+    let mut plan = absent_receiver_plan(5, &[]);
     plan.config.change(|config: &mut Config| config.mail = None);
     let outcome = outcome(&plan);
     assert_eq!((outcome.dispatched, outcome.losses.get("receiver-not-ready")), (0, Some(&5)));
@@ -68,15 +68,15 @@ fn without_mail_in_the_plan_a_message_to_who_is_away_is_lost() {
 }
 
 #[test]
-fn mail_that_was_not_taken_before_a_death_comes_again_and_is_taken_once() {
-    let mut plan = away(
+fn mail_not_taken_before_a_crash_is_redelivered_and_taken_once() {
+    let mut plan = absent_receiver_plan(
         40,
         &[
             (300 * MS, MailAct::Taking { after_us: None }),
             (2_000 * MS, MailAct::Taking { after_us: Some(0) }),
         ],
     );
-    plan.faults.push(dies(1, 1_000 * MS, 100 * MS));
+    plan.faults.push(crash(1, 1_000 * MS, 100 * MS));
     let outcome = outcome(&plan);
     assert_eq!(outcome.violations, []);
     assert_eq!((mail(&outcome, "held"), mail(&outcome, "taken")), (40, 40));
@@ -86,23 +86,23 @@ fn mail_that_was_not_taken_before_a_death_comes_again_and_is_taken_once() {
 }
 
 #[test]
-fn an_accident_at_every_carrier_is_a_named_loss_and_one_at_a_carrier_is_none() {
-    let lost = outcome(&away(3, &[(400 * MS, MailAct::Lose {})]));
+fn mail_is_lost_only_if_every_carrier_loses_it() {
+    let lost = outcome(&absent_receiver_plan(3, &[(400 * MS, MailAct::Lose {})]));
     assert_eq!((lost.violations.len(), lost.losses.get("lost-at-carriers")), (0, Some(&3)));
-    let one = outcome(&away(3, &[(400 * MS, MailAct::LoseOne {})]));
+    let one = outcome(&absent_receiver_plan(3, &[(400 * MS, MailAct::LoseOne {})]));
     assert_eq!((one.violations.len(), mail(&one, "taken")), (0, 3));
 }
 
 #[test]
 fn carriers_out_of_reach_delay_mail_and_lose_none() {
-    let plan = away(3, &[(450 * MS, MailAct::Unreachable { for_us: 1_000 * MS })]);
+    let plan = absent_receiver_plan(3, &[(450 * MS, MailAct::Unreachable { for_us: 1_000 * MS })]);
     let outcome = outcome(&plan);
     assert_eq!((outcome.violations.len(), mail(&outcome, "taken")), (0, 3));
 }
 
 #[test]
-fn an_inbox_keeps_the_newest_64_and_says_what_it_pushed_out() {
-    let outcome = outcome(&away(70, &[]));
+fn an_inbox_keeps_the_newest_64_and_counts_evictions() {
+    let outcome = outcome(&absent_receiver_plan(70, &[]));
     assert_eq!(outcome.violations, []);
     assert_eq!((mail(&outcome, "held"), mail(&outcome, "taken"), mail(&outcome, "pushed-out")), (70, 64, 6));
     assert_eq!(outcome.losses.get("pushed-out"), Some(&6));
@@ -110,7 +110,7 @@ fn an_inbox_keeps_the_newest_64_and_says_what_it_pushed_out() {
 
 #[test]
 fn a_carrier_without_room_refuses_and_keeps_what_it_has() {
-    let mut plan = away(5, &[]);
+    let mut plan = absent_receiver_plan(5, &[]);
     plan.config.change(|config: &mut Config| config.mail.as_mut().unwrap().carrier_bytes = 2_000);
     let outcome = outcome(&plan);
     assert_eq!(outcome.violations, []);
@@ -121,8 +121,8 @@ fn a_carrier_without_room_refuses_and_keeps_what_it_has() {
 }
 
 #[test]
-fn mail_that_nobody_takes_is_told_as_undelivered_or_in_custody_and_idle_days_cost_nothing() {
-    let mut plan = away(3, &[(300 * MS, MailAct::Taking { after_us: None })]);
+fn untaken_mail_expires_and_idle_days_cost_few_events() {
+    let mut plan = absent_receiver_plan(3, &[(300 * MS, MailAct::Taking { after_us: None })]);
     plan.config.change(|config: &mut Config| config.mail.as_mut().unwrap().drain_every_us = DAY_US / 24);
     (plan.quiesce_us, plan.end_us) = (5 * DAY_US, 6 * DAY_US);
     let outcome = outcome(&plan);
@@ -130,14 +130,14 @@ fn mail_that_nobody_takes_is_told_as_undelivered_or_in_custody_and_idle_days_cos
     assert_eq!(
         (mail(&outcome, "taken"), mail(&outcome, "expired")),
         (0, 3),
-        "a day, and the carriers let it go"
+        "the carriers drop it after a day"
     );
     assert!(outcome.events < 5_000, "{} events", outcome.events);
 }
 
 #[test]
 fn a_flood_of_fresh_accounts_is_mail_like_any_other() {
-    let mut plan = away(0, &[(1_000 * MS, MailAct::Flood { mails: 10, every_us: 100 })]);
+    let mut plan = absent_receiver_plan(0, &[(1_000 * MS, MailAct::Flood { mails: 10, every_us: 100 })]);
     plan.actions.remove(0);
     plan.faults.clear();
     let outcome = outcome(&plan);

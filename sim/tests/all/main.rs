@@ -1,4 +1,4 @@
-//! The world from outside. One binary for all of these tests, since each costs seconds to link.
+//! Integration tests of the simulator. They share one binary, because each binary takes seconds to link.
 
 mod adjustments;
 mod clock_faults;
@@ -27,7 +27,7 @@ mod ring_mail;
 mod second_runtime;
 mod shrink;
 mod storage_faults;
-mod store_acts;
+mod store_damage;
 mod store_first_open;
 mod support;
 mod sweep;

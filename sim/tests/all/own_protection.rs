@@ -1,4 +1,4 @@
-//! A protection from outside: the sliding window of RFC 6479, put into the world as a stranger would.
+//! Tests a third-party protection, the sliding window of RFC 6479, through the public API.
 
 #[path = "../../../scenarios/own/vpn-window/src/vpn.rs"]
 mod vpn;
@@ -21,10 +21,10 @@ pub fn scenario(draws: &[(&'static str, i64)]) -> Scenario {
     Scenario { draws: draws.collect(), ..Scenario::new("storm", protected(Vpn), 4) }
 }
 
-/// Runs one plan after the other, until nothing can be left out.
-struct OneByOne;
+/// A shrink runner that runs candidate plans sequentially.
+struct SequentialRunner;
 
-impl Runner for OneByOne {
+impl Runner for SequentialRunner {
     fn first_broken(
         &mut self,
         invariant: &str,
@@ -47,7 +47,7 @@ pub fn outcome(plan: &Plan) -> Outcome {
 }
 
 #[test]
-fn a_window_in_memory_holds_while_nobody_dies_and_refuses_what_is_sent_again() {
+fn an_in_memory_window_refuses_replays_if_no_node_crashes() {
     for seed in 0..10 {
         let outcome = outcome(&generate(
             &scenario(&[("window.save_every", 0), ("links.duplicate_per_mille", 100)]),
@@ -59,7 +59,7 @@ fn a_window_in_memory_holds_while_nobody_dies_and_refuses_what_is_sent_again() {
 }
 
 #[test]
-fn a_window_that_is_saved_with_each_packet_survives_every_death() {
+fn a_window_saved_with_each_packet_survives_every_crash() {
     for seed in 0..10 {
         let draws = [("window.save_every", 1), ("crashes.at_time", 20), ("crashes.at_operation", 20)];
         let outcome = outcome(&generate(&scenario(&draws), seed));
@@ -84,7 +84,7 @@ fn a_run_goes_on_until_slow_senders_links_and_disks_are_done() {
 }
 
 #[test]
-fn a_stalled_channel_is_the_one_that_a_program_sends_over() {
+fn channel_stalls_target_the_channel_that_a_program_uses() {
     let plan = generate(&scenario(&[("network.stalled_channels", 20)]), 0);
     assert_eq!(plan.faults.len(), 20);
     let strikes = |fault: &Fault| {
@@ -95,7 +95,7 @@ fn a_stalled_channel_is_the_one_that_a_program_sends_over() {
 }
 
 #[test]
-fn a_message_that_comes_before_its_sender_is_ready_is_lost_for_that_and_not_by_a_crash() {
+fn a_message_due_before_its_sender_is_ready_is_lost_as_not_ready() {
     let mut plan = generate(&scenario(&[]), 0);
     plan.actions.iter_mut().for_each(|action| action.at_us = 0);
     let losses = outcome(&plan).losses;
@@ -103,7 +103,7 @@ fn a_message_that_comes_before_its_sender_is_ready_is_lost_for_that_and_not_by_a
 }
 
 #[test]
-fn an_injected_bug_from_outside_is_found_and_is_none_of_the_engines() {
+fn a_third_party_bug_is_detected_and_distinct_from_the_built_in_ones() {
     let bug = protected(Vpn).vocabulary().bugs[0];
     assert!(protection::bugs().iter().all(|other| !Bugs::NONE.with(*other).has(bug)));
     let breaks = |seed| {
@@ -115,24 +115,24 @@ fn an_injected_bug_from_outside_is_found_and_is_none_of_the_engines() {
 }
 
 #[test]
-fn a_crate_elsewhere_is_built_and_documented_with_the_flags_of_this_one() {
+fn the_example_crate_uses_the_same_compiler_flags_as_the_workspace() {
     let flags = |file: &'static str| file.lines().filter(|line| line.contains("flags =")).collect::<Vec<_>>();
     let elsewhere = flags(include_str!("../../../scenarios/own/vpn-window/.cargo/config.toml"));
     assert_eq!(elsewhere, flags(include_str!("../../../.cargo/config.toml")));
 }
 
 #[test]
-fn one_that_is_saved_now_and_then_acts_twice_after_a_death_in_a_case_of_three() {
+fn a_periodically_saved_window_acts_twice_after_a_crash_and_shrinks_to_three_steps() {
     const ACTED_ONCE: &str = "program/acted-once";
     let scenario = scenario(&[("window.save_every", 64), ("crashes.at_time", 10)]);
     let broken = (0..100)
         .map(|seed| generate(&scenario, seed))
         .find(|plan| outcome(plan).violations.iter().any(|violation| violation.invariant == ACTED_ONCE));
     let plan = broken.expect("one of a hundred seeds shows it");
-    let small = shrink(&plan, ACTED_ONCE, &mut OneByOne, None).expect("it shrinks").plan;
+    let small = shrink(&plan, ACTED_ONCE, &mut SequentialRunner, None).expect("it shrinks").plan;
     assert!(small.actions.len() + small.faults.len() <= 3, "{}", small.to_json());
-    assert_eq!(small.config.number("save_every"), 64, "the case is about what was asked");
-    // Its text gives the same run again.
+    assert_eq!(small.config.number("save_every"), 64, "shrinking keeps the configuration");
+    // The plan's JSON reproduces the run.
     let read = Plan::from_json_of(&small.to_json(), &[protected(Vpn)]).expect("it is a plan");
     assert_eq!(outcome(&read).fingerprint, outcome(&small).fingerprint);
     assert_eq!(outcome(&read).violations[0].invariant, ACTED_ONCE);
@@ -143,7 +143,7 @@ fn shrinking_keeps_the_disk_model() {
     let scenario =
         scenario(&[("window.save_every", 64), ("crashes.at_time", 10), ("machines.flush_depth", 1)]);
     let plan = (0..100).map(|seed| generate(&scenario, seed)).find(|plan| !outcome(plan).held()).unwrap();
-    let small = shrink(&plan, "program/acted-once", &mut OneByOne, None).expect("it shrinks").plan;
+    let small = shrink(&plan, "program/acted-once", &mut SequentialRunner, None).expect("it shrinks").plan;
     assert!(small.nodes.len() < plan.nodes.len());
     assert!(small.to_json().contains("\"flush_depth\": 1"), "{}", small.to_json());
 }

@@ -1,5 +1,5 @@
-//! Quiescence heals everything that can be on: whatever faults of whatever kinds are on then, no fault event follows, every
-//! node works again within a bound, and what is sent is dispatched within a bound.
+//! Tests that quiescence ends every kind of fault. No fault event follows it, and both recovery and dispatch
+//! complete within a bound.
 
 use crate::support::{burst, quiet_plan};
 use groundhog_engine::host::disk::DiskErrorKind;
@@ -23,22 +23,22 @@ use std::sync::{Arc, Mutex};
 
 const NODES: u16 = 4;
 const QUIESCE_US: u64 = 400_000;
-/// Every node works again this soon after quiescence: it boots, and opens its store.
+/// Every node has booted and opened its store this soon after quiescence.
 const READY_WITHIN_US: u64 = 200_000;
-/// A message is dispatched this soon: a transport tries again what did not pass every 200 ms.
+/// A message is dispatched this soon. The transport retries every 200 ms.
 const DISPATCHED_WITHIN_US: u64 = 500_000;
-/// Every clock is true again this soon: one that was ahead runs at half speed until then.
+/// Every clock is correct this soon. A clock that is ahead runs at half speed until then.
 const TRUE_WITHIN_US: u64 = 12_000_000;
-/// The most that one fault puts a clock wrong, in milliseconds.
+/// The largest clock error from one fault, in milliseconds.
 const WRONG_MS: i64 = 700;
 const FAULTS: usize = 8;
 
-/// Kinds of faults, deaths and damages told apart.
+/// The number of fault kinds that [`kind_index`] distinguishes.
 const KINDS: usize = 34;
 
-/// The place of a kind among all. A kind that is new has none, and this does not compile until it has, and until [`kind`]
-/// makes it.
-fn place_of(kind: &FaultKind) -> usize {
+/// The index of a fault's kind. The match is exhaustive, so a new kind must be added here and to
+/// [`fault_kind`].
+fn kind_index(kind: &FaultKind) -> usize {
     match kind {
         FaultKind::Crash { death: Death::Process, .. } => 0,
         FaultKind::Crash { death: Death::Power, .. } => 1,
@@ -85,9 +85,9 @@ fn place_of(kind: &FaultKind) -> usize {
     }
 }
 
-/// Integers that a fault is made of.
+/// The random values from which a fault is built.
 #[derive(Clone, Copy, Debug)]
-struct Dice {
+struct FaultParams {
     node: u16,
     next: bool,
     both: bool,
@@ -95,11 +95,11 @@ struct Dice {
     large: u32,
 }
 
-/// The kind at this place: small figures as often as absurd ones.
-fn kind(place: usize, dice: Dice) -> FaultKind {
-    let Dice { next, both, small, large, .. } = dice;
-    let node = NodeId(dice.node);
-    let to = NodeId((dice.node + if next { 1 } else { NODES - 1 }) % NODES);
+/// Builds the fault kind with this index. Its parameters range from small to extreme.
+fn fault_kind(index: usize, params: FaultParams) -> FaultKind {
+    let FaultParams { next, both, small, large, .. } = params;
+    let node = NodeId(params.node);
+    let to = NodeId((params.node + if next { 1 } else { NODES - 1 }) % NODES);
     let per_mille = 1 + small % 1_000;
     let channel = u8::try_from(small % 4).expect("below 4");
     let ms = i64::from(small) % WRONG_MS;
@@ -113,7 +113,7 @@ fn kind(place: usize, dice: Dice) -> FaultKind {
     };
     let link = |one_way, fault| FaultKind::Link { from: node, to, number: None, one_way, fault };
     let clock = |fault| FaultKind::Clock { node, fault };
-    match place {
+    match index {
         0 => FaultKind::Crash { node, death: Death::Process, down_us: large.into(), survivors: None },
         1 => FaultKind::Crash { node, death: Death::Power, down_us: large.into(), survivors: None },
         2 => OwnFault::StallHandler { node, class: Class::ALL[usize::from(small % 4)] }.into(),
@@ -148,7 +148,8 @@ fn kind(place: usize, dice: Dice) -> FaultKind {
         29 => clock(ClockFault::Pause),
         30 => clock(ClockFault::BehindAtBoot { by_ms: ms.unsigned_abs() }),
         31 => {
-            let (class, table) = (Class::ALL[usize::from(small % 4)], Table::Receiver);
+            let class = Class::ALL[usize::from(small % 4)];
+            let table = Table::Receiver;
             let of = RecordOf { origin: to, destination: node, class, table };
             let act = StoreAct::RemoveMarker { of };
             OwnFault::Store { node, act, stopped_us: if both { large.into() } else { 0 } }.into()
@@ -157,7 +158,7 @@ fn kind(place: usize, dice: Dice) -> FaultKind {
     }
 }
 
-/// All operations, or one.
+/// Selects one operation for a disk fault, or none, which means all.
 fn operations(fault: DiskFault, small: u16) -> Vec<DiskOperation> {
     use DiskOperation as Op;
     let some: &[DiskOperation] = match fault {
@@ -170,8 +171,8 @@ fn operations(fault: DiskFault, small: u16) -> Vec<DiskOperation> {
     some.get(usize::from(small % 8)).map_or_else(Vec::new, |operation| vec![*operation])
 }
 
-/// Whether the records of a node may be damaged or rolled back, or have been unreadable to the life that goes on: what
-/// happens to its streams then is a tolerated deviation, and no longer a matter of healing.
+/// The node whose records this fault may damage, roll back or make unreadable to the running incarnation. Its
+/// streams may then fail as a tolerated deviation, so they need not recover.
 fn leaves_damage(kind: &FaultKind) -> Option<NodeId> {
     match kind {
         FaultKind::Disk {
@@ -190,16 +191,16 @@ fn leaves_damage(kind: &FaultKind) -> Option<NodeId> {
     }
 }
 
-/// A fault that is on at quiescence, or begins then, or whose moment never comes.
+/// Generates a fault that is likely to be active at quiescence, to begin then, or never to trigger.
 fn fault() -> impl Strategy<Value = (When, Option<u64>, FaultKind)> {
     let large = prop_oneof![2..60u32, 1_000..2_000_000u32, Just(u32::MAX)];
-    let dice = (0..NODES, any::<bool>(), any::<bool>(), any::<u16>(), large)
-        .prop_map(|(node, next, both, small, large)| Dice { node, next, both, small, large });
+    let params = (0..NODES, any::<bool>(), any::<bool>(), any::<u16>(), large)
+        .prop_map(|(node, next, both, small, large)| FaultParams { node, next, both, small, large });
     let until = prop_oneof![6 => Just(None), 2 => Just(Some(QUIESCE_US)), 1 => (1..1_000u64).prop_map(Some)];
-    (0..KINDS, dice, when(), until).prop_map(|(place, dice, at, until)| {
-        let kind = kind(place, dice);
+    (0..KINDS, params, when(), until).prop_map(|(index, params, at, until)| {
+        let kind = fault_kind(index, params);
         let at = match (at, &kind) {
-            // An operation is struck by its own node's death.
+            // A crash at a disk operation must target the node that performs it.
             (When::Operation { life, operation, phase, .. }, FaultKind::Crash { node, .. }) => {
                 When::Operation { node: *node, life, operation, phase }
             }
@@ -214,7 +215,7 @@ fn fault() -> impl Strategy<Value = (When, Option<u64>, FaultKind)> {
 }
 
 fn when() -> impl Strategy<Value = When> {
-    let place = || (0..NODES).prop_map(NodeId);
+    let any_node = || (0..NODES).prop_map(NodeId);
     let life = || (0..2u32).prop_map(Life);
     let phases = prop_oneof![Just(Phase::Before), Just(Phase::Partly), Just(Phase::After)];
     let steps = proptest::sample::select(Step::ALL);
@@ -223,15 +224,16 @@ fn when() -> impl Strategy<Value = When> {
         2 => (0..QUIESCE_US).prop_map(|us| When::Time { us }),
         6 => (QUIESCE_US - 60_000..=QUIESCE_US).prop_map(|us| When::Time { us }),
         2 => Just(When::Time { us: QUIESCE_US }),
-        1 => (place(), life(), 0..400u64, phases)
+        1 => (any_node(), life(), 0..400u64, phases)
             .prop_map(|(node, life, operation, phase)| When::Operation { node, life, operation, phase }),
-        1 => (place(), life(), steps, tables, 1..20u32)
+        1 => (any_node(), life(), steps, tables, 1..20u32)
             .prop_map(|(node, life, step, table, count)| When::Step { node, life, step, table, count }),
-        1 => (place(), life(), 0..2_000u64).prop_map(|(node, life, poll)| When::Poll { node, life, poll }),
+        1 => (any_node(), life(), 0..2_000u64).prop_map(|(node, life, poll)| When::Poll { node, life, poll }),
     ]
 }
 
-/// Messages on every link and in every class all the time, and again once every node is to work, and once clocks are true.
+/// Traffic on every link and class: during the faults, once every node must be ready, and once clocks must be
+/// correct.
 fn actions() -> Vec<Action> {
     let times =
         [(20_000, 60, 6_000), (QUIESCE_US + READY_WITHIN_US, 3, 20_000), (QUIESCE_US + TRUE_WITHIN_US, 1, 0)];
@@ -256,11 +258,11 @@ fn actions() -> Vec<Action> {
     actions
 }
 
-/// A plan that says, when it fails, what is drawn and not all that is fixed.
+/// A plan whose `Debug` output shows only its generated parts.
 #[derive(Clone)]
-struct Drawn(Plan);
+struct GeneratedPlan(Plan);
 
-impl std::fmt::Debug for Drawn {
+impl std::fmt::Debug for GeneratedPlan {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Plan { seed, profile, links, nodes, faults, .. } = &self.0;
         writeln!(f, "seed {seed}, {:?}, links ordered {}", profile.disk, links[0].ordered)?;
@@ -280,7 +282,7 @@ prop_compose! {
         offsets_ms in proptest::collection::vec(-WRONG_MS..=WRONG_MS, usize::from(NODES)),
         wrong_at_boot_ms in -WRONG_MS..=WRONG_MS,
         corrected_after_us in prop_oneof![Just(0), 1..2 * QUIESCE_US],
-    ) -> Drawn {
+    ) -> GeneratedPlan {
         let mut plan = quiet_plan(NODES);
         (plan.seed, plan.schedule_seed) = (seed, seed.rotate_left(17));
         plan.profile.disk = if strict { DiskProfile::Strict } else { DiskProfile::Ordered };
@@ -295,36 +297,36 @@ prop_compose! {
         plan.faults = (0..).zip(faults).map(|(id, (at, until_us, kind))| Fault { id: FaultId(id), at, until_us, kind }).collect();
         plan.quiesce_us = QUIESCE_US;
         plan.end_us = QUIESCE_US + TRUE_WITHIN_US + DISPATCHED_WITHIN_US + 100_000;
-        Drawn(plan)
+        GeneratedPlan(plan)
     }
 }
 
-/// What is wrong after quiescence, read from the events as they come.
+/// Collects the problems after quiescence from the stream of events.
 #[derive(Default)]
-struct Watch {
-    /// Nodes that refuse what a damaged record makes them refuse.
+struct RecoveryChecker {
+    /// The nodes that may refuse messages because of a damaged record.
     damaged: BTreeSet<NodeId>,
     quiesced: bool,
-    /// Faults that are on.
-    on: BTreeSet<FaultId>,
-    /// Those that were on when everything was healed.
+    /// The active faults.
+    active: BTreeSet<FaultId>,
+    /// The faults that ended at quiescence.
     healed: BTreeSet<FaultId>,
     ready: BTreeSet<NodeId>,
     sent_after: BTreeSet<FrameNumber>,
     due: BTreeMap<MessageId, (SimTime, NodeId, NodeId)>,
     ahead_ms: BTreeMap<NodeId, u64>,
-    wrong: Vec<String>,
+    problems: Vec<String>,
 }
 
-impl Watch {
+impl RecoveryChecker {
     fn event(&mut self, line: &Line<'_>) {
         match Event::of(line.event) {
-            Event::World(World::FaultBegan { fault }) => drop(self.on.insert(fault)),
+            Event::World(World::FaultBegan { fault }) => drop(self.active.insert(fault)),
             Event::World(World::FaultEnded { fault }) => {
                 if line.at == SimTime::from_us(QUIESCE_US) {
                     self.healed.insert(fault);
                 }
-                self.on.remove(&fault);
+                self.active.remove(&fault);
             }
             Event::World(World::Ready { node, .. }) => drop(self.ready.insert(node)),
             Event::World(World::Booted { node, .. }) | Event::World(World::Died { node, .. }) => {
@@ -332,19 +334,20 @@ impl Watch {
             }
             Event::World(World::Quiesced) => {
                 self.quiesced = true;
-                if !self.on.is_empty() {
-                    self.wrong.push(format!("still on: {:?}", self.on));
+                if !self.active.is_empty() {
+                    self.problems.push(format!("still on: {:?}", self.active));
                 }
                 return;
             }
             _ => {}
         }
         if self.quiesced {
-            self.after(line);
+            self.check_after_quiescence(line);
         }
     }
 
-    fn after(&mut self, line: &Line<'_>) {
+    /// Checks an event that follows quiescence.
+    fn check_after_quiescence(&mut self, line: &Line<'_>) {
         let at = line.at;
         let is_wrong = match Event::of(line.event) {
             Event::World(World::FaultBegan { .. })
@@ -357,7 +360,7 @@ impl Watch {
             | Event::World(World::ClockSet { .. })
             | Event::World(World::FrameLost { .. }) => true,
             Event::World(World::DiskAnswered { injected, error, .. }) => {
-                injected || error.is_some_and(is_of_a_fault)
+                injected || error.is_some_and(indicates_fault)
             }
             Event::World(World::FrameSent { frame, .. }) => {
                 self.sent_after.insert(frame);
@@ -384,33 +387,34 @@ impl Watch {
             _ => false,
         };
         if is_wrong {
-            self.wrong.push(line.text.to_owned());
+            self.problems.push(line.text.to_owned());
         }
         let first_due = SimTime::from_us(QUIESCE_US + READY_WITHIN_US);
         if at >= first_due && self.ready.len() < usize::from(NODES) {
-            self.wrong.push(format!("ready at {at}: {:?}", self.ready));
+            self.problems.push(format!("ready at {at}: {:?}", self.ready));
         }
     }
 
-    /// A clock is not behind, comes nearer to true time, and is true in the end.
+    /// Whether a clock reading is wrong. A clock must not be behind, must approach true time, and must reach
+    /// it in time.
     fn clock(&mut self, at: SimTime, node: NodeId, wall_ms: u64) -> bool {
         let true_ms = EPOCH_MS + at.as_us() / 1_000;
         let Some(ahead_ms) = wall_ms.checked_sub(true_ms) else { return true };
         let before_ms = self.ahead_ms.insert(node, ahead_ms).unwrap_or(u64::MAX);
-        let is_to_be_true = at >= SimTime::from_us(QUIESCE_US + TRUE_WITHIN_US);
+        let must_be_correct = at >= SimTime::from_us(QUIESCE_US + TRUE_WITHIN_US);
         // Both are whole milliseconds, rounded down.
-        ahead_ms > before_ms.saturating_add(1) || (is_to_be_true && ahead_ms > 0)
+        ahead_ms > before_ms.saturating_add(1) || (must_be_correct && ahead_ms > 0)
     }
 }
 
-/// The others are answers to what was asked.
-fn is_of_a_fault(error: DiskErrorKind) -> bool {
+/// Whether an error indicates a fault. `NotFound` and `AlreadyExists` are normal results.
+fn indicates_fault(error: DiskErrorKind) -> bool {
     !matches!(error, DiskErrorKind::NotFound | DiskErrorKind::AlreadyExists)
 }
 
-fn watch(plan: &Plan) -> (Outcome, Watch) {
+fn watch(plan: &Plan) -> (Outcome, RecoveryChecker) {
     let damaged = plan.faults.iter().filter_map(|fault| leaves_damage(&fault.kind)).collect();
-    let watch = Arc::new(Mutex::new(Watch { damaged, ..Watch::default() }));
+    let watch = Arc::new(Mutex::new(RecoveryChecker { damaged, ..RecoveryChecker::default() }));
     let inside = Arc::clone(&watch);
     let mut options = RunOptions::default();
     options.ledger.sink = Some(Box::new(move |line| inside.lock().unwrap().event(line)));
@@ -419,35 +423,35 @@ fn watch(plan: &Plan) -> (Outcome, Watch) {
     (outcome, watch)
 }
 
-/// What is wrong with how a plan heals.
-fn wrong(plan: &Plan) -> (Vec<String>, BTreeSet<usize>) {
+/// Runs a plan. Returns the problems after quiescence, and the kinds of fault that ended at it.
+fn recovery_problems(plan: &Plan) -> (Vec<String>, BTreeSet<usize>) {
     let (outcome, mut watch) = watch(plan);
     for (message, (sent, from, to)) in std::mem::take(&mut watch.due) {
         if !watch.damaged.contains(&from) && !watch.damaged.contains(&to) {
             watch
-                .wrong
+                .problems
                 .push(format!("message {message} of {from} to {to}, sent at {sent}, was not dispatched"));
         }
     }
     if !watch.quiesced || outcome.cut.is_some() {
-        watch.wrong.push("the run was not whole".to_owned());
+        watch.problems.push("the run did not complete".to_owned());
     }
-    watch.wrong.extend(outcome.violations.iter().map(|broken| format!("{broken:?}")));
-    let healed = watch.healed.iter().map(|id| place_of(&plan.faults[id.0 as usize].kind));
+    watch.problems.extend(outcome.violations.iter().map(|broken| format!("{broken:?}")));
+    let healed = watch.healed.iter().map(|id| kind_index(&plan.faults[id.0 as usize].kind));
     let healed = healed.collect();
-    (watch.wrong, healed)
+    (watch.problems, healed)
 }
 
 #[test]
-fn every_kind_is_made_and_has_a_place_of_its_own() {
-    let dice = Dice { node: 1, next: true, both: true, small: 6, large: 9 };
-    for place in 0..KINDS {
-        assert_eq!(place_of(&kind(place, dice)), place);
+fn every_fault_kind_has_its_own_index() {
+    let params = FaultParams { node: 1, next: true, both: true, small: 6, large: 9 };
+    for index in 0..KINDS {
+        assert_eq!(kind_index(&fault_kind(index, params)), index);
     }
 }
 
 #[test]
-fn whatever_is_on_at_quiescence_ends_there_and_everything_works_again() {
+fn every_fault_ends_at_quiescence_and_the_system_recovers() {
     let cases = std::env::var("GROUNDHOG_TEST_SEEDS").ok().and_then(|cases| cases.parse().ok());
     let seed = std::env::var("GROUNDHOG_TEST_FROM").ok().and_then(|seed| seed.parse().ok());
     let config = ProptestConfig {
@@ -458,18 +462,18 @@ fn whatever_is_on_at_quiescence_ends_there_and_everything_works_again() {
     };
     let healed: Mutex<BTreeMap<usize, u32>> = Mutex::default();
     let mut runner = proptest::test_runner::TestRunner::new(config);
-    let checked = runner.run(&plan(), |Drawn(plan)| {
-        let (wrong, kinds) = wrong(&plan);
+    let checked = runner.run(&plan(), |GeneratedPlan(plan)| {
+        let (problems, kinds) = recovery_problems(&plan);
         kinds.into_iter().for_each(|kind| *healed.lock().unwrap().entry(kind).or_default() += 1);
-        prop_assert!(wrong.is_empty(), "{:#?}", &wrong[..wrong.len().min(12)]);
+        prop_assert!(problems.is_empty(), "{:#?}", &problems[..problems.len().min(12)]);
         Ok(())
     });
     if let Err(error) = checked {
         panic!("{error}");
     }
     let healed = healed.into_inner().unwrap();
-    for place in 0..KINDS {
-        assert!(healed.contains_key(&place), "kind {place} was never on at quiescence: {healed:?}");
+    for index in 0..KINDS {
+        assert!(healed.contains_key(&index), "kind {index} was never on at quiescence: {healed:?}");
     }
 }
 
@@ -479,16 +483,17 @@ fn all_kinds_at_once_are_healed() {
     plan.actions = actions();
     (plan.quiesce_us, plan.end_us) =
         (QUIESCE_US, QUIESCE_US + TRUE_WITHIN_US + DISPATCHED_WITHIN_US + 100_000);
-    for place in 0..KINDS {
-        let id = u32::try_from(place).expect("a few");
-        // Deaths last, so that what they end was on before.
-        let at = When::Time { us: QUIESCE_US - if place < 2 { 1_000 } else { 20_000 } };
-        let small = u16::try_from(place).expect("a few") * 37;
-        let dice = Dice { node: small % NODES, next: place % 2 == 0, both: true, small, large: 1_000_000 };
-        plan.faults.push(Fault { id: FaultId(id), at, until_us: None, kind: kind(place, dice) });
+    for index in 0..KINDS {
+        let id = u32::try_from(index).expect("a few");
+        // Crashes come last, so that the other faults are already active.
+        let at = When::Time { us: QUIESCE_US - if index < 2 { 1_000 } else { 20_000 } };
+        let small = u16::try_from(index).expect("a few") * 37;
+        let params =
+            FaultParams { node: small % NODES, next: index % 2 == 0, both: true, small, large: 1_000_000 };
+        plan.faults.push(Fault { id: FaultId(id), at, until_us: None, kind: fault_kind(index, params) });
     }
-    let (wrong, healed) = wrong(&plan);
-    assert_eq!(wrong, Vec::<String>::new());
+    let (problems, healed) = recovery_problems(&plan);
+    assert_eq!(problems, Vec::<String>::new());
     assert_eq!(healed.len(), KINDS, "{healed:?}");
     assert_eq!(plan.actions.last().map(|action| action.id), Some(ActionId(95)));
 }

@@ -1,7 +1,7 @@
-//! Streams that are spent are retired, and every point of the batch that removes them at which a life can end or a disk can
-//! fail holds all invariants: nothing is missing for ever, and nothing is dispatched again.
+//! Tests the retirement of spent streams. The invariants must hold after a crash or disk failure at every
+//! point of the retiring batch: no record stays missing, and no message is dispatched twice.
 
-use crate::support::{Watched, burst, quiet_plan, watch};
+use crate::support::{RecordedRun, burst, quiet_plan, record_run};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::{
@@ -12,14 +12,15 @@ use groundhog_sim::streams::{Act, Config};
 use groundhog_sim::units::{FaultId, Life, NodeId, SimTime};
 
 const RECEIVER: NodeId = NodeId(1);
-const DEATHS: [Death; 2] = [Death::Process, Death::Power];
+const CRASH_KINDS: [Death; 2] = [Death::Process, Death::Power];
 const PHASES: [Phase; 3] = [Phase::Before, Phase::Partly, Phase::After];
 
-/// Everything that was admitted before this is spent, application traffic aside.
+/// By this time the first streams are spent, except those of the application class.
 const SPENT_US: u64 = 3_400_000;
 
-/// One message in each class, which lives 200 ms; when it is spent, another in control, and a copy of each first one. Later
-/// one in storage, and after quiescence one in each class again.
+/// Sends one message with a lifetime of 200 ms in each class. Once those are spent, it sends another control
+/// message and a copy of each first message. A storage message follows, and then one in each class just
+/// before and after quiescence.
 fn plan_of(disk: DiskProfile) -> Plan {
     let mut plan = quiet_plan(2);
     plan.profile.disk = disk;
@@ -54,74 +55,74 @@ fn crash(id: u32, at: When, death: Death) -> Fault {
     Fault { id: FaultId(id), at, until_us: None, kind }
 }
 
-/// The receiver's disk operations of one life that were answered from a time on.
-fn operations(watched: &Watched, life: Life, from_us: u64) -> Vec<u64> {
+/// The numbers of the receiver's disk operations in one incarnation that completed at or after `from_us`.
+fn operations(recorded: &RecordedRun, life: Life, from_us: u64) -> Vec<u64> {
     let of = format!("n{}.{} ", RECEIVER.0, life.0);
-    let answered = watched.of("disk");
-    let later = answered.filter(|told| told.at >= SimTime::from_us(from_us) && told.text.contains(&of));
-    later.filter_map(|told| told.text.split("op ").nth(1)?.split(' ').next()?.parse().ok()).collect()
+    let answered = recorded.of("disk");
+    let later = answered.filter(|line| line.at >= SimTime::from_us(from_us) && line.text.contains(&of));
+    later.filter_map(|line| line.text.split("op ").nth(1)?.split(' ').next()?.parse().ok()).collect()
 }
 
-fn at_operations(watched: &Watched, life: Life, from_us: u64) -> Vec<When> {
+fn at_operations(recorded: &RecordedRun, life: Life, from_us: u64) -> Vec<When> {
     let at = |operation| PHASES.map(|phase| When::Operation { node: RECEIVER, life, operation, phase });
-    operations(watched, life, from_us).into_iter().flat_map(at).collect()
+    operations(recorded, life, from_us).into_iter().flat_map(at).collect()
 }
 
-/// Runs the plan with these faults: every invariant holds, and all messages after quiescence are dispatched.
-fn holds(plan: &Plan, faults: Vec<Fault>) {
+/// Asserts that every invariant holds when the plan runs with these faults.
+fn assert_invariants_hold(plan: &Plan, faults: Vec<Fault>) {
     let mut plan = plan.clone();
     plan.faults = faults;
     let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
     if outcome.held() {
         return;
     }
-    for told in watch(&plan).told {
-        println!("{}", told.text);
+    for line in record_run(&plan).timeline {
+        println!("{}", line.text);
     }
     panic!("{:?}: {:#?}", plan.faults, outcome.violations);
 }
 
-fn retired(watched: &Watched) -> Vec<String> {
-    let lines = watched.of("retire");
+fn retired(recorded: &RecordedRun) -> Vec<String> {
+    let lines = recorded.of("retire");
     let class = |text: &str| text.split("->").nth(1)?.split('/').nth(1)?.split(' ').next().map(str::to_owned);
-    lines.filter_map(|told| class(&told.text)).collect()
+    lines.filter_map(|line| class(&line.text)).collect()
 }
 
 #[test]
-fn spent_streams_are_retired_with_the_next_admission_and_begin_anew() {
-    let watched = watch(&plan_of(DiskProfile::Strict));
-    crate::support::assert_held(&watched);
-    let mut retired = retired(&watched);
+fn spent_streams_are_retired_with_the_next_admission_and_can_restart() {
+    let recorded = record_run(&plan_of(DiskProfile::Strict));
+    crate::support::assert_held(&recorded);
+    let mut retired = retired(&recorded);
     assert_eq!(retired[0], "control", "its own stream first: {retired:?}");
     retired.sort_unstable();
     assert_eq!(retired, ["control", "e2e", "storage"], "application mail may still come");
-    assert_eq!((watched.outcome.intended, watched.outcome.dispatched), (14, 14));
+    assert_eq!((recorded.outcome.intended, recorded.outcome.dispatched), (14, 14));
     assert_eq!(
-        watched.outcome.counted("verdicts", "first"),
+        recorded.outcome.counted("verdicts", "first"),
         4 + 3,
-        "three begin anew: {:?}",
-        watched.outcome.figures["verdicts"]
+        "three streams restart: {:?}",
+        recorded.outcome.figures["verdicts"]
     );
-    let refused = watched.of("unverified").filter(|told| told.text.contains("expired")).count();
+    let refused = recorded.of("unverified").filter(|line| line.text.contains("expired")).count();
     assert_eq!(refused, 4, "copies of what is spent are not even admitted");
 }
 
 #[test]
-fn a_death_at_every_operation_of_a_retirement_holds() {
+fn invariants_hold_after_a_crash_at_every_operation_of_a_retirement() {
     for disk in [DiskProfile::Strict, DiskProfile::Ordered] {
         let plan = plan_of(disk);
-        let points = at_operations(&watch(&plan), Life(0), SPENT_US);
+        let points = at_operations(&record_run(&plan), Life(0), SPENT_US);
         assert!(points.len() >= 3 * 20, "{} points", points.len());
         for at in points {
-            for death in DEATHS {
-                holds(&plan, vec![crash(0, at, death)]);
+            for death in CRASH_KINDS {
+                assert_invariants_hold(&plan, vec![crash(0, at, death)]);
             }
         }
     }
 }
 
 #[test]
-fn a_death_at_every_operation_of_the_recovery_from_a_retirement_holds() {
+fn invariants_hold_after_a_crash_at_every_operation_of_the_recovery() {
     let mut tried = 0;
     for (disk, death, step, count) in [
         (DiskProfile::Strict, Death::Power, Step::Renamed, 5),
@@ -133,11 +134,11 @@ fn a_death_at_every_operation_of_the_recovery_from_a_retirement_holds() {
         let plan = plan_of(disk);
         let at = When::Step { node: RECEIVER, life: Life(0), step, table: None, count };
         let first = crash(0, at, death);
-        let once = watch(&Plan { faults: vec![first.clone()], ..plan.clone() });
+        let once = record_run(&Plan { faults: vec![first.clone()], ..plan.clone() });
         crate::support::assert_held(&once);
         for at in at_operations(&once, Life(1), 0) {
-            for death in DEATHS {
-                holds(&plan, vec![first.clone(), crash(1, at, death)]);
+            for death in CRASH_KINDS {
+                assert_invariants_hold(&plan, vec![first.clone(), crash(1, at, death)]);
                 tried += 1;
             }
         }
@@ -146,7 +147,7 @@ fn a_death_at_every_operation_of_the_recovery_from_a_retirement_holds() {
 }
 
 #[test]
-fn a_failure_of_every_operation_of_a_retirement_holds_and_undoes_it() {
+fn a_failure_at_any_operation_undoes_a_retirement_safely() {
     let plan = plan_of(DiskProfile::Strict);
     let mut undone = 0;
     for (operation, fault) in [
@@ -161,9 +162,9 @@ fn a_failure_of_every_operation_of_a_retirement_holds_and_undoes_it() {
             let kind = FaultKind::Disk { node: RECEIVER, fault, operations: vec![operation], skip, count: 1 };
             let at = When::Time { us: SPENT_US };
             let failing = Fault { id: FaultId(0), at, until_us: Some(3_500_000), kind };
-            holds(&plan, vec![failing.clone()]);
-            let watched = watch(&Plan { faults: vec![failing], ..plan.clone() });
-            undone += usize::from(retired(&watched).len() > 3);
+            assert_invariants_hold(&plan, vec![failing.clone()]);
+            let recorded = record_run(&Plan { faults: vec![failing], ..plan.clone() });
+            undone += usize::from(retired(&recorded).len() > 3);
         }
     }
     assert!(undone >= 7, "two markers go, and each other kind of operation fails a batch: {undone}");

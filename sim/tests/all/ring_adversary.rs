@@ -1,8 +1,7 @@
-//! Adversaries on a ring: behind honest relays where they have no connection to their victim, and over their own where they
-//! opened one.
+//! Tests attackers on a ring, both behind honest relays and directly connected to their victim.
 
-use crate::support::ring::{S, act, by, ring_plan};
-use crate::support::{Watched, assert_held, burst, watch};
+use crate::support::ring::{SECOND_US, act, ring_plan, with_route};
+use crate::support::{RecordedRun, assert_held, burst, record_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::SlotLimits;
 use groundhog_sim::accounts::account;
@@ -14,14 +13,14 @@ use groundhog_sim::units::{ActionId, NodeId};
 const NODES: u16 = 24;
 const SMALL: SlotLimits = SlotLimits { slots: 24, floor: 2, pool: 4, inbox: 1, self_share: 3 };
 
-/// An adversary, its victim that it has no connection to, and those who have one to that.
-struct Parts {
+/// An attacker, a victim that it is not connected to, and the victim's peers.
+struct Roles {
     adversary: NodeId,
     victim: NodeId,
     peers: Vec<NodeId>,
 }
 
-fn parts(plan: &Plan) -> Parts {
+fn roles(plan: &Plan) -> Roles {
     let nodes = || (0..NODES).map(NodeId);
     let order = Order::new(nodes().map(|node| account(plan.seed, node)));
     let view = |node| {
@@ -35,14 +34,16 @@ fn parts(plan: &Plan) -> Parts {
     };
     let victim = NodeId(0);
     let peers: Vec<NodeId> = nodes().filter(|node| connected(*node, victim)).collect();
-    let adversary =
-        nodes().skip(1).find(|node| !connected(*node, victim)).expect("not everybody is connected");
-    Parts { adversary, victim, peers }
+    let adversary = nodes()
+        .skip(1)
+        .find(|node| !connected(*node, victim))
+        .expect("some node is not connected to the victim");
+    Roles { adversary, victim, peers }
 }
 
-fn flood(id: u32, at_us: u64, parts: &Parts, forgery: Option<Forgery>) -> Action {
+fn flood(id: u32, at_us: u64, roles: &Roles, forgery: Option<Forgery>) -> Action {
     let flood = Flood {
-        to: parts.victim,
+        to: roles.victim,
         via: None,
         class: Class::Storage,
         keys: 1,
@@ -54,39 +55,43 @@ fn flood(id: u32, at_us: u64, parts: &Parts, forgery: Option<Forgery>) -> Action
         stamp_ms: 0,
         forgery,
     };
-    Action { id: ActionId(id), at_us, node: parts.adversary, act: Act::Flood(flood).into() }
+    Action { id: ActionId(id), at_us, node: roles.adversary, act: Act::Flood(flood).into() }
 }
 
-/// Small slots, what an adversary does at 10 s, and one message of each peer of the victim after it.
-fn plan(acts: impl FnOnce(&Parts) -> Vec<Action>) -> (Plan, Parts) {
+/// A plan with small slot limits, the attacker's actions, and a later message from each of the victim's
+/// peers.
+fn plan(acts: impl FnOnce(&Roles) -> Vec<Action>) -> (Plan, Roles) {
     let mut plan = ring_plan(NODES);
     plan.config.change(|config: &mut Config| config.slots = Some(SMALL));
-    let parts = parts(&plan);
-    plan.actions = acts(&parts);
+    let roles = roles(&plan);
+    plan.actions = acts(&roles);
     let first = plan.actions.len() as u32;
-    for (peer, id) in parts.peers.iter().zip(first..) {
-        plan.actions.push(by(Route::Ring, burst(id, 14 * S, peer.0, parts.victim.0, Class::Control, 1)));
+    for (peer, id) in roles.peers.iter().zip(first..) {
+        plan.actions.push(with_route(
+            Route::Ring,
+            burst(id, 14 * SECOND_US, peer.0, roles.victim.0, Class::Control, 1),
+        ));
     }
-    (plan, parts)
+    (plan, roles)
 }
 
-fn held(plan: &Plan) -> Watched {
-    let watched = watch(plan);
-    assert_held(&watched);
-    watched
+fn run_checked(plan: &Plan) -> RecordedRun {
+    let recorded = record_run(plan);
+    assert_held(&recorded);
+    recorded
 }
 
-/// Frames of the adversary that members sent on.
-fn relayed(watched: &Watched) -> usize {
-    watched.of("relay").filter(|told| !told.text.contains("message")).count()
+/// The number of the attacker's frames that members relayed.
+fn relayed(recorded: &RecordedRun) -> usize {
+    recorded.of("relay").filter(|line| !line.text.contains("message")).count()
 }
 
 #[test]
-fn a_flood_without_a_connection_is_charged_to_the_honest_member_that_brings_it() {
-    let (plan, parts) = plan(|parts| vec![flood(0, 10 * S, parts, None)]);
-    let watched = held(&plan);
-    assert!(relayed(&watched) >= 20, "{}", relayed(&watched));
-    let flood = |column| watched.outcome.counted("attackers", column);
+fn a_relayed_flood_is_charged_to_the_last_honest_relay() {
+    let (plan, roles) = plan(|roles| vec![flood(0, 10 * SECOND_US, roles, None)]);
+    let recorded = run_checked(&plan);
+    assert!(relayed(&recorded) >= 20, "{}", relayed(&recorded));
+    let flood = |column| recorded.outcome.counted("attackers", column);
     assert_eq!(
         (flood("streams opened"), flood("streams refused")),
         (2 + 4, 14),
@@ -97,60 +102,65 @@ fn a_flood_without_a_connection_is_charged_to_the_honest_member_that_brings_it()
         flood("honest refused above floor"),
         1,
         "the relay's own stream, and no other of {:?}",
-        parts.peers
+        roles.peers
     );
-    assert!(watched.outcome.coverage["ring/adversary-relayed"] >= 20);
+    assert!(recorded.outcome.coverage["ring/adversary-relayed"] >= 20);
 }
 
 #[test]
-fn a_flood_over_a_connection_that_the_adversary_opened_passes_nobody() {
-    let (plan, parts) = plan(|parts| {
-        let hello = burst(0, 9 * S, parts.adversary.0, parts.victim.0, Class::Control, 1);
-        vec![by(Route::OutOfBand, hello), flood(1, 9 * S + 200_000, parts, None)]
+fn a_flood_over_the_attackers_own_connection_affects_no_honest_stream() {
+    let (plan, roles) = plan(|roles| {
+        let hello = burst(0, 9 * SECOND_US, roles.adversary.0, roles.victim.0, Class::Control, 1);
+        vec![with_route(Route::OutOfBand, hello), flood(1, 9 * SECOND_US + 200_000, roles, None)]
     });
-    let watched = held(&plan);
-    assert_eq!(relayed(&watched), 0);
-    let flood = |column| watched.outcome.counted("attackers", column);
+    let recorded = run_checked(&plan);
+    assert_eq!(relayed(&recorded), 0);
+    let flood = |column| recorded.outcome.counted("attackers", column);
     assert_eq!((flood("streams opened"), flood("honest refused above floor")), (2 + 4, 0));
-    assert_eq!(watched.outcome.dispatched, 1 + parts.peers.len() as u64);
+    assert_eq!(recorded.outcome.dispatched, 1 + roles.peers.len() as u64);
 }
 
 #[test]
-fn what_is_forged_ends_at_the_first_honest_member() {
+fn forgeries_are_dropped_at_the_first_honest_member() {
     for forgery in [Forgery::Transaction, Forgery::Payload, Forgery::Delegation] {
-        let (plan, parts) = plan(|parts| vec![flood(0, 10 * S, parts, Some(forgery))]);
-        let watched = held(&plan);
-        let at: Vec<_> = watched.of("unverified").map(|told| told.node).collect();
+        let (plan, roles) = plan(|roles| vec![flood(0, 10 * SECOND_US, roles, Some(forgery))]);
+        let recorded = run_checked(&plan);
+        let at: Vec<_> = recorded.of("unverified").map(|line| line.node).collect();
         assert_eq!(at.len(), 20, "{forgery:?}");
-        assert!(!at.contains(&Some(parts.victim)), "{forgery:?}: {at:?}");
-        assert_eq!(relayed(&watched), 0);
+        assert!(!at.contains(&Some(roles.victim)), "{forgery:?}: {at:?}");
+        assert_eq!(relayed(&recorded), 0);
     }
 }
 
 #[test]
-fn a_recorded_frame_comes_again_by_the_ring_and_is_known() {
-    let (plan, _) = plan(|parts| {
-        let origin = parts.peers[0];
-        let frame = FrameName { origin, destination: parts.victim, class: Class::E2e, sequence: 1, copy: 0 };
-        let replay = Act::Replay(Replay::of(frame, parts.victim, Some(Class::Storage)));
+fn a_replay_routed_over_the_ring_is_detected() {
+    let (plan, _) = plan(|roles| {
+        let origin = roles.peers[0];
+        let frame = FrameName { origin, destination: roles.victim, class: Class::E2e, sequence: 1, copy: 0 };
+        let replay = Act::Replay(Replay::of(frame, roles.victim, Some(Class::Storage)));
         vec![
-            by(Route::Ring, burst(0, 8 * S, origin.0, parts.victim.0, Class::E2e, 3)),
-            act(1, 10 * S, parts.adversary.0, replay),
+            with_route(Route::Ring, burst(0, 8 * SECOND_US, origin.0, roles.victim.0, Class::E2e, 3)),
+            act(1, 10 * SECOND_US, roles.adversary.0, replay),
         ]
     });
-    let watched = held(&plan);
-    assert!(relayed(&watched) >= 1);
-    assert_eq!(watched.outcome.counted("verdicts", "replay"), 1, "{:?}", watched.outcome.figures["verdicts"]);
-    assert_eq!(watched.of("no-replay").count(), 0);
+    let recorded = run_checked(&plan);
+    assert!(relayed(&recorded) >= 1);
+    assert_eq!(
+        recorded.outcome.counted("verdicts", "replay"),
+        1,
+        "{:?}",
+        recorded.outcome.figures["verdicts"]
+    );
+    assert_eq!(recorded.of("no-replay").count(), 0);
 }
 
 #[test]
 fn an_adversary_whose_node_is_away_sends_nothing() {
-    let (mut plan, parts) = plan(|parts| vec![flood(1, 10 * S, parts, None)]);
-    plan.actions.insert(0, act(0, 9 * S, parts.adversary.0, Act::Leave { hand_off: false }));
+    let (mut plan, roles) = plan(|roles| vec![flood(1, 10 * SECOND_US, roles, None)]);
+    plan.actions.insert(0, act(0, 9 * SECOND_US, roles.adversary.0, Act::Leave { hand_off: false }));
     for (action, id) in plan.actions.iter_mut().zip(0..) {
         action.id = ActionId(id);
     }
-    let watched = held(&plan);
-    assert_eq!((relayed(&watched), watched.of("no-replay").count()), (0, 20));
+    let recorded = run_checked(&plan);
+    assert_eq!((relayed(&recorded), recorded.of("no-replay").count()), (0, 20));
 }

@@ -1,6 +1,6 @@
 //! The unmodified engine under faults that destroy stored data. Every violation must be excused by a recorded effect.
 
-use crate::support::{assert_held, burst, quiet_plan, watch};
+use crate::support::{assert_held, burst, quiet_plan, record_run};
 use groundhog_engine::streams::key::{Class, Table};
 use groundhog_sim::plan::{
     Action, Death, DiskFault, DiskOperation, DiskProfile, Fault, FaultKind, Plan, When,
@@ -146,9 +146,9 @@ fn an_invalid_value_stays_damage_after_an_open_has_rewritten_its_file() {
     let act = StoreAct::WithoutCharge { of: record(Class::Control, Table::Receiver) };
     add_fault(&mut plan, 15_000, None, OwnFault::Store { node: RECEIVER, act, stopped_us: 1 }.into());
     add_crash(&mut plan, 25_000, RECEIVER, Death::Process);
-    let watched = watch(&plan);
-    assert_held(&watched);
-    assert!(watched.outcome.deviations.contains_key("unavailable-stream"));
+    let recorded = record_run(&plan);
+    assert_held(&recorded);
+    assert!(recorded.outcome.deviations.contains_key("unavailable-stream"));
 }
 
 #[test]

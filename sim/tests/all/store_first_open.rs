@@ -1,8 +1,9 @@
-//! The engine's store on the simulated disk: whatever becomes of its first opens, what it calls durable is.
+//! Tests on the simulated disk that the engine's store is durable even if its first two opens are
+//! interrupted.
 //!
-//! Promise: every disk operation of the first open, and then every one of the second, fails, or is the last of its life,
-//! before or after its effect; each life ends with its process or with the power. The third open is left in peace, and
-//! after its first batch no power failure can take the record away.
+//! Each disk operation of the first open, combined with each of the second, fails or has a crash just before
+//! or after it. Each of those boots ends in a process crash or a power failure. The third open is
+//! undisturbed, and the record of its first batch must survive any power failure.
 
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -20,22 +21,22 @@ use groundhog_sim::world::disk::{Disk, DiskConfig, Found};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-/// What happens to one operation.
+/// The fault injected at one operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Trouble {
+enum OperationFault {
     /// It fails.
     Failure,
-    /// It is never done, and neither is anything after it in this life.
-    DeathBefore,
-    /// It is done, and nothing after it in this life.
-    DeathAfter,
+    /// The node crashes before the operation takes effect.
+    CrashBefore,
+    /// The node crashes after the operation takes effect.
+    CrashAfter,
 }
 
-/// How a life ends.
+/// How a boot ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
     Process,
-    /// The name changes whose operation's bit is set survive.
+    /// A power failure. The bit mask selects the pending changes that survive.
     Power(u64),
 }
 
@@ -47,15 +48,15 @@ const ENDS: [End; 5] = [
     End::Power(0xCCCC_CCCC_CCCC_CCCC),
 ];
 
-/// One life's trouble: at which operation, which one, and how the life ends.
-type Life = (u64, Trouble, End);
+/// One faulty boot: the operation's number, its fault, and how the boot ends.
+type FaultyBoot = (u64, OperationFault, End);
 
 struct Node {
     disk: Disk,
-    /// Operations of this life so far.
+    /// The number of operations in this boot so far.
     operations: u64,
-    trouble: Option<(u64, Trouble)>,
-    dead: bool,
+    injected: Option<(u64, OperationFault)>,
+    crashed: bool,
 }
 
 /// A machine that answers every operation at its first poll.
@@ -68,17 +69,17 @@ impl DiskMachine {
         };
         let directories = vec![DiskPath::new("data")];
         let disk = Disk::new(DiskConfig { profile, capacity_bytes: None, directories, tag });
-        Arc::new(Self(Mutex::new(Node { disk, operations: 0, trouble: None, dead: false })))
+        Arc::new(Self(Mutex::new(Node { disk, operations: 0, injected: None, crashed: false })))
     }
 
     fn node(&self) -> MutexGuard<'_, Node> {
         self.0.lock().expect("no test panics while it holds the node")
     }
 
-    fn begin(&self, trouble: Option<(u64, Trouble)>) {
+    fn begin(&self, injected: Option<(u64, OperationFault)>) {
         let mut node = self.node();
         node.disk.start_life();
-        (node.operations, node.trouble, node.dead) = (0, trouble, false);
+        (node.operations, node.injected, node.crashed) = (0, injected, false);
     }
 
     fn end(&self, end: End) {
@@ -97,23 +98,23 @@ impl DiskMachine {
 }
 
 impl Node {
-    /// The answer; `None` where the life is over.
+    /// Performs an operation. Returns `None` if the node has crashed.
     fn perform(&mut self, request: &DiskRequest) -> Option<Result<DiskAnswer, DiskError>> {
         let number = self.operations;
         self.operations += 1;
-        let trouble = self.trouble.filter(|(at, _)| *at == number).map(|(_, trouble)| trouble);
-        self.dead |= trouble == Some(Trouble::DeathBefore);
-        if self.dead {
+        let injected = self.injected.filter(|(at, _)| *at == number).map(|(_, injected)| injected);
+        self.crashed |= injected == Some(OperationFault::CrashBefore);
+        if self.crashed {
             return None;
         }
-        let fault = (trouble == Some(Trouble::Failure)).then_some(match request {
+        let fault = (injected == Some(OperationFault::Failure)).then_some(match request {
             DiskRequest::Flush { .. } => DiskFault::FailedFlush.into(),
             DiskRequest::FlushDirectory { .. } => DiskFault::FailedDirectoryFlush { read_only: false }.into(),
             _ => DiskFault::Error.into(),
         });
         let answer = self.disk.apply(request, fault.as_ref());
-        self.dead |= trouble == Some(Trouble::DeathAfter);
-        (!self.dead).then_some(answer)
+        self.crashed |= injected == Some(OperationFault::CrashAfter);
+        (!self.crashed).then_some(answer)
     }
 }
 
@@ -164,52 +165,55 @@ fn open(machine: &Arc<DiskMachine>, bugs: Bugs) -> Option<Result<FileStore, Open
     FileStore::open(&host, root(), config).now_or_never().map(|opened| opened.map(|(store, _)| store))
 }
 
-/// What is certain of a record that a store on this machine, opened in peace, calls durable.
-fn record_after_peace(machine: &Arc<DiskMachine>, bugs: Bugs) -> Vec<Found> {
+/// Opens the store without faults and commits a record. Returns the states in which a power failure could
+/// leave that record.
+fn commit_without_faults(machine: &Arc<DiskMachine>, bugs: Bugs) -> Vec<Found> {
     machine.begin(None);
-    let mut store = open(machine, bugs).expect("nobody dies").expect("nothing is in its way");
+    let mut store = open(machine, bugs).expect("no crash is injected").expect("the store opens");
     let name = record_name("key");
     let record = Record { storage_key: "key".into(), value: Bytes::from_static(b"value") };
     let put = Put { name, table: Table::Receiver, record };
-    let written = store.write_batch(BatchNumber(1), &[put], &[]).now_or_never().expect("nobody dies");
-    written.expect("nothing is in its way");
+    let written =
+        store.write_batch(BatchNumber(1), &[put], &[]).now_or_never().expect("no crash is injected");
+    written.expect("the batch is written");
     machine.node().disk.certain(record_path(&root(), name).as_str()).into_vec()
 }
 
-/// One life that opens the store and has this trouble. Gives whether its operation was reached.
-fn troubled_life(machine: &Arc<DiskMachine>, (at, trouble, end): Life) -> bool {
-    machine.begin(Some((at, trouble)));
+/// Runs one boot that opens the store with this fault. Returns whether the faulty operation was reached.
+fn run_faulty_boot(machine: &Arc<DiskMachine>, (at, injected, end): FaultyBoot) -> bool {
+    machine.begin(Some((at, injected)));
     drop(open(machine, Bugs::NONE));
     let reached = machine.node().operations > at;
     machine.end(end);
     reached
 }
 
-/// Every life whose trouble is at this operation.
-fn lives_at(operation: u64) -> impl Iterator<Item = Life> {
-    let troubles = [Trouble::Failure, Trouble::DeathBefore, Trouble::DeathAfter].into_iter();
-    troubles.flat_map(move |trouble| ENDS.map(|end| (operation, trouble, end)))
+/// Every faulty boot whose fault is at this operation.
+fn boots_at(operation: u64) -> impl Iterator<Item = FaultyBoot> {
+    let faults =
+        [OperationFault::Failure, OperationFault::CrashBefore, OperationFault::CrashAfter].into_iter();
+    faults.flat_map(move |injected| ENDS.map(|end| (operation, injected, end)))
 }
 
-/// Every first life, as long as its trouble is reached, and then every second one. Gives how many histories there were.
+/// Checks every pair of faulty first and second boots. Returns the number of histories.
 fn sweep(profile: DiskProfile) -> u64 {
     let mut histories = 0;
-    let survives = |machine: &Arc<DiskMachine>, lives: &[Life]| {
-        let certain = record_after_peace(machine, Bugs::NONE);
-        assert_eq!(certain, [Found::Generation(1)], "{profile:?}, after {lives:?}");
+    let survives = |machine: &Arc<DiskMachine>, boots: &[FaultyBoot]| {
+        let certain = commit_without_faults(machine, Bugs::NONE);
+        assert_eq!(certain, [Found::Generation(1)], "{profile:?}, after {boots:?}");
     };
     for operation in 0.. {
         let machine = DiskMachine::new(profile);
-        if !troubled_life(&machine, (operation, Trouble::Failure, End::Process)) {
+        if !run_faulty_boot(&machine, (operation, OperationFault::Failure, End::Process)) {
             return histories;
         }
-        for first in lives_at(operation) {
+        for first in boots_at(operation) {
             for second_operation in 0.. {
                 let mut reached = false;
-                for second in lives_at(second_operation) {
+                for second in boots_at(second_operation) {
                     let machine = DiskMachine::new(profile);
-                    troubled_life(&machine, first);
-                    reached |= troubled_life(&machine, second);
+                    run_faulty_boot(&machine, first);
+                    reached |= run_faulty_boot(&machine, second);
                     survives(&machine, &[first, second]);
                     histories += 1;
                 }
@@ -219,11 +223,11 @@ fn sweep(profile: DiskProfile) -> u64 {
             }
         }
     }
-    unreachable!("an open has an end")
+    unreachable!("an open has finitely many operations")
 }
 
 #[test]
-fn no_trouble_in_two_first_opens_makes_the_third_believe_a_name_that_a_power_failure_takes() {
+fn a_record_is_durable_after_any_faults_in_the_first_two_opens() {
     for profile in [DiskProfile::Strict, DiskProfile::Ordered] {
         let histories = sweep(profile);
         assert!(histories > 10_000, "only {histories} histories");
@@ -231,8 +235,8 @@ fn no_trouble_in_two_first_opens_makes_the_third_believe_a_name_that_a_power_fai
 }
 
 #[test]
-fn a_store_that_flushes_no_ancestor_is_found_out() {
+fn a_store_that_does_not_flush_its_ancestors_is_detected() {
     let machine = DiskMachine::new(DiskProfile::Strict);
-    let certain = record_after_peace(&machine, Bugs::NONE.with(Bug::AncestorsNotFlushed));
+    let certain = commit_without_faults(&machine, Bugs::NONE.with(Bug::AncestorsNotFlushed));
     assert!(certain.len() > 1, "{certain:?}");
 }

@@ -1,5 +1,5 @@
-//! The sweep: a small group commit holds at every crash point, injected bugs are found, and what it finds is an ordinary
-//! plan.
+//! Tests the crash sweep: a small group commit passes at every crash point, injected bugs are found, and each
+//! finding is an ordinary plan.
 
 use crate::support::{burst, quiet_plan};
 use groundhog_engine::host::observe::Step;
@@ -22,14 +22,14 @@ const RECEIVER: NodeId = NodeId(1);
 fn plan_of(disk: DiskProfile) -> Plan {
     let mut plan = quiet_plan(2);
     plan.profile.disk = disk;
-    plan.actions = (0..).zip(Class::ALL).map(|(id, class)| eight_messages_share(id, class)).collect();
+    plan.actions = (0..).zip(Class::ALL).map(|(id, class)| repeated_burst(id, class)).collect();
     plan.actions.extend((4..).zip(Class::ALL).map(|(id, class)| burst(id, 260_000, 0, 1, class, 1)));
     plan.quiesce_us = 230_000;
     plan.end_us = 400_000;
     plan
 }
 
-fn eight_messages_share(id: u32, class: Class) -> Action {
+fn repeated_burst(id: u32, class: Class) -> Action {
     let mut action = burst(id, 50_000, SENDER.0, RECEIVER.0, class, 2);
     action.act.change(|act: &mut Act| {
         if let Act::Send(burst) = act {
@@ -39,25 +39,25 @@ fn eight_messages_share(id: u32, class: Class) -> Action {
     action
 }
 
-/// Makes runs one after the other.
-struct OneByOne {
+/// A sweep runner that runs jobs sequentially.
+struct SequentialRunner {
     invariants: InvariantSelection,
-    /// Runs after which it is interrupted.
+    /// The number of runs left before it is interrupted.
     left: usize,
-    /// It is interrupted by itself after a run that broke an invariant.
-    first: bool,
+    /// Whether to stop after the first violation.
+    stops_at_first: bool,
     broken: bool,
 }
 
-impl OneByOne {
+impl SequentialRunner {
     fn all() -> Self {
-        Self { invariants: InvariantSelection::All, left: usize::MAX, first: false, broken: false }
+        Self { invariants: InvariantSelection::All, left: usize::MAX, stops_at_first: false, broken: false }
     }
 }
 
-impl Runner for OneByOne {
+impl Runner for SequentialRunner {
     fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<Done, RunError>>> {
-        if self.first && self.broken {
+        if self.stops_at_first && self.broken {
             return None;
         }
         let mut all = Vec::new();
@@ -80,26 +80,29 @@ fn settings(depth: u8) -> Settings {
     Settings { depth, ..Settings::default() }
 }
 
-/// Explores so many points a node from the number that the second or third tell; all of them where it is 0.
-fn held(plan: &Plan, node: NodeId, points: Range<u64>, depth: u8) -> Vec<Level> {
+/// Explores these crash points of `node` to `depth`, and asserts that all pass.
+fn explore_checked(plan: &Plan, node: NodeId, points: Range<u64>, depth: u8) -> Vec<Level> {
     let holds = Survey::default();
-    let (tally, stopped) = explore(plan, &holds, &settings(depth), node, points, &mut OneByOne::all());
+    let (tally, stopped) =
+        explore(plan, &holds, &settings(depth), node, points, &mut SequentialRunner::all());
     assert_eq!(stopped, None);
     assert!(tally.held() && tally.levels.iter().all(|level| level.beyond == 0), "{tally:#?}");
     tally.levels
 }
 
-/// Every point of both nodes' first lives, each with every image of both deaths. Says points, images and runs.
+/// Explores every crash point of both nodes' first incarnations, with every crash image. Returns the numbers
+/// of points, images and runs.
 fn every_point(disk: DiskProfile) -> (u64, u64, u64) {
     let plan = plan_of(disk);
-    let Survey { nodes, broken } = Survey::of(&plan, &settings(0), &mut OneByOne::all()).expect("it runs");
+    let Survey { nodes, broken } =
+        Survey::of(&plan, &settings(0), &mut SequentialRunner::all()).expect("it runs");
     assert_eq!(broken, []);
     let mut all = Tally::default();
     for node in &nodes {
         let count = node.at_operations + node.at_steps;
         assert_eq!(count, node.points.end - node.points.start);
         assert!(node.at_operations <= 3 * node.operations);
-        let levels = held(&plan, node.node, node.points.clone(), 0);
+        let levels = explore_checked(&plan, node.node, node.points.clone(), 0);
         assert_eq!(levels[0].points, count, "N of N");
         assert_eq!(levels[0].images, levels[0].runs, "each image is one run");
         all.add(Tally { levels, ..Tally::default() });
@@ -124,7 +127,7 @@ fn every_point_of_a_group_commit_holds_on_an_ordered_disk() {
     assert!(images >= 983, "images were lost: {images} of 983");
 }
 
-/// The points of a node's first life.
+/// The crash points of a node's first incarnation.
 fn points(plan: &Plan, node: NodeId) -> Vec<Point> {
     let life = ProbedLife {
         node,
@@ -143,13 +146,16 @@ fn at_step(point: &Point, wanted: Step, wanted_count: u32) -> bool {
 }
 
 #[test]
-fn recoveries_hold_two_deep_and_no_point_of_them_is_lost() {
+fn nested_crashes_during_recovery_pass_and_keep_their_coverage() {
     let mut levels = Tally::default();
     for (disk, step) in [(DiskProfile::Strict, Step::Renamed), (DiskProfile::Ordered, Step::Marked)] {
         let plan = plan_of(disk);
         let all = points(&plan, RECEIVER);
         let number = all.iter().position(|point| at_step(point, step, 2)).expect("two of four") as u64;
-        levels.add(Tally { levels: held(&plan, RECEIVER, number..number + 1, 2), ..Tally::default() });
+        levels.add(Tally {
+            levels: explore_checked(&plan, RECEIVER, number..number + 1, 2),
+            ..Tally::default()
+        });
     }
     println!("{:#?}", levels.levels);
     assert_eq!(levels.levels.len(), 3);
@@ -165,7 +171,7 @@ fn recoveries_hold_two_deep_and_no_point_of_them_is_lost() {
 }
 
 #[test]
-fn looking_changes_no_event() {
+fn probing_does_not_change_the_fingerprint() {
     let plan = plan_of(DiskProfile::Strict);
     let alone = run(&plan, RunOptions::default()).expect("the plan runs");
     for node in [SENDER, RECEIVER] {
@@ -180,7 +186,7 @@ fn looking_changes_no_event() {
 }
 
 #[test]
-fn a_life_gives_nothing_out_before_it_is_open_and_what_it_gives_out_later_is_told() {
+fn crash_points_record_output_only_after_the_store_has_opened() {
     let all = points(&plan_of(DiskProfile::Strict), SENDER);
     let opened = all.iter().position(|point| at_step(point, Step::Opened, 1)).expect("it opens");
     assert!(all[..=opened].iter().all(|point| point.given_out == 0));
@@ -194,7 +200,7 @@ fn crash(id: u32, at: When, death: Death, survivors: Option<Survivors>) -> Fault
 }
 
 #[test]
-fn what_a_plan_says_survives_is_what_is_left() {
+fn a_plans_survivors_determine_the_crash_image() {
     let mut plan = plan_of(DiskProfile::Strict);
     let all = points(&plan, RECEIVER);
     let point = all.iter().max_by_key(|point| point.power.images.len()).expect("points");
@@ -205,13 +211,13 @@ fn what_a_plan_says_survives_is_what_is_left() {
         assert_eq!(again, plan);
         let (outcome, probed) = run_probed(&again, RunOptions::default(), Probe::default()).expect("it runs");
         assert!(outcome.held(), "{:?}", outcome.violations);
-        let [death] = probed.deaths[..] else { panic!("one death: {:?}", probed.deaths) };
+        let [death] = probed.deaths[..] else { panic!("one crash: {:?}", probed.deaths) };
         assert_eq!((death.fault, death.of, death.state), (FaultId(4), survivors.of, *state));
     }
 }
 
 #[test]
-fn a_plan_without_survivors_is_written_and_drawn_as_before() {
+fn a_crash_without_survivors_omits_the_field_and_is_not_probed() {
     let mut plan = plan_of(DiskProfile::Strict);
     plan.faults = vec![crash(0, When::Time { us: 56_000 }, Death::Power, None)];
     assert!(!plan.to_json().contains("survivors"));
@@ -220,7 +226,7 @@ fn a_plan_without_survivors_is_written_and_drawn_as_before() {
 }
 
 #[test]
-fn survivors_that_cannot_be_are_refused_with_the_plan() {
+fn invalid_survivors_are_rejected() {
     let survivors = |of, kept| Some(Survivors { of, kept });
     for (survivors, why) in [
         (survivors(3, vec![1, 0]), "not in order"),
@@ -236,7 +242,7 @@ fn survivors_that_cannot_be_are_refused_with_the_plan() {
 }
 
 #[test]
-fn a_death_of_the_plans_own_gives_way_at_the_very_place_alone() {
+fn a_sweep_replaces_a_planned_crash_only_at_the_same_point() {
     let mut plan = plan_of(DiskProfile::Strict);
     let operation = |operation, phase| When::Operation { node: RECEIVER, life: Life(0), operation, phase };
     plan.faults = vec![crash(3, operation(30, Phase::After), Death::Process, None)];
@@ -244,36 +250,36 @@ fn a_death_of_the_plans_own_gives_way_at_the_very_place_alone() {
     let last = all.last().expect("points");
     assert_eq!((last.at, &last.own[..]), (operation(30, Phase::After), &[FaultId(3)][..]));
     let from = all.len() as u64 - 4;
-    let levels = held(&plan, RECEIVER, from..all.len() as u64, 0);
+    let levels = explore_checked(&plan, RECEIVER, from..all.len() as u64, 0);
     assert_eq!(levels[0].points, 4);
     assert!(levels[0].runs >= 8);
 }
 
 #[test]
-fn what_was_done_before_an_interruption_and_the_rest_add_up() {
+fn a_sweep_can_be_interrupted_and_its_parts_add_up() {
     let plan = plan_of(DiskProfile::Strict);
-    let whole = held(&plan, RECEIVER, 60..66, 1);
-    let mut interrupted = OneByOne { left: 9, ..OneByOne::all() };
+    let whole = explore_checked(&plan, RECEIVER, 60..66, 1);
+    let mut interrupted = SequentialRunner { left: 9, ..SequentialRunner::all() };
     let (_, stopped) = explore(&plan, &Survey::default(), &settings(1), RECEIVER, 60..66, &mut interrupted);
     assert_eq!(stopped, Some(Stopped::Interrupted));
     let mut sum = Tally::default();
     for part in [60..62, 62..65, 65..66] {
-        sum.add(Tally { levels: held(&plan, RECEIVER, part, 1), ..Tally::default() });
+        sum.add(Tally { levels: explore_checked(&plan, RECEIVER, part, 1), ..Tally::default() });
     }
     assert_eq!(sum.levels, whole);
 }
 
-/// The first failing point of a plan with this injected bug, as the sweep finds it: the invariant, and the plan that it
-/// writes.
-fn detected(bug: &str, invariant: &str, node: NodeId, depth: u8) -> Plan {
+/// Sweeps a plan with this injected bug, and returns the plan for the first crash point that violates
+/// `invariant`.
+fn first_failing_plan(bug: &str, invariant: &str, node: NodeId, depth: u8) -> Plan {
     let mut plan = plan_of(DiskProfile::Strict);
     plan.bugs = vec![bug.to_owned()];
-    // A few images of each death are enough to find an injected bug, where there are thousands of torn ones.
+    // A few images per crash are enough to find an injected bug, although there are thousands of torn ones.
     let settings = Settings { most_images: 40, ..settings(depth) };
     let invariants = InvariantSelection::Ids([invariant.to_owned()].into());
-    let mut runner = OneByOne { invariants, first: true, ..OneByOne::all() };
+    let mut runner = SequentialRunner { invariants, stops_at_first: true, ..SequentialRunner::all() };
     let survey = Survey::of(&plan, &settings, &mut runner).expect("it runs");
-    assert_eq!(survey.broken, [], "nothing is seen while nobody dies");
+    assert_eq!(survey.broken, [], "there is no violation without a crash");
     let points = survey.nodes.iter().find(|swept| swept.node == node).expect("it has points").points.clone();
     for number in points {
         let (tally, _) = explore(&plan, &survey, &settings, node, number..number + 1, &mut runner);
@@ -297,7 +303,7 @@ fn a_bug_is_found_by_a_crash_point_and_the_plan_written_for_it_fails_again() {
         ("ancestors-not-flushed", "streams/old-or-new", RECEIVER, 0),
         ("mark-before-flush-at-open", "store/markers", RECEIVER, 1),
     ] {
-        let plan = detected(bug, invariant, node, depth);
+        let plan = first_failing_plan(bug, invariant, node, depth);
         let plan = Plan::from_json(&plan.to_json()).expect("an ordinary plan");
         let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
         assert!(
@@ -305,20 +311,20 @@ fn a_bug_is_found_by_a_crash_point_and_the_plan_written_for_it_fails_again() {
             "{bug}: {:?}",
             plan.faults
         );
-        let blameless = Plan { bugs: Vec::new(), ..plan };
-        assert!(run(&blameless, RunOptions::default()).expect("the plan runs").held(), "{bug}");
+        let without_bug = Plan { bugs: Vec::new(), ..plan };
+        assert!(run(&without_bug, RunOptions::default()).expect("the plan runs").held(), "{bug}");
     }
 }
 
 #[test]
-fn invariants_that_break_without_a_death_are_told_once_and_not_at_every_point() {
+fn a_violation_without_a_crash_is_reported_once_and_not_at_every_point() {
     let mut plan = plan_of(DiskProfile::Strict);
     let nobody = Settings { nodes: vec![NodeId(2)], ..settings(0) };
-    let refused = Survey::of(&plan, &nobody, &mut OneByOne::all());
+    let refused = Survey::of(&plan, &nobody, &mut SequentialRunner::all());
     assert_eq!(refused, Err(Stopped::NoNode(NodeId(2))));
     plan.bugs = vec!["early-release".to_owned()];
-    let survey = Survey::of(&plan, &settings(0), &mut OneByOne::all()).expect("it runs");
+    let survey = Survey::of(&plan, &settings(0), &mut SequentialRunner::all()).expect("it runs");
     assert!(survey.breaks("commit/release"));
-    let (tally, _) = explore(&plan, &survey, &settings(0), RECEIVER, 80..90, &mut OneByOne::all());
+    let (tally, _) = explore(&plan, &survey, &settings(0), RECEIVER, 80..90, &mut SequentialRunner::all());
     assert!(!tally.broken.is_empty() && !tally.broken.contains_key("commit/release"), "{tally:?}");
 }

@@ -1,6 +1,6 @@
-//! The world without faults: everything arrives, once, however it travels.
+//! Tests that every message is dispatched exactly once: directly, relayed, reordered or replayed.
 
-use crate::support::{burst, quiet_plan, watch};
+use crate::support::{burst, quiet_plan, record_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::{Action, Death, FaultKind};
 use groundhog_sim::run::{RunOptions, run};
@@ -18,7 +18,7 @@ fn every_message_of_a_quiet_world_is_dispatched_once() {
 }
 
 #[test]
-fn a_relay_carries_messages_on_and_writes_nothing() {
+fn a_relay_forwards_messages_and_writes_nothing() {
     let mut plan = quiet_plan(3);
     let mut action = burst(0, 100_000, 0, 2, Class::E2e, 40);
     action.act.change(|act: &mut Act| {
@@ -27,12 +27,12 @@ fn a_relay_carries_messages_on_and_writes_nothing() {
         }
     });
     plan.actions.push(action);
-    let watched = watch(&plan);
-    crate::support::assert_held(&watched);
-    assert_eq!(watched.outcome.dispatched, 40);
-    assert_eq!(watched.count_at(1, "relay"), 40);
-    assert_eq!(watched.count_at(1, "transition"), 0, "a relay's tables never change");
-    assert_eq!(watched.count_at(2, "dispatch"), 40);
+    let recorded = record_run(&plan);
+    crate::support::assert_held(&recorded);
+    assert_eq!(recorded.outcome.dispatched, 40);
+    assert_eq!(recorded.count_at(1, "relay"), 40);
+    assert_eq!(recorded.count_at(1, "transition"), 0, "a relay's tables never change");
+    assert_eq!(recorded.count_at(2, "dispatch"), 40);
 }
 
 #[test]
@@ -41,23 +41,26 @@ fn frames_of_unordered_channels_are_admitted_once_each() {
     plan.links[0].ordered = false;
     plan.links[0].jitter_us = 5_000;
     plan.actions.push(burst(0, 100_000, 0, 1, Class::Storage, 100));
-    let watched = watch(&plan);
-    crate::support::assert_held(&watched);
-    assert_eq!(watched.outcome.dispatched, 100);
+    let recorded = record_run(&plan);
+    crate::support::assert_held(&recorded);
+    assert_eq!(recorded.outcome.dispatched, 100);
     assert!(
-        watched.outcome.counted("verdicts", "late") > 0,
+        recorded.outcome.counted("verdicts", "late") > 0,
         "some overtake others: {:?}",
-        watched.outcome.figures["verdicts"]
+        recorded.outcome.figures["verdicts"]
     );
 }
 
 #[test]
-fn a_frame_that_an_adversary_sends_again_is_never_dispatched_again() {
+fn a_replayed_frame_is_never_dispatched_again() {
     let mut plan = quiet_plan(3);
     plan.actions.push(burst(0, 100_000, 0, 1, Class::Storage, 20));
-    let (origin, destination, class) = (NodeId(0), NodeId(1), Class::Storage);
+    let origin = NodeId(0);
+    let destination = NodeId(1);
+    let class = Class::Storage;
     let frame = FrameName { origin, destination, class, sequence: 7, copy: 0 };
-    // By its origin, on another lane, and by a stranger; before the receiver's restart and after it; one never recorded.
+    // Replays by the origin, on another lane and by a third node, before and after the receiver's restart.
+    // The last frame was never recorded.
     let never = FrameName { sequence: 999, ..frame };
     let replays = [
         (200_000, 0, frame, None),
@@ -73,17 +76,17 @@ fn a_frame_that_an_adversary_sends_again_is_never_dispatched_again() {
     }
     let crash = FaultKind::Crash { node: NodeId(1), death: Death::Power, down_us: 10_000, survivors: None };
     plan.faults.push(crate::support::fault(0, 400_000, 400_000, crash));
-    let watched = watch(&plan);
-    crate::support::assert_held(&watched);
-    assert_eq!(watched.of("dispatch").count(), 20);
-    let arrived = watched.of("arrive").filter(|told| told.text.contains("replayed")).count();
-    let unverified = watched.of("unverified").count();
+    let recorded = record_run(&plan);
+    crate::support::assert_held(&recorded);
+    assert_eq!(recorded.of("dispatch").count(), 20);
+    let arrived = recorded.of("arrive").filter(|line| line.text.contains("replayed")).count();
+    let unverified = recorded.of("unverified").count();
     assert_eq!(arrived + unverified, 5, "each recorded frame is sent again");
     assert_eq!(
-        watched.outcome.counted("verdicts", "replay"),
+        recorded.outcome.counted("verdicts", "replay"),
         arrived as u64,
         "{:?}",
-        watched.outcome.figures["verdicts"]
+        recorded.outcome.figures["verdicts"]
     );
-    assert_eq!(watched.of("no-replay").count(), 1);
+    assert_eq!(recorded.of("no-replay").count(), 1);
 }

@@ -1,4 +1,4 @@
-//! Small plans to run in tests.
+//! Small plans and helpers shared by the tests.
 
 pub mod ring;
 
@@ -16,21 +16,21 @@ use groundhog_sim::units::{ActionId, FaultId, NodeId, SimTime};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-/// Counts by name, such as those of verdicts.
+/// The counts by name in a metric such as `verdicts`.
 pub fn counts<'o>(outcome: &'o Outcome, figure: &str) -> &'o BTreeMap<&'static str, u64> {
     let Shape::Counts(counts) = &outcome.figures[figure].shape else { panic!("{figure} has another shape") };
     counts
 }
 
-/// How long messages of the applications took.
-pub fn latency(watched: &Watched) -> &Latency {
-    let Shape::Latency(latencies) = &watched.outcome.figures["latency"].shape else {
+/// The latency of application messages.
+pub fn latency(recorded: &RecordedRun) -> &Latency {
+    let Shape::Latency(latencies) = &recorded.outcome.figures["latency"].shape else {
         panic!("another shape")
     };
     &latencies[Class::Application.id()]
 }
 
-/// Nodes in a ring of links, real figures everywhere, nothing to do and nothing that goes wrong.
+/// A plan with `nodes` nodes linked in a cycle, realistic latencies and costs, and no actions or faults.
 pub fn quiet_plan(nodes: u16) -> Plan {
     let link = |a: u16, b: u16| LinkPlan {
         a: NodeId(a.min(b)),
@@ -114,58 +114,58 @@ pub fn burst(id: u32, at_us: u64, from: u16, to: u16, class: Class, count: u32) 
     }
 }
 
-/// One event of a run, as its timeline tells it.
+/// One line of a run's timeline.
 #[derive(Clone, Debug)]
-pub struct Told {
+pub struct TimelineLine {
     /// True simulated time.
     pub at: SimTime,
-    /// Where, if at one node.
+    /// The node, if the event belongs to one.
     pub node: Option<NodeId>,
-    /// What kind of event.
+    /// The event's kind, which is the first word of its description.
     pub kind: &'static str,
     /// The line.
     pub text: String,
 }
 
-/// A run and every line of its timeline.
+/// A run's outcome and timeline.
 #[derive(Debug)]
-pub struct Watched {
-    /// What it gave.
+pub struct RecordedRun {
+    /// The outcome.
     pub outcome: Outcome,
     /// All events, in order.
-    pub told: Vec<Told>,
+    pub timeline: Vec<TimelineLine>,
 }
 
-impl Watched {
+impl RecordedRun {
     /// Every event of a kind.
-    pub fn of(&self, kind: &str) -> impl Iterator<Item = &Told> {
-        self.told.iter().filter(move |told| told.kind == kind)
+    pub fn of(&self, kind: &str) -> impl Iterator<Item = &TimelineLine> {
+        self.timeline.iter().filter(move |line| line.kind == kind)
     }
 
     /// How many events of a kind happened at a node.
     pub fn count_at(&self, node: u16, kind: &str) -> usize {
-        self.of(kind).filter(|told| told.node == Some(NodeId(node))).count()
+        self.of(kind).filter(|line| line.node == Some(NodeId(node))).count()
     }
 
     /// How many messages were dispatched between two true times, the second excluded.
     pub fn dispatched_between(&self, from_us: u64, until_us: u64) -> usize {
         let span = SimTime::from_us(from_us)..SimTime::from_us(until_us);
-        self.of("dispatch").filter(|told| span.contains(&told.at)).count()
+        self.of("dispatch").filter(|line| span.contains(&line.at)).count()
     }
 
-    /// Disk answers that a fault made what they are.
+    /// The number of disk results that a fault changed.
     pub fn injected(&self) -> usize {
-        self.of("disk").filter(|told| told.text.ends_with("(fault)")).count()
+        self.of("disk").filter(|line| line.text.ends_with("(fault)")).count()
     }
 }
 
 /// Runs a plan with every invariant, and keeps its timeline.
-pub fn watch(plan: &Plan) -> Watched {
+pub fn record_run(plan: &Plan) -> RecordedRun {
     let lines = Arc::new(Mutex::new(Vec::new()));
     let kept = Arc::clone(&lines);
     let mut options = RunOptions::default();
     options.ledger.sink = Some(Box::new(move |line| {
-        kept.lock().unwrap().push(Told {
+        kept.lock().unwrap().push(TimelineLine {
             at: line.at,
             node: line.node,
             kind: line.event.word(),
@@ -173,37 +173,38 @@ pub fn watch(plan: &Plan) -> Watched {
         });
     }));
     let outcome = run(plan, options).expect("the plan runs");
-    let told = std::mem::take(&mut *lines.lock().unwrap());
-    Watched { outcome, told }
+    let timeline = std::mem::take(&mut *lines.lock().unwrap());
+    RecordedRun { outcome, timeline }
 }
 
-/// Every invariant held, and the run was whole.
-pub fn assert_held(watched: &Watched) {
-    let Watched { outcome, told } = watched;
+/// Asserts that every invariant held and the run completed. Prints the end of the timeline otherwise.
+pub fn assert_held(recorded: &RecordedRun) {
+    let RecordedRun { outcome, timeline } = recorded;
     if !outcome.held() {
-        for line in told.iter().rev().take(60).rev() {
+        for line in timeline.iter().rev().take(60).rev() {
             println!("{}", line.text);
         }
     }
-    assert_eq!(outcome.violations, [], "an invariant was broken");
+    assert_eq!(outcome.violations, [], "an invariant was violated");
     assert_eq!(outcome.cut, None);
 }
 
-/// Each fault that began ended, once, and none did anything after quiescence.
-pub fn assert_faults_ended(watched: &Watched) {
-    let (began, ended) = ("fault", "fault-ended");
+/// Asserts that each fault that began ended exactly once, and that none had an effect after quiescence.
+pub fn assert_faults_ended(recorded: &RecordedRun) {
+    let began = "fault";
+    let ended = "fault-ended";
     let faults = |kind| {
-        let mut ids: Vec<_> = watched.of(kind).map(|told| told.text[35..].to_owned()).collect();
+        let mut ids: Vec<_> = recorded.of(kind).map(|line| line.text[35..].to_owned()).collect();
         ids.sort();
         ids
     };
-    assert_eq!(faults(began), faults(ended), "what began has ended, once");
-    let mut after = watched.told.iter().skip_while(|told| told.kind != "quiesced");
+    assert_eq!(faults(began), faults(ended), "each fault that began ends once");
+    let mut after = recorded.timeline.iter().skip_while(|line| line.kind != "quiesced");
     assert!(after.next().is_some(), "every run reaches quiescence");
-    for told in after {
-        let by_plan = told.kind == "died" && told.text.contains(", fault ");
-        let of_fault = [began, ended].contains(&told.kind) || by_plan || told.text.ends_with("(fault)");
-        assert!(!of_fault, "after quiescence: {}", told.text);
+    for line in after {
+        let by_plan = line.kind == "died" && line.text.contains(", fault ");
+        let of_fault = [began, ended].contains(&line.kind) || by_plan || line.text.ends_with("(fault)");
+        assert!(!of_fault, "after quiescence: {}", line.text);
     }
 }
 
@@ -212,23 +213,23 @@ pub fn fault(id: u32, from_us: u64, until_us: u64, kind: FaultKind) -> Fault {
     Fault { id: FaultId(id), at: When::Time { us: from_us }, until_us: Some(until_us), kind }
 }
 
-/// A plan with a fault, run beside the same plan without it: its invariants held, it told its begin and its end, and the two
-/// runs differ. What was sent after it, or after quiescence, was dispatched all the same.
-pub fn with_and_without(plan: &Plan, fault: Fault) -> (Watched, Watched) {
-    let quiet = watch(plan);
+/// Runs `plan` with and without `fault`, and returns the runs in that order. Asserts that both pass, that the
+/// fault began, ended and changed the run, and that messages sent after quiescence are dispatched.
+pub fn with_and_without(plan: &Plan, fault: Fault) -> (RecordedRun, RecordedRun) {
+    let quiet = record_run(plan);
     assert_held(&quiet);
     let mut faulty = plan.clone();
     faulty.faults.push(fault);
-    let struck = watch(&faulty);
-    assert_held(&struck);
-    assert_faults_ended(&struck);
-    assert_eq!(struck.of("fault").count(), 1, "the fault began");
-    assert_ne!(struck.outcome.fingerprint, quiet.outcome.fingerprint, "the fault changes the run");
-    // What the fault held is dispatched before the first message after quiescence is sent.
-    let after = |watched: &Watched| watched.dispatched_between(plan.quiesce_us + 100_000, plan.end_us);
+    let faulted = record_run(&faulty);
+    assert_held(&faulted);
+    assert_faults_ended(&faulted);
+    assert_eq!(faulted.of("fault").count(), 1, "the fault began");
+    assert_ne!(faulted.outcome.fingerprint, quiet.outcome.fingerprint, "the fault changes the run");
+    // Messages that the fault delayed are dispatched before the first message after quiescence is sent.
+    let after = |recorded: &RecordedRun| recorded.dispatched_between(plan.quiesce_us + 100_000, plan.end_us);
     assert!(after(&quiet) > 0, "something is sent after quiescence");
-    assert_eq!(after(&struck), after(&quiet), "what is sent after quiescence is dispatched");
-    (struck, quiet)
+    assert_eq!(after(&faulted), after(&quiet), "what is sent after quiescence is dispatched");
+    (faulted, quiet)
 }
 
 /// Two nodes, of which the first sends 200 messages over the first second, and 50 after quiescence.

@@ -6,9 +6,9 @@ use groundhog_sim::streams::{Act, LinkTemplate, Own, RingPlan, Route};
 use groundhog_sim::units::{ActionId, NodeId};
 
 /// A second, in microseconds.
-pub const S: u64 = 1_000_000;
+pub const SECOND_US: u64 = 1_000_000;
 
-/// A ring whose members look around once a second.
+/// A ring whose members run maintenance once a second.
 pub fn ring_plan(nodes: u16) -> Plan {
     let links = LinkTemplate {
         latency_us: (1_000, 20_000),
@@ -27,12 +27,13 @@ pub fn ring_plan(nodes: u16) -> Plan {
         outside: Vec::new(),
         links,
     };
-    let (links, own) = (Vec::new(), Entry::of(&Own { ring: Some(ring) }));
-    Plan { links, own, quiesce_us: 20 * S, end_us: 40 * S, ..quiet_plan(nodes) }
+    let links = Vec::new();
+    let own = Entry::of(&Own { ring: Some(ring) });
+    Plan { links, own, quiesce_us: 20 * SECOND_US, end_us: 40 * SECOND_US, ..quiet_plan(nodes) }
 }
 
-/// The burst by another way.
-pub fn by(route: Route, mut action: Action) -> Action {
+/// Sets the route of a burst.
+pub fn with_route(route: Route, mut action: Action) -> Action {
     action.act.change(|act: &mut Act| {
         if let Act::Send(burst) = act {
             burst.route = route;
@@ -41,7 +42,7 @@ pub fn by(route: Route, mut action: Action) -> Action {
     action
 }
 
-/// An act at a time.
+/// An action of `node` at `at_us`.
 pub fn act(id: u32, at_us: u64, node: u16, act: Act) -> Action {
     Action { id: ActionId(id), at_us, node: NodeId(node), act: act.into() }
 }
