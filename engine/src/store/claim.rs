@@ -1,14 +1,15 @@
-//! Claiming a store's directory: taken for this process alone, under names that a flush can make durable.
+//! Locks a store's directory, and makes sure that the path to it can be made durable.
 //!
-//! Promise: after a claim, flushes of the directory and of its ancestors that succeed mean what they say. A flush that
-//! failed in an earlier life leaves names that are seen and that no later flush writes, so the names that
-//! lead to a store are believed only where something of the store's lies below them: nothing ever does before an open
-//! has flushed them all. A directory without a record, a marker or a temporary is unborn. Nothing in it can be lost, so
-//! it is removed and created anew, and with it each ancestor below the host's root that is empty then.
+//! After a claim, a successful flush of the directory and its ancestors really makes the path durable. This
+//! needs care, because a failed flush in an earlier boot leaves directory entries that are visible but that
+//! no later flush writes. The path is therefore trusted only if the directory holds a record, a marker or a
+//! temporary file, since those are created only after an open has flushed the whole path. Otherwise the
+//! directory has nothing to lose, so it is removed and recreated, along with each ancestor below the host's
+//! root that is then empty.
 //!
-//! What remains: a directory that holds a stranger's names cannot be removed and is believed as it stands, and so are
-//! the ancestors above it. Whoever put them there answers for the names that lead to them; two stores below one ancestor
-//! must not be opened for the first time at once. The host's root is the operator's and is never removed.
+//! Limits: a directory that holds foreign files cannot be removed, so it and its ancestors are trusted, and
+//! whoever created those files must make the path durable. Two stores with a common ancestor must not be
+//! opened for the first time concurrently. The host's root belongs to the operator and is never removed.
 
 use super::OpenError;
 use super::name::FileName;
@@ -18,14 +19,14 @@ use crate::host::disk::{DirectoryEntry, DiskError, DiskErrorKind, DiskPath, Entr
 use crate::host::observe::RecordName;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a listing of the directory holds of the store's.
+/// The store's own files in a listing of its directory.
 #[derive(Default)]
 pub(super) struct Listing {
     /// Kind and length of each record's file.
     pub(super) records: BTreeMap<RecordName, (EntryKind, u64)>,
     /// Names that have a presence marker.
     pub(super) markers: BTreeSet<RecordName>,
-    /// Records that were being written when a life ended.
+    /// Temporary files left by interrupted writes.
     pub(super) temporaries: Vec<DiskPath>,
 }
 
@@ -48,7 +49,7 @@ impl Listing {
         Ok(listing)
     }
 
-    /// Length of all records' files.
+    /// Total length of the record files.
     pub(super) fn bytes(&self) -> u64 {
         self.records.values().map(|(_, length)| length).sum()
     }
@@ -58,29 +59,31 @@ impl Listing {
         self.records.keys().copied().filter(|name| !self.markers.contains(name))
     }
 
-    /// Whether an open has succeeded here before: only an open store writes such names.
-    fn shows_a_birth(&self) -> bool {
+    /// Whether an open has succeeded here before. Only an open store creates these files.
+    fn has_store_files(&self) -> bool {
         !(self.records.is_empty() && self.markers.is_empty() && self.temporaries.is_empty())
     }
 }
 
-/// Locks and lists the store's directory. One that is not there, or unborn, is created anew with its ancestors.
+/// Locks and lists the store's directory. If it is missing or has no store files, it is first recreated with
+/// its ancestors.
 ///
 /// # Errors
-/// [`OpenError`]; nothing is held then.
+/// [`OpenError`]. The lock is not held after an error.
 pub(super) async fn claim(
     host: &Host,
     root: &DiskPath,
     bugs: Bugs,
 ) -> Result<(FileHandle, Listing), OpenError> {
-    match take(host, root, bugs).await {
+    match lock_and_list(host, root, bugs).await {
         Err(OpenError::RootMissing { .. }) => {}
-        taken => {
-            let (lock, listing) = taken?;
-            if listing.shows_a_birth() {
+        locked => {
+            let (lock, listing) = locked?;
+            if listing.has_store_files() {
                 return Ok((lock, listing));
             }
-            // Under the lock, so that no store that another process opens is removed.
+            // Remove it while holding the lock, so that a store that another process is opening is never
+            // removed.
             let removed = host.remove_directory(root).await;
             if removed.as_ref().is_err_and(|error| error.kind == DiskErrorKind::WrongKind) {
                 return Ok((lock, listing));
@@ -91,14 +94,14 @@ pub(super) async fn claim(
     }
     remove_empty_ancestors(host, root).await?;
     create_directories(host, root).await?;
-    take(host, root, bugs).await
+    lock_and_list(host, root, bugs).await
 }
 
-/// The directory's lock, and then what it holds.
+/// Locks the directory, then lists it.
 ///
 /// # Errors
-/// [`OpenError`]; `RootMissing` where there is no such directory, and nothing is held then.
-pub(super) async fn take(
+/// [`OpenError`]; `RootMissing` if the directory does not exist. The lock is not held after an error.
+pub(super) async fn lock_and_list(
     host: &Host,
     root: &DiskPath,
     bugs: Bugs,
@@ -118,7 +121,7 @@ pub(super) async fn take(
     }
 }
 
-/// Every ancestor that holds nothing, up to the first that does; never the host's root.
+/// Removes the ancestors of `root` up to the first non-empty one. Never removes the host's root.
 async fn remove_empty_ancestors(host: &Host, root: &DiskPath) -> Result<(), DiskError> {
     let mut ancestor = root.parent();
     while let Some(path) = ancestor.filter(|path| path.parent().is_some()) {

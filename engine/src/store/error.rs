@@ -1,4 +1,4 @@
-//! Why a store does not open, and why a batch fails.
+//! Errors from opening a store and from writing a batch.
 
 use crate::host::disk::{DiskError, DiskPath};
 use crate::host::observe::{BatchNumber, RecordName};
@@ -7,14 +7,15 @@ use crate::host::observe::{BatchNumber, RecordName};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum StoreError {
-    /// The batch would pass the store's budget: its record files have `used` bytes before the batch, and would have `required`
-    /// after it. Nothing was changed.
+    /// The batch would exceed the store's budget. The record files take `used` bytes now and would take
+    /// `required` after it. Nothing was changed.
     #[error("the store holds {used} bytes, the batch needs {required}, the budget is {capacity}")]
     StorageBudgetExhausted { used: u64, required: u64, capacity: u64 },
     /// One record alone is larger than the store's budget. Nothing was changed.
     #[error("record {record} is {length} bytes long, the whole budget is {capacity}")]
     StorageValueExceedsCapacity { record: RecordName, length: u64, capacity: u64 },
-    /// The directory is gone. It is never created again: an empty one would forget every record.
+    /// The directory no longer exists. It is never recreated, because an empty store would forget every
+    /// record.
     #[error("the store's directory {root} no longer exists")]
     StorageRootMissing { root: DiskPath },
     /// The record is damaged or missing: it is kept as it is until an operator clears it. Nothing was changed.
@@ -31,8 +32,8 @@ pub enum StoreError {
 pub struct BatchError {
     /// The batch.
     pub batch: BatchNumber,
-    /// Whether a record of the batch may already stand in its place: its old and its new value are then both possible
-    /// after a power failure, until it is written again.
+    /// Whether some records of the batch may already have been renamed into place. If so, a power failure can
+    /// leave either the old or the new value of each, until it is written again.
     pub landed: bool,
     /// What went wrong.
     pub source: StoreError,
@@ -46,16 +47,16 @@ crate::named! {
         /// Another process owns the directory.
         #[error("the store's directory {root} is owned by another process")]
         Locked { root: DiskPath } = "locked",
-        /// The store holds more than the budget that it was opened with.
+        /// The store exceeds the budget that it was opened with.
         #[error("the store in {root} holds {used} bytes, its budget was lowered to {capacity}")]
         BudgetLowered { root: DiskPath, used: u64, capacity: u64 } = "budget-lowered",
-        /// A record carries the last batch number there is.
+        /// A record has the maximum batch number, so no later batch can be numbered.
         #[error("record {record} has the maximum batch number")]
         BatchesExhausted { record: RecordName } = "batches-exhausted",
-        /// The directory vanished while it was opened.
+        /// The directory disappeared during the open.
         #[error("the store's directory {root} no longer exists")]
         RootMissing { root: DiskPath } = "root-missing",
-        /// A disk operation failed: no half-read directory is ever believed.
+        /// A disk operation failed. A partly read directory is never used.
         #[error(transparent)]
         Disk(#[from] DiskError) = "disk",
     }

@@ -1,7 +1,7 @@
-//! The bytes of a record's file: what was written, by which batch, and whether it is whole.
+//! The format of a record file.
 //!
-//! Promise: [`decode`] gives back exactly what [`encode`] was given, or says why the bytes are not a whole record. A
-//! torn, shortened, lengthened or flipped file is never taken for a record.
+//! [`decode`] returns exactly what was passed to [`encode`], or an error. A torn, truncated, extended or
+//! corrupted file is never accepted as a record.
 //!
 //! ```text
 //! magic 4 | version 2 | key length 2 | value length 4 | generation 8 | durable 8 | checksum 4 | storage key | value
@@ -23,7 +23,7 @@ pub const OVERHEAD_BYTES: usize = 32;
 /// The longest storage key, in bytes.
 pub const STORAGE_KEY_MAX_BYTES: usize = u16::MAX as usize;
 
-/// What the start of a record's file says; not yet known to be whole.
+/// The header of a record file. Parsing it does not validate the rest of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
     /// The batch that wrote this value.
@@ -36,31 +36,31 @@ pub struct Header {
     pub value_bytes: u32,
 }
 
-/// Why bytes are not a whole record.
+/// Why a file is not a valid record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum FrameError {
-    /// Too short for a header, or another magic.
+    /// The file is shorter than a header, or has the wrong magic number.
     #[error("the file has no valid record header")]
     NotARecord,
     /// Written by a build with another format.
     #[error("format version {0} is not {VERSION}")]
     Version(u16),
-    /// The header announces another length than the file has.
+    /// The file's length differs from the length in its header.
     #[error("the record should be {expected} bytes long and is {found}")]
     Length { expected: u64, found: u64 },
-    /// The checksum does not fit.
+    /// The checksum does not match.
     #[error("the checksum does not match")]
     Checksum,
-    /// The storage key is not text.
+    /// The storage key is not UTF-8.
     #[error("the storage key is not UTF-8")]
     StorageKey,
 }
 
-/// A whole record.
+/// A decoded, valid record file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frame {
-    /// What its header says.
+    /// The file's header.
     pub header: Header,
     /// The record.
     pub record: Record,
@@ -71,11 +71,10 @@ pub fn length(record: &Record) -> u64 {
     (OVERHEAD_BYTES + record.storage_key.len() + record.value.len()) as u64
 }
 
-/// The bytes of a record's file.
+/// Encodes a record file.
 ///
 /// # Panics
-/// When the storage key or the value is longer than a header can say: both come from an engine whose records are
-/// bounded far below.
+/// If the storage key or the value is too long for its length field. The engines' records are far smaller.
 pub fn encode(generation: BatchNumber, durable: BatchNumber, record: &Record) -> Bytes {
     let key = record.storage_key.as_bytes();
     let key_bytes = u16::try_from(key.len()).expect("a storage key is bounded by STORAGE_KEY_MAX_BYTES");
@@ -95,7 +94,7 @@ pub fn encode(generation: BatchNumber, durable: BatchNumber, record: &Record) ->
     Bytes::from(bytes)
 }
 
-/// The header alone, at the price of a few comparisons. Says nothing about the bytes after it.
+/// Parses only the header. This is cheap, and does not validate the bytes after it.
 ///
 /// # Errors
 /// [`FrameError::NotARecord`], [`FrameError::Version`].
@@ -111,19 +110,19 @@ pub fn peek(bytes: &[u8]) -> Result<Header, FrameError> {
     Ok(Header { generation, durable, key_bytes, value_bytes })
 }
 
-/// A whole record, sharing the memory of `bytes`.
+/// Decodes a record file. The value shares the memory of `bytes`.
 ///
 /// # Errors
-/// [`FrameError`] where the bytes are not a whole record.
+/// [`FrameError`] if the bytes are not a valid record.
 pub fn decode(bytes: &Bytes) -> Result<Frame, FrameError> {
     let (header, key, value) = split(bytes)?;
     Ok(Frame { header, record: Record { storage_key: Arc::from(key), value: bytes.slice_ref(value) } })
 }
 
-/// The header, storage key and value of a whole record, without copying.
+/// The header, storage key and value of a valid record, without copying.
 ///
 /// # Errors
-/// [`FrameError`] if the bytes are not a whole record.
+/// [`FrameError`] if the bytes are not a valid record.
 #[doc(hidden)]
 pub fn split(bytes: &[u8]) -> Result<(Header, &str, &[u8]), FrameError> {
     let header = check(bytes)?;
@@ -131,18 +130,18 @@ pub fn split(bytes: &[u8]) -> Result<(Header, &str, &[u8]), FrameError> {
     Ok((header, std::str::from_utf8(key).map_err(|_| FrameError::StorageKey)?, value))
 }
 
-/// The storage key that the start of damaged bytes spells, where it is still there. The caller must find it filed
-/// under its own name before it believes it: nothing else vouches for it.
+/// Recovers the storage key from the start of a damaged file, if possible. The checksum is not checked, so
+/// the caller must verify that the key hashes to the file's name before trusting it.
 pub fn prefix_key(bytes: &[u8]) -> Option<&str> {
     let header = peek(bytes).ok()?;
     let key = bytes.get(OVERHEAD_BYTES..OVERHEAD_BYTES + usize::from(header.key_bytes))?;
     std::str::from_utf8(key).ok()
 }
 
-/// The header of a whole record.
+/// Validates a record file's length and checksum, and returns its header.
 ///
 /// # Errors
-/// [`FrameError`] where the bytes are not a whole record.
+/// [`FrameError`] if the bytes are not a valid record.
 pub fn check(bytes: &[u8]) -> Result<Header, FrameError> {
     let header = peek(bytes)?;
     let expected = OVERHEAD_BYTES as u64 + u64::from(header.key_bytes) + u64::from(header.value_bytes);
@@ -173,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_overhead_is_what_decision_10_allows() {
+    fn a_full_store_fits_the_budget_with_its_headers() {
         const { assert!(OVERHEAD_BYTES <= 404) };
         assert_eq!(framed("key", b"value").len(), OVERHEAD_BYTES + 3 + 5);
         let full_store = 28_692_288 + 32_768 * OVERHEAD_BYTES as u64;
@@ -181,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_another_build_says_so() {
+    fn another_version_or_a_missing_header_is_rejected() {
         let mut bytes = framed("key", b"value").to_vec();
         bytes[4] = 2;
         assert_eq!(decode(&Bytes::from(bytes)), Err(FrameError::Version(2)));
@@ -190,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_torn_value_still_names_its_key() {
+    fn the_key_is_recovered_from_a_torn_record() {
         let mut bytes = framed("the key", b"value").to_vec();
         bytes.truncate(OVERHEAD_BYTES + 9);
         assert_eq!(prefix_key(&bytes), Some("the key"));
@@ -200,19 +199,19 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_was_framed_comes_back(key in ".{0,40}", value in proptest::collection::vec(any::<u8>(), 0..200),
+        fn encode_and_decode_round_trip(key in ".{0,40}", value in proptest::collection::vec(any::<u8>(), 0..200),
             generation in any::<u64>(), durable in any::<u64>()) {
             let record = Record { storage_key: Arc::from(key.as_str()), value: Bytes::from(value) };
             let bytes = encode(BatchNumber(generation), BatchNumber(durable), &record);
             prop_assert_eq!(bytes.len() as u64, length(&record));
-            let frame = decode(&bytes).expect("whole");
+            let frame = decode(&bytes).expect("a valid record");
             prop_assert_eq!(&frame.record, &record);
             prop_assert_eq!(frame.header.generation, BatchNumber(generation));
             prop_assert_eq!(frame.header.durable, BatchNumber(durable));
         }
 
         #[test]
-        fn one_flipped_bit_is_never_a_record(value in proptest::collection::vec(any::<u8>(), 0..64),
+        fn a_flipped_bit_is_detected(value in proptest::collection::vec(any::<u8>(), 0..64),
             at in any::<prop::sample::Index>(), bit in 0u8..8) {
             let mut bytes = framed("key", &value).to_vec();
             let at = at.index(bytes.len());
@@ -221,7 +220,7 @@ mod tests {
         }
 
         #[test]
-        fn another_length_is_never_a_record(value in proptest::collection::vec(any::<u8>(), 0..64),
+        fn truncation_and_trailing_bytes_are_detected(value in proptest::collection::vec(any::<u8>(), 0..64),
             cut in any::<prop::sample::Index>(), tail in proptest::collection::vec(any::<u8>(), 1..9)) {
             let bytes = framed("key", &value);
             prop_assert!(decode(&bytes.slice(..cut.index(bytes.len()))).is_err());

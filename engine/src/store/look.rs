@@ -1,11 +1,11 @@
-//! Looking into a store without opening it, and clearing one record of it: for an operator, while no node holds it.
+//! Operator tools for a store that no node has open: inspect it, or clear one record.
 //!
-//! Promise: a look changes nothing of the store. A clear removes the marker first, durably, and then the record: wherever it
-//! is cut short, the record is as it was, or it was never there.
+//! [`look`] changes nothing. [`clear`] durably removes the marker before the record, so if it is interrupted,
+//! the record is either unchanged or gone without a trace.
 
-use super::claim::take;
+use super::claim::lock_and_list;
 use super::name::{marker_path, record_path};
-use super::write::absent_is_fine;
+use super::write::ignore_not_found;
 use super::{FileStore, OpenError, Scan, StoreConfig};
 use crate::bugs::Bugs;
 use crate::host::Host;
@@ -13,25 +13,25 @@ use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::RecordName;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What lies in a store.
+/// The contents of a store, as found by [`look`].
 #[derive(Clone, Debug, Default)]
 pub struct Look {
-    /// What the scan of an open would give.
+    /// The scan that an open would return.
     pub scan: Scan,
-    /// Length of each record's file, as it is listed.
+    /// Length of each record file, according to the directory listing.
     pub file_bytes: BTreeMap<RecordName, u64>,
-    /// Records without a marker: an open marks them.
+    /// Records without a marker. The next open creates their markers.
     pub unmarked: BTreeSet<RecordName>,
-    /// Leftovers of writes that were cut short: an open removes them.
+    /// Number of temporary files left by interrupted writes. The next open removes them.
     pub temporaries: usize,
 }
 
-/// Looks into the store in `root`, under its lock. Nothing is created.
+/// Inspects the store in `root` while holding its lock. Creates nothing.
 ///
 /// # Errors
-/// [`OpenError`]; `RootMissing` where there is no such directory, `Locked` where a node holds it.
+/// [`OpenError`]; `RootMissing` if the directory does not exist, `Locked` if a node has it open.
 pub async fn look(host: &Host, root: &DiskPath) -> Result<Look, OpenError> {
-    let (lock, mut listing) = take(host, root, Bugs::NONE).await?;
+    let (lock, mut listing) = lock_and_list(host, root, Bugs::NONE).await?;
     let file_bytes: BTreeMap<RecordName, u64> =
         listing.records.iter().map(|(name, (_, bytes))| (*name, *bytes)).collect();
     let unmarked = listing.unmarked().collect();
@@ -42,21 +42,21 @@ pub async fn look(host: &Host, root: &DiskPath) -> Result<Look, OpenError> {
     Ok(Look { scan: restored?.scan, file_bytes, unmarked, temporaries })
 }
 
-/// What a clear found and removed.
+/// The files that [`clear`] found and removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cleared {
-    /// Whether the record's file was there.
+    /// Whether the record file existed.
     pub record: bool,
-    /// Whether its marker was.
+    /// Whether the marker existed.
     pub marker: bool,
 }
 
-/// Removes one record and its marker, under the store's lock, each durable before the next step.
+/// Removes a record's marker and then the record, holding the store's lock and flushing after each removal.
 ///
 /// # Errors
-/// [`OpenError`]; what is not removed yet stays, and the same call again goes on.
+/// [`OpenError`]. Calling it again removes whatever remains.
 pub async fn clear(host: &Host, root: &DiskPath, name: RecordName) -> Result<Cleared, OpenError> {
-    let (lock, listing) = take(host, root, Bugs::NONE).await?;
+    let (lock, listing) = lock_and_list(host, root, Bugs::NONE).await?;
     let found =
         Cleared { record: listing.records.contains_key(&name), marker: listing.markers.contains(&name) };
     let removed = remove_both(host, root, name).await;
@@ -67,10 +67,10 @@ pub async fn clear(host: &Host, root: &DiskPath, name: RecordName) -> Result<Cle
 
 async fn remove_both(host: &Host, root: &DiskPath, name: RecordName) -> Result<(), DiskError> {
     for path in [marker_path(root, name), record_path(root, name)] {
-        match absent_is_fine(host.remove(&path).await) {
-            // What lies in a record's place may be a directory, which is removed if it is empty.
+        match ignore_not_found(host.remove(&path).await) {
+            // The entry may be a directory, which is removed if it is empty.
             Err(error) if error.kind == DiskErrorKind::WrongKind => {
-                absent_is_fine(host.remove_directory(&path).await)?;
+                ignore_not_found(host.remove_directory(&path).await)?;
             }
             removed => removed?,
         }

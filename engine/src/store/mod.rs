@@ -1,10 +1,10 @@
-//! Durable records: one file a record, in one directory that this store owns alone.
+//! A durable record store: one file per record, in a directory that the store owns exclusively.
 //!
-//! Promise: after any crash every record is whole, at its previous or its new value. Nothing is
-//! ever evicted: a write beyond the budget fails and changes nothing. The directory is read once, at open. A record
-//! that cannot be believed is kept, named and never served.
+//! After any crash, every record is intact and has its previous or its new value. Nothing is evicted: a write
+//! that exceeds the budget fails and changes nothing. The directory is read only once, at open. A damaged
+//! record is kept and reported, but never served.
 //!
-//! The store knows record names and bytes; what a value means is its engine's.
+//! Values are opaque bytes that the engine interprets.
 
 mod bounded;
 pub mod bugs;
@@ -34,10 +34,10 @@ use std::sync::Arc;
 /// The budget of a store: 40 MiB of record files.
 pub const CAPACITY_BYTES: u64 = 40 * 1024 * 1024;
 
-/// How many files of one batch, or of the scan, are worked on at a time, unless the machine specifies another number.
+/// Default number of files that a batch or the scan works on concurrently. The host can override it.
 pub const CONCURRENT_FILES: usize = 32;
 
-/// One record: what it is filed under, and its value.
+/// A storage key and its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     /// The whole storage key; the record's name is the start of its hash. At most 65,535 bytes.
@@ -51,7 +51,7 @@ pub struct Record {
 pub struct Put {
     /// The record's name.
     pub name: RecordName,
-    /// Whose record, for an onlooker.
+    /// The record's table, for observers.
     pub table: Table,
     /// What to write.
     pub record: Record,
@@ -62,16 +62,16 @@ pub struct Put {
 pub struct Removal {
     /// The record's name.
     pub name: RecordName,
-    /// Whose record, for an onlooker.
+    /// The record's table, for observers.
     pub table: Table,
 }
 
-/// How a store is opened.
+/// Options for opening a store.
 #[derive(Clone, Copy, Debug)]
 pub struct StoreConfig {
     /// The budget: sum of the record files' lengths in bytes.
     pub capacity_bytes: u64,
-    /// Known-bad behaviours; none in a real node.
+    /// Injected bugs; none in production.
     pub bugs: Bugs,
 }
 
@@ -81,16 +81,16 @@ impl Default for StoreConfig {
     }
 }
 
-/// What the one scan at open found, each list in the order of names.
+/// The result of the scan at open. Both lists are sorted by name.
 #[derive(Clone, Debug, Default)]
 pub struct Scan {
-    /// Whole records, each filed under its own name.
+    /// Valid records whose file name matches their storage key.
     pub records: Vec<StoredRecord>,
-    /// Bad records found by the store: names that must not be served.
+    /// Damaged or missing records, which must not be served.
     pub bad: Vec<BadRecord>,
 }
 
-/// A whole record and the batch that wrote it.
+/// A valid record and the batch that wrote it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredRecord {
     /// Its name.
@@ -101,38 +101,39 @@ pub struct StoredRecord {
     pub generation: BatchNumber,
 }
 
-/// A record that cannot be believed.
+/// A damaged or missing record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BadRecord {
-    /// The name in whose place it lies.
+    /// The name of its file.
     pub name: RecordName,
     /// What is wrong with it.
     pub reason: BadReason,
-    /// The storage key of this name, where the bytes still spell it; of another name, where the record is misfiled.
+    /// Its storage key, if that can be recovered. For a misfiled record, this is the key in the file, which
+    /// belongs to another name.
     pub storage_key: Option<Arc<str>>,
 }
 
 crate::named! {
-    /// What is wrong with a record that cannot be believed.
+    /// Why a record is bad.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     pub enum BadReason {
-        /// Its bytes are not one whole record: torn, corrupt, or of another build.
+        /// The file is torn, corrupt or in another format version.
         #[error("undecodable: {0}")]
         Undecodable(frame::FrameError) = "undecodable",
         /// It could not be read: any error except a missing entry or a lack of resources, which fails the open.
         #[error("unreadable: {0}")]
         Unreadable(DiskErrorKind) = "unreadable",
-        /// It is whole, and is the record of another name.
+        /// The file is valid, but its storage key belongs to another name.
         #[error("misfiled: it is the record of another key")]
         Misfiled = "misfiled",
-        /// Its presence marker is there and it is gone.
+        /// The marker exists, but the record does not.
         #[error("missing: there is a marker, but no record")]
         Missing = "missing",
     }
 }
 
-/// An open store. Owned by one writer; it gives no reads, because its owner holds everything in memory. Only an injected bug
-/// has a second writer of the same directory.
+/// An open store, owned by a single writer. It has no read methods, because its owner keeps all state in
+/// memory. It is `Clone` only for an injected bug that needs a second writer.
 #[derive(Debug)]
 #[cfg_attr(feature = "bugs", derive(Clone))]
 pub struct FileStore {
@@ -149,15 +150,15 @@ pub struct FileStore {
     used_bytes: u64,
     /// The last durable batch.
     durable: BatchNumber,
-    /// The number of the first batch of this life.
+    /// The number of the first batch of this boot.
     next_batch: BatchNumber,
     /// Records that became durable without a marker: `finish_batch` marks them.
     unmarked: Vec<(RecordName, Roles)>,
-    /// Names without a record in `index` whose file may be there: `finish_batch` unlinks them.
+    /// Names that are not in `index` but may still have a file. `finish_batch` unlinks them.
     unremoved: BTreeSet<RecordName>,
     /// Markers created since the last directory flush that succeeded.
     fresh_markers: Vec<RecordName>,
-    /// Markers of which nobody knows what a power failure would leave: the next batch writes each of them anew.
+    /// Markers whose state after a power failure is unknown. The next batch rewrites them.
     unknown_markers: BTreeSet<RecordName>,
 }
 
@@ -179,13 +180,13 @@ impl FileStore {
         self.index.len()
     }
 
-    /// From here on the owner may write over the records that cannot be believed, or remove them. What they take of the budget
-    /// counts until the next open.
+    /// Lets the owner overwrite or remove the bad records. Their files count against the budget until the
+    /// next open.
     pub fn give_up_bad_records(&mut self) {
         self.index.extend(std::mem::take(&mut self.unavailable).into_iter().map(|name| (name, 0)));
     }
 
-    /// Gives the directory up, for another owner to open: nothing may be asked of this store any more.
+    /// Releases the directory's lock. The store must not be used afterwards.
     pub fn close(&self) {
         self.host.close(self.lock);
     }

@@ -1,7 +1,7 @@
-//! What a name in a store's directory stands for.
+//! File names in a store's directory.
 //!
-//! Promise: only 40 lower-case hex digits are a record's name. Whatever else lies in the directory is never taken for a
-//! record, and only the store's own leftovers are ever removed.
+//! A record's name is exactly 40 lower-case hex digits. No other file is treated as a record, and only the
+//! store's own leftovers are removed.
 
 use crate::host::disk::DiskPath;
 use crate::host::observe::{BatchNumber, RecordName};
@@ -11,26 +11,26 @@ use crate::identity::{from_hex, to_hex};
 /// Hex digits of a record's name.
 const DIGITS: usize = 40;
 
-/// The name that a storage key is filed under: the first 20 bytes of its SHA-256.
+/// The record name for a storage key: the first 20 bytes of its SHA-256.
 pub fn record_name(storage_key: &str) -> RecordName {
     RecordName(*sha256(&[storage_key.as_bytes()]).first_chunk().expect("a hash has 32 bytes"))
 }
 
-/// What one name in the directory is.
+/// The kind of file that a name in the directory denotes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileName {
     /// A record.
     Record(RecordName),
     /// The presence marker of a record.
     Marker(RecordName),
-    /// A record that was being written when a life ended.
+    /// A temporary file left by an interrupted write.
     Temporary(RecordName),
-    /// Nothing of the store's.
+    /// A file that does not belong to the store.
     Foreign,
 }
 
 impl FileName {
-    /// Reads a name. Upper-case digits are never a record's name.
+    /// Parses a file name. A name with upper-case digits is foreign.
     pub fn parse(text: &str) -> Self {
         let Some((digits, rest)) = text.split_at_checked(DIGITS) else {
             return FileName::Foreign;
@@ -52,7 +52,7 @@ impl FileName {
     }
 }
 
-/// A name's digits on the stack: a path is built for every record of every batch.
+/// Formats `name` and `suffix` on the stack, because a path is built for every record of every batch.
 fn with_digits<T>(name: RecordName, suffix: &str, use_text: impl FnOnce(&str) -> T) -> T {
     let mut text = [0u8; DIGITS + 32];
     text[..DIGITS].copy_from_slice(&to_hex(&name.0));
@@ -61,7 +61,7 @@ fn with_digits<T>(name: RecordName, suffix: &str, use_text: impl FnOnce(&str) ->
     use_text(std::str::from_utf8(&text[..length]).expect("hex digits and an ASCII suffix are UTF-8"))
 }
 
-/// The text of the path of the record's file, for whoever only looks: a path of its own would cost two allocations more.
+/// Calls `look` with the record's path as text. This saves two allocations compared with [`record_path`].
 pub fn with_record_path<T>(root: &DiskPath, name: RecordName, look: impl FnOnce(&str) -> T) -> T {
     with_digits(name, "", |digits| look(&root.text_of(digits)))
 }
@@ -76,13 +76,13 @@ pub fn marker_path(root: &DiskPath, name: RecordName) -> DiskPath {
     with_digits(name, ".p", |text| root.join(text))
 }
 
-/// The temporary that a marker is renewed through.
+/// The temporary file that is renamed over a marker to renew it.
 pub fn marker_temporary_path(root: &DiskPath, name: RecordName) -> DiskPath {
     with_digits(name, ".p.tmp", |text| root.join(text))
 }
 
-/// The record's temporary of one batch. Each batch has its own, so that a write that outlives its batch never touches
-/// the bytes of a later one.
+/// The temporary file for a record in `batch`. Each batch has its own, so that a write that outlives its
+/// batch cannot corrupt the file of a later one.
 pub fn temporary_path(root: &DiskPath, name: RecordName, batch: BatchNumber) -> DiskPath {
     with_digits(name, &format!(".{}.tmp", batch.0), |text| root.join(text))
 }
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_read_as_it_was_written() {
+    fn generated_names_parse_to_their_kind() {
         let root = DiskPath::new("data");
         let name = record_name("some key");
         assert_eq!(FileName::parse(record_path(&root, name).name()), FileName::Record(name));
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_else_is_a_record() {
+    fn malformed_names_are_foreign() {
         let digits = "0123456789abcdef0123456789abcdef01234567";
         let name = RecordName(from_hex(digits).expect("hex"));
         assert_eq!(FileName::parse(digits), FileName::Record(name));

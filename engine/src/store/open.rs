@@ -1,7 +1,7 @@
-//! Opening a store: what is found is made durable, checked and marked before anything is built on it.
+//! Opens a store: makes the existing files durable, validates them and creates missing markers.
 //!
-//! Promise: after an open that succeeded, everything that its scan gave survives any crash, and every record has its
-//! presence marker. An open that could not see everything fails; it never shows a part.
+//! After a successful open, every record in the scan survives any crash and has a presence marker. If the
+//! open cannot see the whole store, it fails instead of returning a part.
 
 use super::bounded::{all, each};
 use super::claim::{Listing, claim};
@@ -16,32 +16,36 @@ use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// One file of the scan, read.
-enum Found {
-    Whole(frame::Frame),
+/// The result of reading one record file.
+enum ReadOutcome {
+    Valid(frame::Frame),
     Bad(BadRecord),
     Absent,
 }
 
-/// Everything that the scan learned.
+/// The scan, and what recovery needs besides.
 #[derive(Default)]
 pub(super) struct Restored {
     pub(super) scan: Scan,
-    /// The last batch of which some record says that it was durable.
+    /// The latest batch that any record's header reports as durable.
     durable: BatchNumber,
 }
 
 impl FileStore {
-    /// Opens the store in `root`, creating it where it is not, and scans it once: lock and list the directory, creating
-    /// it and its ancestors anew where nothing of the store's is in it; flush the directory and every ancestor; remove
-    /// stale temporaries; scan; mark unmarked records; flush.
+    /// Opens the store in `root`, creating it if necessary, and scans it. The steps are:
     ///
-    /// Records of the last batch are written anew, since a life that ended after a failed directory flush leaves names
-    /// that are seen and will never be flushed. Each record carries the last batch that was durable when
-    /// it was written, so no more than that batch and failed ones after it are rewritten.
+    /// 1. Lock and list the directory. If it has no store files, recreate it and its ancestors.
+    /// 2. Flush the directory and every ancestor.
+    /// 3. Remove stale temporary files.
+    /// 4. Scan the records.
+    /// 5. Create missing markers, and flush.
+    ///
+    /// The records of the last batch are also rewritten, because a boot that ended after a failed directory
+    /// flush leaves entries that are visible but will never be flushed. Each record stores the last batch
+    /// that was durable when it was written, so only the last batch and any failed ones after it need this.
     ///
     /// # Errors
-    /// [`OpenError`]; nothing is held then, and the next open begins again.
+    /// [`OpenError`]. The lock is not held after an error, and the next open starts from the beginning.
     pub async fn open(
         host: &Host,
         root: DiskPath,
@@ -77,7 +81,8 @@ impl FileStore {
         }
     }
 
-    /// The listing was read under the lock, so that the flush makes durable what it shows.
+    /// Recovers the store. `listing` must have been read under the lock, so that the flush makes the listed
+    /// files durable.
     async fn restore(&mut self, mut listing: Listing) -> Result<Scan, OpenError> {
         if self.bugs.has(Bug::MarkBeforeFlushAtOpen) {
             self.mark_unmarked(&listing).await?;
@@ -103,7 +108,8 @@ impl FileStore {
         Ok(restored.scan)
     }
 
-    /// The directory and every ancestor, deepest first: a directory's name lives in its parent.
+    /// Flushes the directory and every ancestor, deepest first, because a directory's entry is stored in its
+    /// parent.
     async fn flush_directories(&self) -> Result<(), OpenError> {
         let mut directory = Some(self.root.clone());
         while let Some(path) = directory {
@@ -114,8 +120,8 @@ impl FileStore {
         Ok(())
     }
 
-    /// Reads every record once. A marker whose record is not listed is looked for under the record's own name first:
-    /// on a volume that ignores case, a file in upper case is still the record.
+    /// Reads every record once. If a marker's record is not listed, the scan still tries to open it, because
+    /// on a case-insensitive volume it may be listed in upper case.
     pub(super) async fn scan(&mut self, listing: &mut Listing) -> Result<Restored, OpenError> {
         let unlisted: Vec<RecordName> =
             listing.markers.iter().copied().filter(|name| !listing.records.contains_key(name)).collect();
@@ -125,13 +131,13 @@ impl FileStore {
         let mut restored = Restored::default();
         let jobs = names.iter().map(|(name, kind)| self.read(*name, *kind));
         each(&self.host, jobs, |(name, file)| {
-            let goes_on = file.is_ok();
+            let keep_going = file.is_ok();
             found.insert(name, file);
-            goes_on
+            keep_going
         })
         .await;
         for (name, file) in found {
-            self.sort(name, file?, listing, &mut restored);
+            self.add_to_scan(name, file?, listing, &mut restored);
         }
         self.next_batch = BatchNumber(1);
         if let Some(last) = restored.scan.records.iter().max_by_key(|record| record.generation) {
@@ -143,9 +149,15 @@ impl FileStore {
         Ok(restored)
     }
 
-    fn sort(&mut self, name: RecordName, file: Found, listing: &mut Listing, restored: &mut Restored) {
+    fn add_to_scan(
+        &mut self,
+        name: RecordName,
+        file: ReadOutcome,
+        listing: &mut Listing,
+        restored: &mut Restored,
+    ) {
         let bad = match file {
-            Found::Whole(frame::Frame { header, record }) => {
+            ReadOutcome::Valid(frame::Frame { header, record }) => {
                 let (length, generation) = (frame::length(&record), header.generation);
                 restored.durable = restored.durable.max(header.durable);
                 self.index.insert(name, length);
@@ -153,12 +165,12 @@ impl FileStore {
                 restored.scan.records.push(StoredRecord { name, record, generation });
                 return;
             }
-            Found::Bad(bad) => {
+            ReadOutcome::Bad(bad) => {
                 listing.records.entry(name).or_insert((EntryKind::File, 0));
                 let is_undecodable = matches!(bad.reason, BadReason::Undecodable(_));
                 Some(bad).filter(|_| !(is_undecodable && self.bugs.has(Bug::UndecodableRecordDiscarded)))
             }
-            Found::Absent => {
+            ReadOutcome::Absent => {
                 listing.records.remove(&name);
                 let is_missing = listing.markers.contains(&name) && !self.bugs.has(Bug::LostRecordBeginsAnew);
                 is_missing.then_some(BadRecord { name, reason: BadReason::Missing, storage_key: None })
@@ -170,25 +182,26 @@ impl FileStore {
         }
     }
 
-    /// One record's file. `kind` is `None` where the listing does not show it.
+    /// Reads one record file. `kind` is `None` if the file is not in the listing.
     async fn read(
         &self,
         name: RecordName,
         kind: Option<EntryKind>,
-    ) -> (RecordName, Result<Found, DiskError>) {
-        let unreadable =
-            |why| Found::Bad(BadRecord { name, reason: BadReason::Unreadable(why), storage_key: None });
+    ) -> (RecordName, Result<ReadOutcome, DiskError>) {
+        let unreadable = |error_kind| {
+            ReadOutcome::Bad(BadRecord { name, reason: BadReason::Unreadable(error_kind), storage_key: None })
+        };
         if kind == Some(EntryKind::Directory) {
             return (name, Ok(unreadable(DiskErrorKind::WrongKind)));
         }
         let found = match self.read_bytes(name).await {
-            Ok(bytes) => Ok(judge(name, &bytes, self.bugs)),
+            Ok(bytes) => Ok(classify(name, &bytes, self.bugs)),
             Err(error) => match error.kind {
-                // A link that leads nowhere is an entry that cannot be read; a file that is not there is no entry.
-                DiskErrorKind::NotFound if kind != Some(EntryKind::Other) => Ok(Found::Absent),
+                // A dangling symlink is an unreadable record, whereas a missing file is absent.
+                DiskErrorKind::NotFound if kind != Some(EntryKind::Other) => Ok(ReadOutcome::Absent),
                 // A lack of resources is no evidence of damage, and a bad record may get cleared or overwritten.
                 DiskErrorKind::BadHandle => Err(error),
-                why => Ok(unreadable(why)),
+                error_kind => Ok(unreadable(error_kind)),
             },
         };
         (name, found)
@@ -201,8 +214,8 @@ impl FileStore {
         bytes
     }
 
-    /// Writes anew what an earlier life may have left seen but never to be flushed: records above the last batch
-    /// known durable, and the markers that its flush, or a later one, should have covered.
+    /// Rewrites the files that an earlier boot may have left visible but not durable: records newer than the
+    /// last batch known to be durable, and the markers of that batch and later ones.
     async fn rewrite_uncertain(&mut self, restored: &Restored, listing: &Listing) -> Result<(), OpenError> {
         let records = &restored.scan.records;
         let uncertain: Vec<&StoredRecord> =
@@ -230,7 +243,8 @@ impl FileStore {
         Ok(())
     }
 
-    /// Marks every record that is there and unmarked, the bad ones too: what is lost from here on is missing.
+    /// Creates a marker for every record without one, including bad records, so that a later loss is
+    /// detected.
     async fn mark_unmarked(&self, listing: &Listing) -> Result<(), OpenError> {
         for name in listing.unmarked() {
             self.create_marker(&marker_path(&self.root, name)).await?;
@@ -249,16 +263,17 @@ impl FileStore {
     }
 }
 
-/// Whether bytes are the record of this name. Only a whole record can be misfiled: damage is never taken for a move.
-fn judge(name: RecordName, bytes: &Bytes, bugs: Bugs) -> Found {
-    let believed = |key: &str| record_name(key) == name || bugs.has(Bug::MisfiledRecordServed);
+/// Decodes the file of record `name`. Only a valid record can be misfiled; a damaged one is always
+/// undecodable.
+fn classify(name: RecordName, bytes: &Bytes, bugs: Bugs) -> ReadOutcome {
+    let is_filed_correctly = |key: &str| record_name(key) == name || bugs.has(Bug::MisfiledRecordServed);
     let (reason, storage_key) = match frame::decode(bytes) {
-        Ok(frame) if believed(&frame.record.storage_key) => return Found::Whole(frame),
+        Ok(frame) if is_filed_correctly(&frame.record.storage_key) => return ReadOutcome::Valid(frame),
         Ok(frame) => (BadReason::Misfiled, Some(frame.record.storage_key)),
         Err(error) => {
-            let spelled = frame::prefix_key(bytes).filter(|key| record_name(key) == name);
-            (BadReason::Undecodable(error), spelled.map(Arc::from))
+            let recovered_key = frame::prefix_key(bytes).filter(|key| record_name(key) == name);
+            (BadReason::Undecodable(error), recovered_key.map(Arc::from))
         }
     };
-    Found::Bad(BadRecord { name, reason, storage_key })
+    ReadOutcome::Bad(BadRecord { name, reason, storage_key })
 }

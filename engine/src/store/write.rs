@@ -1,8 +1,8 @@
-//! Writing one batch, in the order that keeps every crash point safe.
+//! Writes a batch in an order that is safe at every crash point.
 //!
-//! Promise: when [`FileStore::write_batch`] returns, every value of the batch survives any crash. When it fails, the
-//! owner goes back to the values before it, and every name of which the disk's truth is not known any more is written
-//! anew before the next batch is reported.
+//! When [`FileStore::write_batch`] succeeds, every value of the batch survives any crash. When it fails, the
+//! owner rolls back to the previous values, and every file whose state on disk is now unknown is rewritten
+//! before the next batch is reported as durable.
 
 use super::bounded::{all, each};
 use super::claim::create_directories;
@@ -15,12 +15,14 @@ use bytes::Bytes;
 use std::collections::BTreeSet;
 
 impl FileStore {
-    /// Writes a batch and returns once it is durable: temporaries, each flushed; the removed records' markers
-    /// unlinked; renames, in order; one flush of the directory. A name stands in at most one of both lists, once.
-    /// [`FileStore::finish_batch`] must follow before the next batch.
+    /// Writes a batch and returns once it is durable. It writes and flushes the temporary files, unlinks the
+    /// markers of removed records, renames the temporary files in order, and flushes the directory once.
+    ///
+    /// A name may appear only once in `puts` and `removals` together. Call [`FileStore::finish_batch`] before
+    /// the next batch.
     ///
     /// # Errors
-    /// [`BatchError`]; the store then stands as before the batch, but for what the error says may have landed.
+    /// [`BatchError`]. The store is unchanged unless [`BatchError::landed`] is set.
     pub async fn write_batch(
         &mut self,
         batch: BatchNumber,
@@ -30,49 +32,49 @@ impl FileStore {
         crate::self_assert!(puts.iter().all(|put| put.name == record_name(&put.record.storage_key)));
         let temporaries: Vec<DiskPath> =
             puts.iter().map(|put| temporary_path(&self.root, put.name, batch)).collect();
-        // How many are renamed; `None` as long as no record can stand in its place.
+        // Number of files renamed so far; `None` until the batch starts to change records or markers.
         let mut renamed = None;
         if self.bugs.has(Bug::VanishedRootRecreated) {
-            // What comes of it is told by the operations that follow.
+            // If this fails, so do the operations that follow.
             let _ = create_directories(&self.host, &self.root).await;
         }
-        let written = self.write_to_flush(batch, puts, removals, &temporaries, &mut renamed).await;
+        let written = self.write_and_flush(batch, puts, removals, &temporaries, &mut renamed).await;
         let Err(source) = written else {
-            self.settle(batch, puts, removals);
+            self.apply_durable_batch(batch, puts, removals);
             return Ok(());
         };
         let landed = renamed.is_some();
         if landed {
-            self.doubt(puts, removals);
+            self.track_failed_batch(puts, removals);
         }
         if !matches!(source, StoreError::StorageRootMissing { .. }) {
-            // Best effort: what stays is removed by the next open.
+            // Best effort: the next open removes any that remain.
             let left = &temporaries[renamed.unwrap_or(0)..];
             each(&self.host, left.iter().map(|path| self.host.remove(path)), |_| true).await;
         }
         Err(BatchError { batch, landed, source })
     }
 
-    /// What follows a durable batch without a flush of its own: the new records' markers, and the removed records'
-    /// files. The next batch's flush, or the next open's, covers these. No error here fails anything: the next batch
-    /// tries again, and an open heals it.
+    /// Completes a durable batch: creates the markers of new records and unlinks the files of removed ones.
+    /// The flush of the next batch or open makes this durable. Errors are not reported, because the next
+    /// batch retries and an open repairs them.
     pub async fn finish_batch(&mut self) {
         self.create_markers().await;
-        let gone = std::mem::take(&mut self.unremoved);
+        let to_unlink = std::mem::take(&mut self.unremoved);
         let mut left = BTreeSet::new();
         let unlink = async |name: RecordName| (name, self.host.remove(&self.removed_last(name)).await);
-        let ended = |(name, removed)| {
-            if absent_is_fine(removed).is_err() {
+        let on_result = |(name, removed)| {
+            if ignore_not_found(removed).is_err() {
                 left.insert(name);
             }
             true
         };
-        each(&self.host, gone.into_iter().map(unlink), ended).await;
+        each(&self.host, to_unlink.into_iter().map(unlink), on_result).await;
         self.unremoved = left;
     }
 
-    /// Of a record that is removed, the marker goes before the flush, and the record after it: at no moment may a power
-    /// failure leave the marker alone.
+    /// The file to unlink before the flush when a record is removed. The marker goes first and the record
+    /// after the flush, so that a power failure never leaves a marker without its record.
     fn removed_first(&self, name: RecordName) -> DiskPath {
         let record_first = self.bugs.has(Bug::RecordRemovedBeforeMarker);
         if record_first { record_path(&self.root, name) } else { marker_path(&self.root, name) }
@@ -83,7 +85,8 @@ impl FileStore {
         if record_first { marker_path(&self.root, name) } else { record_path(&self.root, name) }
     }
 
-    async fn write_to_flush(
+    /// Runs the steps of a batch up to and including the directory flush, and tracks progress in `renamed`.
+    async fn write_and_flush(
         &mut self,
         batch: BatchNumber,
         puts: &[Put],
@@ -91,7 +94,7 @@ impl FileStore {
         temporaries: &[DiskPath],
         renamed: &mut Option<usize>,
     ) -> Result<(), StoreError> {
-        self.within_budget(puts)?;
+        self.check_budget(puts)?;
         let removed: Vec<RecordName> = removals
             .iter()
             .map(|removal| removal.name)
@@ -101,11 +104,11 @@ impl FileStore {
             return Ok(());
         }
         let written = puts.iter().zip(temporaries).map(|(put, path)| self.write_put(batch, put, path));
-        all(&self.host, written).await.map_err(|error| self.named(error))?;
+        all(&self.host, written).await.map_err(|error| self.to_store_error(error))?;
         *renamed = Some(0);
-        let redone = self.redo_unknown_markers(&removed).await?;
+        let rewritten = self.rewrite_unknown_markers(&removed).await?;
         for name in &removed {
-            absent_is_fine(self.host.remove(&self.removed_first(*name)).await)?;
+            ignore_not_found(self.host.remove(&self.removed_first(*name)).await)?;
         }
         for (at, (put, temporary)) in puts.iter().zip(temporaries).enumerate() {
             self.host.rename(temporary, &record_path(&self.root, put.name)).await?;
@@ -117,18 +120,18 @@ impl FileStore {
             self.create_markers().await;
         }
         if !self.bugs.has(Bug::NoDirectoryFlush) {
-            self.flush_root().await.map_err(|error| self.named(error))?;
+            self.flush_root().await.map_err(|error| self.to_store_error(error))?;
         }
-        for name in redone {
+        for name in rewritten {
             self.unknown_markers.remove(&name);
         }
         self.step(Step::DirectoryFlushed, batch, roles(puts, removals));
         Ok(())
     }
 
-    /// Refuses what would pass the budget or overwrite a bad record, before anything is done. A removed
-    /// record still counts: its file leaves only after the batch.
-    fn within_budget(&self, puts: &[Put]) -> Result<(), StoreError> {
+    /// Rejects a batch that would exceed the budget or overwrite a bad record, before any disk operation.
+    /// Removed records still count, because their files are unlinked only after the batch.
+    fn check_budget(&self, puts: &[Put]) -> Result<(), StoreError> {
         let capacity = self.capacity_bytes;
         let mut required = self.used_bytes;
         for put in puts {
@@ -154,8 +157,8 @@ impl FileStore {
         Ok(())
     }
 
-    /// One temporary, whole and durable under a name that no record has. After a failed flush its bytes are never
-    /// flushed again: the next batch writes another file.
+    /// Writes and flushes a temporary file. A failed flush is never retried; the next batch writes a new
+    /// file.
     pub(super) async fn write_temporary(&self, path: DiskPath, bytes: Bytes) -> Result<(), DiskError> {
         let file = self.host.create(&path).await?;
         let mut written = self.host.write(file, 0, bytes).await;
@@ -169,32 +172,35 @@ impl FileStore {
         written
     }
 
-    /// Writes every unknown marker anew, so that this batch's flush decides what a power failure leaves of it. One
-    /// that must be absent before its record is removed is created and unlinked, which is a change of the directory
-    /// whatever it held; one that must be present is renewed. Only the first kind can fail a batch.
-    async fn redo_unknown_markers(&self, removed: &[RecordName]) -> Result<Vec<RecordName>, DiskError> {
-        let mut redone = Vec::new();
+    /// Rewrites every marker whose state is unknown, so that this batch's flush makes it durable, and returns
+    /// those rewritten.
+    ///
+    /// A marker that must be absent is created and then unlinked, which changes the directory whatever it
+    /// held before. An error there fails the batch. A marker that must be present is renewed, and an error
+    /// there is ignored.
+    async fn rewrite_unknown_markers(&self, removed: &[RecordName]) -> Result<Vec<RecordName>, DiskError> {
+        let mut rewritten = Vec::new();
         for name in &self.unknown_markers {
             let path = marker_path(&self.root, *name);
             if removed.contains(name) || !self.index.contains_key(name) {
                 self.create_marker(&path).await?;
-                absent_is_fine(self.host.remove(&path).await)?;
-                redone.push(*name);
+                ignore_not_found(self.host.remove(&path).await)?;
+                rewritten.push(*name);
             } else if self.renew_marker(*name).await.is_ok() {
-                redone.push(*name);
+                rewritten.push(*name);
             }
         }
-        Ok(redone)
+        Ok(rewritten)
     }
 
     async fn create_markers(&mut self) {
         let unmarked = std::mem::take(&mut self.unmarked);
         let (mut fresh, mut unknown) = (Vec::new(), Vec::new());
-        let ended = |(name, created): (RecordName, Result<(), DiskError>)| {
+        let on_result = |(name, created): (RecordName, Result<(), DiskError>)| {
             if created.is_ok() { &mut fresh } else { &mut unknown }.push(name);
             true
         };
-        each(&self.host, unmarked.into_iter().map(|(name, roles)| self.mark(name, roles)), ended).await;
+        each(&self.host, unmarked.into_iter().map(|(name, roles)| self.mark(name, roles)), on_result).await;
         self.fresh_markers.extend(fresh);
         self.unknown_markers.extend(unknown);
     }
@@ -213,16 +219,16 @@ impl FileStore {
         Ok(())
     }
 
-    /// Puts a new file in the marker's place, a name change that the next flush covers whatever became of the old
-    /// one's. A rename over a name leaves the old or the new and never neither: at no moment is the record unmarked.
+    /// Renames a new file over the marker, so that the next flush covers it even if the old entry was never
+    /// flushed. A rename leaves either the old or the new file, so the record is never without a marker.
     pub(super) async fn renew_marker(&self, name: RecordName) -> Result<(), DiskError> {
         let temporary = marker_temporary_path(&self.root, name);
         self.create_marker(&temporary).await?;
         self.host.rename(&temporary, &marker_path(&self.root, name)).await
     }
 
-    /// Flushes the directory. After a failure nobody knows which of the names touched since the last flush a power
-    /// failure would leave.
+    /// Flushes the directory. If that fails, it is unknown which entries changed since the last flush would
+    /// survive a power failure.
     pub(super) async fn flush_root(&mut self) -> Result<(), DiskError> {
         let flushed = self.host.flush_directory(&self.root).await;
         if flushed.is_err() && !self.bugs.has(Bug::MarkerTrustedAfterFailedFlush) {
@@ -232,8 +238,8 @@ impl FileStore {
         flushed
     }
 
-    /// The batch is durable: from here on its values are the store's.
-    fn settle(&mut self, batch: BatchNumber, puts: &[Put], removals: &[Removal]) {
+    /// Updates the index and the used bytes after a batch has become durable.
+    fn apply_durable_batch(&mut self, batch: BatchNumber, puts: &[Put], removals: &[Removal]) {
         self.durable = batch;
         if !self.bugs.has(Bug::OneFlushForMarkerAndRecord) {
             self.unmarked.extend(self.new_records(puts));
@@ -253,9 +259,10 @@ impl FileStore {
         crate::self_assert!(self.used_bytes <= self.capacity_bytes);
     }
 
-    /// The batch failed after its names were touched. Its owner rewrites the records that it still has; what is left
-    /// to the store is a new record that may have landed and has no owner, and the markers of records that stay.
-    fn doubt(&mut self, puts: &[Put], removals: &[Removal]) {
+    /// Records what a batch left uncertain by failing after it changed the directory. The owner rewrites the
+    /// records that it still has. The store must clean up new records that may have landed, and rewrite the
+    /// markers of records whose removal failed.
+    fn track_failed_batch(&mut self, puts: &[Put], removals: &[Removal]) {
         let landed = puts.iter().map(|put| put.name).filter(|name| !self.index.contains_key(name));
         self.unremoved.extend(landed);
         if !self.bugs.has(Bug::MarkerTrustedAfterFailedFlush) {
@@ -272,8 +279,9 @@ impl FileStore {
             .collect()
     }
 
-    /// A name that cannot be created or flushed for want of its directory means that the directory is gone.
-    fn named(&self, error: DiskError) -> StoreError {
+    /// Converts a disk error from a create or a directory flush, for which `NotFound` means that the
+    /// directory is gone.
+    fn to_store_error(&self, error: DiskError) -> StoreError {
         if error.kind == DiskErrorKind::NotFound {
             StoreError::StorageRootMissing { root: self.root.clone() }
         } else {
@@ -286,11 +294,11 @@ impl FileStore {
     }
 }
 
-pub(super) fn absent_is_fine(removed: Result<(), DiskError>) -> Result<(), DiskError> {
+pub(super) fn ignore_not_found(removed: Result<(), DiskError>) -> Result<(), DiskError> {
     removed.or_else(|error| if error.kind == DiskErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
-/// The roles that a batch serves.
+/// The roles of the tables that a batch changes.
 pub(crate) fn roles(puts: &[Put], removals: &[Removal]) -> Roles {
     Roles::of(puts.iter().map(|put| put.table).chain(removals.iter().map(|removal| removal.table)))
 }

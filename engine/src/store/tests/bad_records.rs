@@ -1,4 +1,4 @@
-//! Bad records: each kind of record that cannot be believed is named, kept and never served; the others are untouched.
+//! Each kind of bad record is reported, kept and never served, and other records are unaffected.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
@@ -8,7 +8,8 @@ use std::fs;
 
 const RECORDS: &[(&str, &[u8])] = &[("a", b"one"), ("b", b"two"), ("c", b"three")];
 
-/// The kept store, its scan, and the refusal to overwrite the bad record.
+/// Reopens the store and returns its scan. Checks that only `damaged` is bad, and that it cannot be
+/// overwritten.
 async fn reopened(disk: &RealDisk, damaged: &str) -> Scan {
     let (mut store, scan) = disk.open().await;
     let undamaged: Vec<_> = RECORDS.iter().filter(|(key, _)| *key != damaged).copied().collect();
@@ -17,19 +18,19 @@ async fn reopened(disk: &RealDisk, damaged: &str) -> Scan {
     assert_eq!(scan.bad[0].name, record_name(damaged));
     let refused = store.write_batch(BatchNumber(9), &[put(damaged, b"new"), put("d", b"new")], &[]).await;
     let record = record_name(damaged);
-    let refused = refused.expect_err("kept as it is");
+    let refused = refused.expect_err("a bad record is not overwritten");
     assert_eq!((refused.source, refused.landed), (StoreError::RecordUnavailable { record }, false));
     store
         .write_batch(BatchNumber(10), &[put("a", b"one"), put("c", b"three")], &[])
         .await
-        .expect("others go on");
+        .expect("other records can be written");
     store.finish_batch().await;
     store.close();
     scan
 }
 
 #[tokio::test]
-async fn a_torn_record_is_undecodable_and_names_its_key() {
+async fn a_torn_record_is_undecodable_and_its_key_is_recovered() {
     let disk = RealDisk::filled(RECORDS).await;
     let whole = fs::read(disk.record("b")).expect("there");
     fs::write(disk.record("b"), &whole[..whole.len() - 1]).expect("torn");
@@ -38,7 +39,7 @@ async fn a_torn_record_is_undecodable_and_names_its_key() {
     assert_eq!(scan.bad[0].storage_key.as_deref(), Some("b"));
     assert_eq!(fs::read(disk.record("b")).expect("kept").len(), whole.len() - 1);
     let again = disk.open().await.1;
-    assert_eq!(bad(&again), bad(&scan), "and is bad for ever");
+    assert_eq!(bad(&again), bad(&scan), "it stays bad after another open");
 }
 
 #[tokio::test]
@@ -52,7 +53,7 @@ async fn a_flipped_bit_is_undecodable() {
 }
 
 #[tokio::test]
-async fn an_empty_record_is_undecodable_and_names_nothing() {
+async fn an_empty_record_is_undecodable_and_has_no_key() {
     let disk = RealDisk::filled(RECORDS).await;
     fs::write(disk.record("b"), b"").expect("emptied");
     let scan = reopened(&disk, "b").await;
@@ -61,14 +62,14 @@ async fn an_empty_record_is_undecodable_and_names_nothing() {
 }
 
 #[tokio::test]
-async fn damage_is_never_taken_for_a_move() {
+async fn a_torn_copy_of_another_record_is_undecodable_not_misfiled() {
     let disk = RealDisk::filled(RECORDS).await;
     let mut other = fs::read(disk.record("a")).expect("there");
     other.pop();
     fs::write(disk.record("b"), other).expect("another record, torn");
     let scan = reopened(&disk, "b").await;
     assert!(matches!(scan.bad[0].reason, BadReason::Undecodable(_)));
-    assert_eq!(scan.bad[0].storage_key, None, "the key that it spells is not filed here");
+    assert_eq!(scan.bad[0].storage_key, None, "its key belongs to another name");
 }
 
 #[tokio::test]
@@ -91,7 +92,7 @@ async fn a_lost_record_is_missing() {
     fs::remove_file(disk.record("b")).expect("lost");
     let scan = reopened(&disk, "b").await;
     assert_eq!(scan.bad[0].reason, BadReason::Missing);
-    assert!(disk.marker("b").exists(), "for ever, until an operator clears it");
+    assert!(disk.marker("b").exists(), "the marker stays until an operator clears it");
 }
 
 #[tokio::test]
@@ -105,7 +106,7 @@ async fn a_bad_record_that_is_lost_is_missing() {
 }
 
 #[tokio::test]
-async fn a_cleared_record_was_never_there() {
+async fn a_record_removed_with_its_marker_is_not_reported() {
     let disk = RealDisk::filled(RECORDS).await;
     fs::remove_file(disk.record("b")).expect("cleared");
     fs::remove_file(disk.marker("b")).expect("cleared");
@@ -128,7 +129,7 @@ async fn an_upper_case_name_is_not_the_record() {
 }
 
 #[tokio::test]
-async fn what_is_no_readable_file_is_unreadable() {
+async fn a_directory_or_broken_symlink_is_unreadable() {
     let disk = RealDisk::filled(RECORDS).await;
     fs::remove_file(disk.record("b")).expect("removed");
     fs::create_dir(disk.record("b")).expect("a directory in its place");

@@ -1,4 +1,4 @@
-//! Directories that no open has made durable yet are created anew before anything is built on them.
+//! Directories that no open has made durable yet are recreated before they are used.
 
 use super::*;
 use crate::host::disk::{DiskError, DiskErrorKind};
@@ -9,7 +9,7 @@ async fn try_open(machine: &Arc<TestMachine>) -> Result<(FileStore, Scan), OpenE
     FileStore::open(&machine.host(), root(), StoreConfig::default()).await
 }
 
-/// An open that fails at this operation.
+/// Runs an open that is made to fail at the given operation.
 async fn fail_open(machine: &Arc<TestMachine>, verb: &'static str, path: &DiskPath, kind: DiskErrorKind) {
     machine.fail_at(verb, path, kind);
     let failed = try_open(machine).await.expect_err("it fails");
@@ -20,7 +20,7 @@ async fn fail_open(machine: &Arc<TestMachine>, verb: &'static str, path: &DiskPa
     machine.take_log();
 }
 
-/// The log of an open that finds no record.
+/// Opens an empty store and returns the log of disk operations.
 async fn open_empty(machine: &Arc<TestMachine>) -> Vec<String> {
     let (store, scan) = try_open(machine).await.expect("the store opens");
     assert!(scan.records.is_empty() && scan.bad.is_empty());
@@ -29,7 +29,7 @@ async fn open_empty(machine: &Arc<TestMachine>) -> Vec<String> {
 }
 
 fn data() -> DiskPath {
-    root().parent().expect("the store lies below the host's root")
+    root().parent().expect("the store is below the host's root")
 }
 
 const FIND: &[&str] = &["lock directory root", "list root"];
@@ -39,14 +39,14 @@ const FLUSH: &[&str] =
     &["flush directory root", "flush directory data", "flush directory .", "flush directory root"];
 
 #[tokio::test]
-async fn a_first_open_creates_what_is_not_there() {
+async fn a_first_open_creates_the_directories() {
     let machine = TestMachine::new();
     let expected = [&["lock directory root", "remove directory data"], CREATE, FIND, FLUSH].concat();
     assert_eq!(open_empty(&machine).await, expected);
 }
 
 #[tokio::test]
-async fn after_a_failed_flush_of_any_directory_every_name_is_created_anew() {
+async fn after_a_failed_directory_flush_the_whole_path_is_recreated() {
     for flushed in [root(), data(), DiskPath::root()] {
         let machine = TestMachine::new();
         fail_open(&machine, "flush directory", &flushed, DiskErrorKind::Io).await;
@@ -56,7 +56,7 @@ async fn after_a_failed_flush_of_any_directory_every_name_is_created_anew() {
 }
 
 #[tokio::test]
-async fn an_ancestor_left_empty_by_an_open_that_died_is_created_anew() {
+async fn an_ancestor_left_empty_by_a_failed_open_is_recreated() {
     let machine = TestMachine::new();
     fail_open(&machine, "create directory", &root(), DiskErrorKind::NoSpace).await;
     let expected = [&["lock directory root", "remove directory data"], CREATE, FIND, FLUSH].concat();
@@ -64,7 +64,7 @@ async fn an_ancestor_left_empty_by_an_open_that_died_is_created_anew() {
 }
 
 #[tokio::test]
-async fn a_directory_that_cannot_be_created_anew_is_not_believed() {
+async fn a_failed_recreation_is_repeated_by_the_next_open() {
     for (verb, path) in
         [("remove directory", root()), ("remove directory", data()), ("create directory", data())]
     {
@@ -80,7 +80,7 @@ async fn a_directory_that_cannot_be_created_anew_is_not_believed() {
 }
 
 #[tokio::test]
-async fn a_name_of_the_stores_is_a_birth() {
+async fn a_directory_with_any_store_file_is_not_recreated() {
     let name = record_name("a");
     for left in
         [record_path(&root(), name), marker_path(&root(), name), root().join(&format!("{name}.3.tmp"))]
@@ -96,7 +96,7 @@ async fn a_name_of_the_stores_is_a_birth() {
 }
 
 #[tokio::test]
-async fn a_strangers_name_is_never_removed() {
+async fn a_foreign_file_is_never_removed() {
     let machine = TestMachine::new();
     open_empty(&machine).await;
     machine.put(&root().join("readme"), b"mine");
@@ -112,7 +112,7 @@ async fn a_strangers_name_is_never_removed() {
 }
 
 #[tokio::test]
-async fn an_open_that_fails_lets_go_of_the_directory() {
+async fn a_failed_open_releases_the_lock() {
     let machine = TestMachine::new();
     open_empty(&machine).await;
     for (verb, path) in [("list", root()), ("remove directory", root()), ("flush directory", data())] {
@@ -122,7 +122,7 @@ async fn an_open_that_fails_lets_go_of_the_directory() {
 }
 
 #[tokio::test]
-async fn an_empty_store_in_real_files_opens_again_and_again() {
+async fn an_empty_store_on_real_files_can_be_reopened() {
     let disk = RealDisk::new();
     for _ in 0..3 {
         let (store, scan) = disk.open().await;

@@ -1,4 +1,4 @@
-//! The budget: a write beyond it changes nothing, an open under a lowered one says so, nothing is ever evicted.
+//! The budget: a write or an open that exceeds it fails, and nothing is evicted.
 
 use super::*;
 use crate::store::StoreError;
@@ -22,11 +22,11 @@ async fn a_batch_beyond_the_budget_changes_nothing() {
     assert_eq!(store.used_bytes(), used);
     store.write_batch(BatchNumber(3), &beyond[..2], &[]).await.expect("exactly the budget");
     store.finish_batch().await;
-    store.write_batch(BatchNumber(4), &[put("a", &[4; 100])], &[]).await.expect("no competition with itself");
+    store.write_batch(BatchNumber(4), &[put("a", &[4; 100])], &[]).await.expect("it replaces the old value");
     store.finish_batch().await;
     store.write_batch(BatchNumber(5), &[], &[removal("b")]).await.expect("room for another");
     store.finish_batch().await;
-    store.write_batch(BatchNumber(6), &[put("d", &[5; 100])], &[]).await.expect("in its room");
+    store.write_batch(BatchNumber(6), &[put("d", &[5; 100])], &[]).await.expect("the removal freed space");
     store.close();
     let (_, scan) = disk.open().await;
     let values: Vec<(&str, &[u8])> = vec![("a", &[4; 100]), ("c", &[3; 100]), ("d", &[5; 100])];
@@ -34,7 +34,7 @@ async fn a_batch_beyond_the_budget_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_record_larger_than_the_store_says_so() {
+async fn a_record_larger_than_the_budget_is_refused() {
     let disk = RealDisk::new();
     let capacity = file(100);
     let (mut store, _) = disk.try_open(capacity).await.expect("it opens");

@@ -1,4 +1,4 @@
-//! A look changes nothing, and a clear takes one record away and nothing else.
+//! `look` changes nothing, and `clear` removes exactly one record.
 
 use super::*;
 use crate::host::native::NativeMachine;
@@ -8,7 +8,7 @@ use std::fs;
 
 const RECORDS: &[(&str, &[u8])] = &[("a", b"one"), ("b", b"two"), ("c", b"three")];
 
-/// Every file of the store with its content; the file that carries the lock is not the store's.
+/// Every file of the store with its content, except the lock file.
 fn files(disk: &RealDisk) -> BTreeMap<String, Vec<u8>> {
     let entries = fs::read_dir(disk.real(&root())).expect("there").map(|entry| entry.expect("listed").path());
     let name = |path: &PathBuf| path.file_name().expect("named").to_string_lossy().into_owned();
@@ -19,7 +19,7 @@ fn files(disk: &RealDisk) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[tokio::test]
-async fn a_look_tells_what_an_open_would_and_changes_nothing() {
+async fn look_reports_what_an_open_would_find_and_changes_nothing() {
     let disk = RealDisk::filled(RECORDS).await;
     fs::remove_file(disk.record("a")).expect("lost");
     fs::remove_file(disk.marker("b")).expect("unmarked");
@@ -49,7 +49,7 @@ async fn a_clear_removes_the_record_and_its_marker_and_leaves_the_others() {
 }
 
 #[tokio::test]
-async fn a_directory_in_a_record_s_place_is_cleared_where_it_is_empty() {
+async fn clear_removes_an_empty_directory_in_place_of_a_record() {
     let disk = RealDisk::filled(RECORDS).await;
     fs::remove_file(disk.record("b")).expect("removed");
     fs::create_dir(disk.record("b")).expect("a directory in its place");
@@ -58,7 +58,7 @@ async fn a_directory_in_a_record_s_place_is_cleared_where_it_is_empty() {
 }
 
 #[tokio::test]
-async fn a_store_that_is_held_or_not_there_is_left_alone() {
+async fn look_and_clear_refuse_a_locked_or_missing_store() {
     let disk = RealDisk::filled(RECORDS).await;
     let other = NativeMachine::new(disk.directory.path()).expect("a machine").host();
     let (store, _) = disk.open().await;

@@ -1,4 +1,5 @@
-//! The store over real files, and the order of its operations over a disk that logs and fails them.
+//! Tests of the store on real files, and of the order of its operations on a disk that logs them and injects
+//! errors.
 
 mod bad_records;
 mod birth;
@@ -33,7 +34,7 @@ fn removal(key: &str) -> Removal {
     Removal { name: record_name(key), table: Table::Receiver }
 }
 
-/// A store in real files, opened as often as a test likes.
+/// A temporary directory in which a test can open a store repeatedly.
 struct RealDisk {
     directory: TempDir,
     host: Host,
@@ -54,7 +55,7 @@ impl RealDisk {
         self.try_open(super::CAPACITY_BYTES).await.expect("the store opens")
     }
 
-    /// A store that holds these records, closed again.
+    /// Creates a store with these records, and closes it.
     async fn filled(records: &[(&str, &[u8])]) -> Self {
         let disk = Self::new();
         let (mut store, scan) = disk.open().await;
@@ -89,7 +90,7 @@ fn expected(records: &[(&str, &[u8])]) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[tokio::test]
-async fn what_was_written_is_restored() {
+async fn written_records_are_restored() {
     let disk = RealDisk::filled(&[("a", b"one"), ("b", b"two"), ("c", b"three")]).await;
     let (mut store, scan) = disk.open().await;
     assert_eq!(contents(&scan), expected(&[("a", b"one"), ("b", b"two"), ("c", b"three")]));
@@ -110,7 +111,7 @@ async fn what_was_written_is_restored() {
 }
 
 #[tokio::test]
-async fn more_records_than_are_written_at_a_time_make_one_batch() {
+async fn a_batch_may_have_more_records_than_the_concurrency_limit() {
     let keys: Vec<String> = (0..5 * super::CONCURRENT_FILES).map(|number| format!("key {number}")).collect();
     let records: Vec<(&str, &[u8])> = keys.iter().map(|key| (key.as_str(), key.as_bytes())).collect();
     let disk = RealDisk::filled(&records).await;
@@ -138,20 +139,20 @@ async fn an_unmarked_record_is_marked_at_open() {
 }
 
 #[tokio::test]
-async fn stale_temporaries_are_removed_and_strangers_stay() {
+async fn stale_temporaries_are_removed_and_foreign_files_stay() {
     let disk = RealDisk::filled(&[("a", b"one")]).await;
     let directory = disk.real(&root());
     let name = record_name("a");
     let stale = [format!("{name}.tmp"), format!("{name}.17.tmp")].map(|file| directory.join(file));
-    let strangers = ["notes.tmp", "readme", &format!("{name}.old")].map(|file| directory.join(file));
-    for file in stale.iter().chain(&strangers) {
+    let foreign = ["notes.tmp", "readme", &format!("{name}.old")].map(|file| directory.join(file));
+    for file in stale.iter().chain(&foreign) {
         std::fs::write(file, b"left over").expect("written");
     }
     let (_, scan) = disk.open().await;
     assert_eq!(contents(&scan), expected(&[("a", b"one")]));
     assert!(scan.bad.is_empty());
     assert!(stale.iter().all(|file| !file.exists()));
-    assert!(strangers.iter().all(|file| file.exists()));
+    assert!(foreign.iter().all(|file| file.exists()));
 }
 
 #[tokio::test]

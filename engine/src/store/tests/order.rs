@@ -1,4 +1,4 @@
-//! The order of disk operations, which is what every crash point stands on.
+//! The order of disk operations, on which crash safety depends.
 
 use super::*;
 use crate::bugs::Bugs;
@@ -39,7 +39,7 @@ async fn filled(bugs: Bugs) -> (Arc<TestMachine>, FileStore) {
 }
 
 #[tokio::test]
-async fn a_batch_is_written_in_the_order_of_decision_12() {
+async fn a_batch_flushes_temporaries_then_renames_then_flushes_the_directory() {
     let (machine, mut store) = filled(Bugs::NONE).await;
     let puts = [put("a", b"three"), put("c", b"four")];
     store.write_batch(BatchNumber(2), &puts, &[removal("b"), removal("never there")]).await.expect("durable");
@@ -65,7 +65,7 @@ async fn a_batch_is_written_in_the_order_of_decision_12() {
 }
 
 #[tokio::test]
-async fn an_open_flushes_before_it_believes_and_reads_once() {
+async fn an_open_flushes_first_and_reads_each_record_once() {
     let (machine, mut store) = filled(Bugs::NONE).await;
     write(&mut store, 2, &[put("a", b"three")], &[]).await;
     write(&mut store, 3, &[put("c", b"four")], &[]).await;
@@ -88,7 +88,7 @@ async fn an_open_flushes_before_it_believes_and_reads_once() {
             "flush directory data",
             "flush directory .",
             "remove c.9.tmp",
-            // The last batch, of which nobody has said that it was durable, is written anew.
+            // No record shows that the last batch was durable, so it is rewritten.
             "create c.4.tmp",
             "write c.4.tmp",
             "flush c.4.tmp",
@@ -96,7 +96,7 @@ async fn an_open_flushes_before_it_believes_and_reads_once() {
             "flush directory root",
         ]
         .into_iter()
-        // Markers of its generation and later are renewed, and never gone meanwhile; the missing one is created.
+        // Markers of the last two batches are renewed by rename, and the missing one is created.
         .chain(if record_name("a") < record_name("c") {
             ["create a.p.tmp", "rename a.p", "create c.p.tmp", "rename c.p"]
         } else {
@@ -111,7 +111,7 @@ async fn an_open_flushes_before_it_believes_and_reads_once() {
 }
 
 #[tokio::test]
-async fn an_open_that_cannot_see_everything_fails_and_lets_go() {
+async fn an_open_fails_and_releases_the_lock_after_a_directory_error() {
     let (machine, store) = filled(Bugs::NONE).await;
     store.close();
     for verb in ["list", "flush directory", "lock directory"] {
@@ -125,7 +125,7 @@ async fn an_open_that_cannot_see_everything_fails_and_lets_go() {
 }
 
 #[tokio::test]
-async fn a_record_that_cannot_be_read_is_kept_and_named() {
+async fn an_unreadable_record_is_reported_as_bad() {
     let (machine, store) = filled(Bugs::NONE).await;
     store.close();
     machine.fail("read", &record_name("a").to_string(), DiskErrorKind::Io);
@@ -136,21 +136,21 @@ async fn a_record_that_cannot_be_read_is_kept_and_named() {
 }
 
 #[tokio::test]
-async fn after_a_failed_directory_flush_fresh_markers_are_written_anew() {
+async fn after_a_failed_directory_flush_new_markers_are_rewritten() {
     let (machine, mut store) = filled(Bugs::NONE).await;
     machine.fail("flush directory", "", DiskErrorKind::Io);
     let failed = store.write_batch(BatchNumber(2), &[put("a", b"three")], &[]).await.expect_err("it fails");
     assert!(failed.landed);
     machine.take_log();
     store.write_batch(BatchNumber(3), &[put("a", b"four")], &[]).await.expect("durable");
-    let log_of_heal = log(&machine, &["a", "b"]);
-    let at = |line: &str| log_of_heal.iter().position(|one| one == line).expect("done");
+    let repair_log = log(&machine, &["a", "b"]);
+    let at = |line: &str| repair_log.iter().position(|one| one == line).expect("done");
     for key in ["a", "b"] {
         assert!(at(&format!("create {key}.p.tmp")) < at(&format!("rename {key}.p")));
         assert!(at(&format!("rename {key}.p")) < at("flush directory root"));
     }
     assert!(
-        !log_of_heal.iter().any(|line| line.starts_with("remove")),
+        !repair_log.iter().any(|line| line.starts_with("remove")),
         "a record is never without its marker"
     );
     write(&mut store, 4, &[put("a", b"five")], &[]).await;
@@ -158,7 +158,7 @@ async fn after_a_failed_directory_flush_fresh_markers_are_written_anew() {
 }
 
 #[tokio::test]
-async fn a_marker_of_unknown_state_is_gone_for_certain_before_its_record_goes() {
+async fn a_marker_in_an_unknown_state_is_durably_removed_before_its_record() {
     let (machine, mut store) = filled(Bugs::NONE).await;
     write(&mut store, 2, &[put("a", b"three")], &[]).await;
     machine.fail("flush directory", "", DiskErrorKind::Io);
@@ -172,7 +172,7 @@ async fn a_marker_of_unknown_state_is_gone_for_certain_before_its_record_goes() 
 }
 
 #[tokio::test]
-async fn an_error_with_a_marker_fails_nothing_and_is_made_good() {
+async fn a_failed_marker_creation_is_repaired_by_the_next_batch() {
     let (machine, mut store) = filled(Bugs::NONE).await;
     machine.fail("create", ".p", DiskErrorKind::NoSpace);
     write(&mut store, 2, &[put("c", b"three")], &[]).await;
@@ -193,7 +193,7 @@ async fn a_failed_flush_gets_a_fresh_temporary() {
 }
 
 #[tokio::test]
-async fn a_life_after_a_failed_flush_writes_all_that_is_uncertain_anew() {
+async fn an_open_after_failed_flushes_rewrites_the_uncertain_records() {
     let (machine, mut store) = filled(Bugs::NONE).await;
     write(&mut store, 2, &[put("a", b"three")], &[]).await;
     for batch in [3, 4] {
@@ -234,21 +234,21 @@ mod buggy {
         (log(&machine, &["a", "b"]), scan)
     }
 
-    fn place(log: &[String], line: &str) -> Option<usize> {
+    fn line_index(log: &[String], line: &str) -> Option<usize> {
         log.iter().position(|one| one == line)
     }
 
     #[tokio::test]
     async fn each_bug_of_a_batch_shows_in_its_operations() {
-        assert_eq!(place(&batch(Bug::NoFlushBeforeRename).await, "flush a.2.tmp"), None);
-        assert_eq!(place(&batch(Bug::NoDirectoryFlush).await, "flush directory root"), None);
+        assert_eq!(line_index(&batch(Bug::NoFlushBeforeRename).await, "flush a.2.tmp"), None);
+        assert_eq!(line_index(&batch(Bug::NoDirectoryFlush).await, "flush directory root"), None);
         let log = batch(Bug::OneFlushForMarkerAndRecord).await;
-        assert!(place(&log, "create c.p") < place(&log, "flush directory root"), "{log:?}");
+        assert!(line_index(&log, "create c.p") < line_index(&log, "flush directory root"), "{log:?}");
         assert_eq!(log.iter().filter(|line| *line == "create c.p").count(), 1);
     }
 
     #[tokio::test]
-    async fn a_record_that_goes_before_its_marker_leaves_the_marker_alone_for_a_while() {
+    async fn record_removed_before_marker_reverses_the_order_of_removals() {
         let (machine, mut store) = filled(Bugs::NONE.with(Bug::RecordRemovedBeforeMarker)).await;
         write(&mut store, 2, &[], &[removal("b")]).await;
         let log = log(&machine, &["b"]);
@@ -258,22 +258,25 @@ mod buggy {
     #[tokio::test]
     async fn each_bug_of_an_open_shows_in_its_operations() {
         let (log, _) = open_unmarked(Bug::AncestorsNotFlushed).await;
-        assert_eq!((place(&log, "flush directory data"), place(&log, "flush directory .")), (None, None));
+        assert_eq!(
+            (line_index(&log, "flush directory data"), line_index(&log, "flush directory .")),
+            (None, None)
+        );
         let (log, _) = open_unmarked(Bug::MarkBeforeFlushAtOpen).await;
-        assert!(place(&log, "create b.p") < place(&log, "flush directory root"), "{log:?}");
+        assert!(line_index(&log, "create b.p") < line_index(&log, "flush directory root"), "{log:?}");
         let (_, scan) = open_unmarked(Bug::MemoryStoreAfterRestart).await;
         assert_eq!(contents(&scan), expected(&[]));
     }
 
     #[tokio::test]
-    async fn a_failed_flush_that_is_retried_is_believed() {
+    async fn failed_flush_retried_reports_success() {
         let (machine, mut store) = filled(Bugs::NONE.with(Bug::FailedFlushRetried)).await;
         machine.fail("flush", "tmp", DiskErrorKind::Io);
         write(&mut store, 2, &[put("a", b"three")], &[]).await;
     }
 
     #[tokio::test]
-    async fn a_trusted_marker_is_not_written_anew() {
+    async fn marker_trusted_after_failed_flush_skips_the_rewrite() {
         let (machine, mut store) = filled(Bugs::NONE.with(Bug::MarkerTrustedAfterFailedFlush)).await;
         machine.fail("flush directory", "", DiskErrorKind::Io);
         store.write_batch(BatchNumber(2), &[put("a", b"three")], &[]).await.expect_err("it fails");
