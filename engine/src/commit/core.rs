@@ -1,8 +1,8 @@
-//! What group commit decides under its lock: which batch a transition joins, what a batch writes, what a failure takes
-//! back.
+//! The state behind the group commit's lock: which batch a transition joins, what a batch writes and what a
+//! failure undoes.
 //!
-//! Promise: at most one batch is in flight and one gathers. After a failure the tables, and what is known of each
-//! record's generation, are what they were before the first transition that failed.
+//! At most one batch is in flight while one gathers. A failure restores the tables, and each record's
+//! generation, to their state before the first failed transition.
 
 use super::ticket::{Batch, Depends, Outcome};
 use super::{BATCH_LIMIT, State};
@@ -13,23 +13,23 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use std::sync::Arc;
 
-/// Whether transitions are still taken.
+/// Whether transitions are still accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// They are.
+    /// Transitions are accepted.
     Running,
-    /// Nobody is left to bring one; the writer ends once nothing is pending.
+    /// The last handle was dropped. The writer exits once nothing is pending.
     Closing,
-    /// The writer is gone.
+    /// The writer has exited.
     Dead,
 }
 
 /// A record that a batch writes.
 struct Dirty<K> {
     key: K,
-    /// The batch that had written its state before; `None` where no record was known.
+    /// The record's previous generation; `None` if it had none.
     before: Option<BatchNumber>,
-    /// Whether an earlier, failed batch left its place on the disk unknown.
+    /// Whether an earlier, failed batch left its state on disk unknown.
     suspect: bool,
 }
 
@@ -39,7 +39,7 @@ pub(super) struct Pending<S: State> {
     dirty: Vec<Dirty<S::Key>>,
     pub(super) undo: Vec<(TransitionNumber, S::Undo)>,
     transitions: u32,
-    /// Whether it waits before it is written.
+    /// Whether the writer delays this batch, which only an injected bug requests.
     pub(super) is_buffered: bool,
     /// Records that the batch removes; known once it is closed.
     removed: Vec<RecordName>,
@@ -67,7 +67,7 @@ impl<S: State> Pending<S> {
     }
 }
 
-/// What the writer takes away to write.
+/// A closed batch, ready for the writer.
 pub(super) struct Closed {
     pub(super) batch: Arc<Batch>,
     pub(super) puts: Vec<Put>,
@@ -76,14 +76,14 @@ pub(super) struct Closed {
     pub(super) is_buffered: bool,
 }
 
-/// What a failure took back.
+/// What was rolled back after a failure.
 pub(super) struct Undone {
     pub(super) batches: SmallVec<[Arc<Batch>; 2]>,
     pub(super) transitions: u32,
     pub(super) state_digest: [u8; 32],
 }
 
-/// The tables and what waits for the disk.
+/// The tables and the pending batches.
 pub(super) struct Core<S: State> {
     host: Host,
     pub(super) state: S,
@@ -91,11 +91,11 @@ pub(super) struct Core<S: State> {
     pub(super) failures: u64,
     pub(super) gathering: Pending<S>,
     pub(super) in_flight: Option<Pending<S>>,
-    /// What a result waits for that nothing pending could have changed.
+    /// An already durable batch, for results that no pending batch can have affected.
     pub(super) settled: Arc<Batch>,
-    /// The batch that wrote, or will write, each record's state as it is in memory.
+    /// For each record, the batch that wrote or will write its current in-memory state.
     generations: FxHashMap<S::Key, BatchNumber>,
-    /// Records whose place on the disk a failed batch left unknown: the next batch writes them anew.
+    /// Records whose state on disk is unknown after a failed batch. The next batch rewrites them.
     pub(super) suspects: Vec<S::Key>,
     pub(super) next_transition: TransitionNumber,
 }
@@ -121,7 +121,7 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// The gathering batch writes this record.
+    /// Adds the record to the gathering batch.
     pub(super) fn mark_dirty(&mut self, key: S::Key, suspect: bool) {
         let number = self.gathering.batch.number;
         let before = self.generations.insert(key, number);
@@ -130,8 +130,8 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// The batch that wrote each record's state, each record once. A record that is not there, or that the batch in
-    /// flight removes, is no state.
+    /// The name and generation of each distinct record in `keys`. Skips records that do not exist or that the
+    /// batch in flight removes.
     pub(super) fn generations_of(&self, keys: &mut SmallVec<[S::Key; 4]>) -> Depends {
         if keys.len() > 1 {
             keys.sort_unstable();
@@ -152,8 +152,9 @@ impl<S: State> Core<S> {
         depends
     }
 
-    /// Where a transition waits: the latest pending batch that it can have been computed from. What it changed without
-    /// writing is taken back with that batch; where nothing is pending it stands.
+    /// Adds a transition to the latest pending batch, since its result may depend on that batch, and returns
+    /// the batch to wait for. Its `unwritten` changes are undone if that batch fails. If nothing is pending,
+    /// they are final.
     pub(super) fn join_pending(
         &mut self,
         unwritten: impl Iterator<Item = (TransitionNumber, S::Undo)>,
@@ -194,10 +195,10 @@ impl<S: State> Core<S> {
         Some(Closed { batch, puts, removals, transitions, is_buffered })
     }
 
-    /// The batch in flight is durable. Returns it, and the names that it removed.
+    /// Marks the batch in flight as durable. Returns it and the names that it removed.
     pub(super) fn settle(&mut self) -> (Arc<Batch>, Vec<RecordName>) {
         let settled = self.in_flight.take().expect("a batch is in flight");
-        // A removed record has no generation, unless a later transition has begun it anew.
+        // A removed record has no generation, unless a later transition has recreated it.
         for Dirty { key, .. } in &settled.dirty {
             if self.generations.get(key) == Some(&settled.batch.number)
                 && settled.removed.contains(&self.state.name(*key))
@@ -208,9 +209,9 @@ impl<S: State> Core<S> {
         (settled.batch, settled.removed)
     }
 
-    /// The batch in flight failed: it and, unless `keep_gathering`, the one gathering on top of it are undone. Where
-    /// some of it may have `landed` in its place, all of its records are suspect. The number of a batch that was
-    /// undone while it gathered is not used again, so that no two batches of a life share one.
+    /// Rolls back the failed batch in flight and, unless `keep_gathering` is set, the gathering batch that
+    /// builds on it. If part of the batch may have `landed` on disk, all of its records become suspects. The
+    /// number of a rolled-back gathering batch is not reused, so batch numbers are unique within a boot.
     pub(super) fn fail(&mut self, landed: bool, keep_gathering: bool) -> Undone {
         self.failures += 1;
         let mut batches = SmallVec::new();
@@ -220,16 +221,16 @@ impl<S: State> Core<S> {
             let gathering = std::mem::replace(&mut self.gathering, Pending::new(&self.host, next));
             transitions += gathering.transitions;
             batches.push(Arc::clone(&gathering.batch));
-            self.take_back(gathering, false);
+            self.roll_back(gathering, false);
         }
         let failed = self.in_flight.take().expect("a batch is in flight");
         transitions += failed.transitions;
         batches.insert(0, Arc::clone(&failed.batch));
-        self.take_back(failed, landed);
+        self.roll_back(failed, landed);
         Undone { batches, transitions, state_digest: self.state.digest() }
     }
 
-    fn take_back(&mut self, pending: Pending<S>, landed: bool) {
+    fn roll_back(&mut self, pending: Pending<S>, landed: bool) {
         for (_, undo) in pending.undo.into_iter().rev() {
             self.state.undo(undo);
         }
@@ -247,18 +248,19 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// Takes some transitions of the batch in flight back and stops waiting for the rest, as no correct engine may.
+    /// Undoes the `cancelled` transitions of the batch in flight, and stops tracking that batch. Only for an
+    /// injected bug.
     #[cfg(feature = "bugs")]
-    pub(super) fn take_back_some(&mut self, gone: &[TransitionNumber]) {
+    pub(super) fn roll_back_cancelled(&mut self, cancelled: &[TransitionNumber]) {
         let in_flight = self.in_flight.take().expect("a batch is in flight");
         for (transition, undo) in in_flight.undo.into_iter().rev() {
-            if gone.contains(&transition) {
+            if cancelled.contains(&transition) {
                 self.state.undo(undo);
             }
         }
     }
 
-    /// Lets go of everybody who waits: nobody will write any more.
+    /// Fails all waiting callers, because the writer has exited.
     pub(super) fn abandon(&mut self) {
         self.phase = Phase::Dead;
         if let Some(in_flight) = &self.in_flight {

@@ -1,15 +1,18 @@
 //! Group commit: many transitions, one write.
 //!
-//! Promise, as five invariants:
-//! - *Release.* No result is returned before its batch is durable, refusals and results that wrote nothing included.
-//! - *Atomicity.* Each record is whole at its previous or its new value after any crash (the store's part).
-//! - *Order.* Each record's durable values follow lock order: one writer writes the batches in order.
+//! It maintains five invariants:
+//! - *Release.* No result is returned before its batch is durable, including refusals and results that wrote
+//!   nothing.
+//! - *Atomicity.* After any crash, each record is intact and has its previous or its new value. The store
+//!   ensures this.
+//! - *Order.* Each record's durable values follow lock order, because one writer writes the batches in order.
 //! - *Fail closed.* A failed batch fails and undoes every pending transition: its own, and those of the batch
-//!   gathering on top of it. It is counted once.
+//!   gathering behind it. This counts as one failure.
 //! - *Latency.* A transition waits for at most two batch writes: the one in flight, then its own.
 //!
-//! A transition runs to its end before [`GroupCommit::transact`] returns; dropping its [`Ticket`] abandons the wait and
-//! nothing else. No write runs under the lock.
+//! A transition is one atomic operation on the in-memory tables. It completes before
+//! [`GroupCommit::transact`] returns, so dropping its [`Ticket`] only abandons the wait. No write runs under
+//! the lock.
 
 mod core;
 #[cfg(test)]
@@ -36,46 +39,47 @@ use ticket::Waiting;
 use tokio::sync::Notify;
 use writer::Writer;
 
-/// The most transitions that wait for one batch, and the most records that one batch holds before it takes no further
-/// transition. One that comes later is refused with [`CommitError::Overloaded`].
+/// The limit on both the transitions and the records of one batch. Once it is reached, further transitions
+/// are refused with [`CommitError::Overloaded`].
 pub const BATCH_LIMIT: usize = 65_536;
 
-/// How long a store that buffers keeps what it was given, as only an engine with an injected bug lets it.
+/// How long the writer delays a buffered batch. Only an injected bug buffers.
 const WRITE_BEHIND: Duration = Duration::from_millis(500);
 
-/// An engine's tables in memory, as group commit needs them.
+/// An engine's in-memory tables, as seen by group commit.
 pub trait State: Send + 'static {
-    /// Names one record in memory.
+    /// Identifies a record in memory.
     type Key: Copy + Ord + Hash + Debug + Send + Sync + 'static;
-    /// Takes back one staged effect: what `undo` needs to restore the tables to what they were before it.
+    /// The data that `undo` needs to revert one staged effect.
     type Undo: Send + 'static;
 
-    /// Whose record it is. Must not depend on what the tables hold now: the record may have been removed.
+    /// The record's table. Must not depend on the tables' current contents, because the record may have been
+    /// removed.
     fn table(&self, key: Self::Key) -> Table;
 
     /// The record's name: [`crate::store::name::record_name`] of its storage key. Must not depend on what the tables
     /// hold now.
     fn name(&self, key: Self::Key) -> RecordName;
 
-    /// The record as it is now; `None` where it is removed. Called once for each record that changed, when its batch
-    /// closes, under the lock.
+    /// The record's current value, or `None` if it was removed. Called under the lock when a batch closes,
+    /// once for each changed record.
     fn encode(&self, key: Self::Key) -> Option<Record>;
 
-    /// Takes back one effect. Called in reverse lock order, and within a transition in reverse order of staging.
+    /// Reverts one effect. Called in reverse lock order, and within a transition in reverse order of staging.
     fn undo(&mut self, undo: Self::Undo);
 
     /// A digest of everything that a failed batch must restore.
     fn digest(&self) -> [u8; 32];
 }
 
-/// Why a transition that was applied, or should have been, has no result.
+/// Why a transition has no result.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum CommitError {
     /// A batch that the result depends on could not be written. The transition is undone.
     #[error("the commit failed and was rolled back: {0}")]
     Failed(Arc<BatchError>),
-    /// The machine went down before the batch was durable: nobody knows whether it is.
+    /// The machine shut down while the batch was pending, so it is unknown whether the batch is durable.
     #[error("the machine went down before the result was durable")]
     Unscheduled,
     /// Too many transitions or records wait for one batch: [`BATCH_LIMIT`]. Nothing was applied.
@@ -91,7 +95,7 @@ pub struct Staging<'a, S: State> {
     staged: SmallVec<[S::Key; 4]>,
     depends: SmallVec<[S::Key; 4]>,
     undo: &'a mut Vec<(TransitionNumber, S::Undo)>,
-    /// Effects that are not written, as long as no effect that is came before or after them.
+    /// Undo entries of memory-only effects. They stay here until the transition stages a written effect.
     unwritten: SmallVec<[S::Undo; 2]>,
     releases_early: bool,
     is_buffered: bool,
@@ -107,8 +111,8 @@ impl<S: State> Staging<'_, S> {
         self.undo.push((self.transition, undo));
     }
 
-    /// The tables were changed in memory alone, and this change is not to be written: `undo` takes it back if the result
-    /// fails with the batch that it waits for.
+    /// Stages a memory-only change that is never written. `undo` reverts it if the batch that the result
+    /// waits for fails.
     pub fn stage_unwritten(&mut self, undo: S::Undo) {
         if self.staged.is_empty() {
             self.unwritten.push(undo);
@@ -117,18 +121,18 @@ impl<S: State> Staging<'_, S> {
         }
     }
 
-    /// The result is returned before anything is durable: only an engine with an injected bug does this.
+    /// Returns the result before anything is durable. Only for injected bugs.
     pub(crate) fn release_early(&mut self) {
         self.releases_early = true;
     }
 
-    /// The same, and the batch waits in the process for [`WRITE_BEHIND`] before it is written.
+    /// Like [`Self::release_early`], and also delays the batch's write by [`WRITE_BEHIND`].
     pub(crate) fn buffer(&mut self) {
         self.releases_early = true;
         self.is_buffered = true;
     }
 
-    /// The result was computed from the record of `key`, whether it is there or not.
+    /// Declares that the result depends on the record of `key`, or on its absence.
     pub fn depend_on(&mut self, key: S::Key) {
         self.depends.push(key);
     }
@@ -138,29 +142,30 @@ impl<S: State> Staging<'_, S> {
         self.transition
     }
 
-    /// The number of the gathering batch: what a record staged now will carry.
+    /// The number of the gathering batch, which becomes the generation of a record staged now.
     pub const fn batch(&self) -> BatchNumber {
         self.batch
     }
 }
 
-/// Everything that the callers and the writer of one life share.
+/// State shared by the callers and the writer.
 struct Shared<S: State> {
     host: Host,
     bugs: Bugs,
     core: Mutex<Core<S>>,
-    /// The writer has work, or nobody is left to bring any.
+    /// Wakes the writer when it has work or the last handle is dropped.
     work: Notify,
 }
 
 impl<S: State> Shared<S> {
-    /// The core, unless a transition panicked while it held the lock: what it left is not to be written.
+    /// Locks the core. Fails if a transition panicked under the lock, because its partial changes must not be
+    /// written.
     fn lock(&self) -> Result<MutexGuard<'_, Core<S>>, Unscheduled> {
         self.core.lock().map_err(|_| Unscheduled)
     }
 }
 
-/// Ends the writer once nobody is left who could bring it work.
+/// Tells the writer to exit when the last [`GroupCommit`] clone is dropped.
 struct Handle<S: State>(Arc<Shared<S>>);
 
 impl<S: State> Drop for Handle<S> {
@@ -174,8 +179,8 @@ impl<S: State> Drop for Handle<S> {
     }
 }
 
-/// One engine's tables behind one lock, and the one writer that makes them durable. Cheap to clone. When the last clone
-/// is dropped the writer writes what is still pending and gives the store up.
+/// An engine's tables behind a lock, and the single writer that makes them durable. Cheap to clone. When the
+/// last clone is dropped, the writer writes what is pending and closes the store.
 pub struct GroupCommit<S: State>(Arc<Handle<S>>);
 
 impl<S: State> Clone for GroupCommit<S> {
@@ -191,8 +196,8 @@ impl<S: State> Debug for GroupCommit<S> {
 }
 
 impl<S: State> GroupCommit<S> {
-    /// Starts the one writer of this life. `restored` names every record of the store that `state` holds, with the
-    /// batch that wrote it.
+    /// Starts the writer task. `restored` lists every stored record that `state` holds, with the batch that
+    /// wrote it.
     ///
     /// # Errors
     /// [`Unscheduled`] when the machine is going down.
@@ -211,8 +216,8 @@ impl<S: State> GroupCommit<S> {
         Ok(Self(Arc::new(Handle(shared))))
     }
 
-    /// Runs one transition: `run` applies its effect to the tables, stages what it changed and says what it read. It
-    /// must not wait for anything, and must leave the tables as they were if it stages nothing.
+    /// Runs one transition. `run` changes the tables, stages its changes and declares what it read. It must
+    /// not block, and must leave the tables unchanged if it stages nothing.
     ///
     /// # Errors
     /// [`Unscheduled`] when the machine is going down, or an earlier transition panicked: nothing was applied.
@@ -229,7 +234,8 @@ impl<S: State> GroupCommit<S> {
         if core.gathering.is_full() {
             return Ok(Ticket(Some(Err(CommitError::Overloaded { limit: BATCH_LIMIT }))));
         }
-        // Nothing may depend on a record whose place on the disk is unknown: the gathering batch writes it anew.
+        // No result may depend on a record whose state on disk is unknown, so the gathering batch rewrites
+        // those.
         for key in std::mem::take(&mut core.suspects) {
             core.mark_dirty(key, true);
         }
@@ -269,17 +275,18 @@ impl<S: State> GroupCommit<S> {
         if wake {
             shared.work.notify_one();
         }
-        let waiting = Waiting { batch, bugs: shared.bugs, transition, depends, place: None, value };
+        let waiting = Waiting { batch, bugs: shared.bugs, transition, depends, waker_index: None, value };
         Ok(Ticket(Some(Ok(waiting))))
     }
 
-    /// Looks at the tables as they are in memory, staged effects included.
+    /// Reads the in-memory tables, including effects that are not yet durable.
     pub fn read<T>(&self, look: impl FnOnce(&S) -> T) -> T {
         look(&locked(&self.0.0.core).state)
     }
 
-    /// Gives what looks at the tables as they are in memory, and at how many batches failed, and neither keeps them nor waits
-    /// for them: `None` while a transition holds the lock, and once the engine is gone.
+    /// Returns a function that calls `look` with the in-memory tables and the number of failed batches. It
+    /// neither keeps the engine alive nor blocks: it returns `None` while the lock is held and after the
+    /// engine is dropped.
     pub fn watch<T, L: Fn(&S, u64) -> T>(&self, look: L) -> impl Fn() -> Option<T> + use<S, T, L> {
         let shared = Arc::downgrade(&self.0.0);
         move || {
@@ -293,7 +300,7 @@ impl<S: State> GroupCommit<S> {
         }
     }
 
-    /// Batches of this life that failed, each counted once (counter `persistence_failure`).
+    /// Number of batches that failed in this boot (counter `persistence_failure`).
     #[cfg(test)]
     pub(crate) fn persistence_failures(&self) -> u64 {
         locked(&self.0.0.core).failures

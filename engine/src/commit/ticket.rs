@@ -1,7 +1,7 @@
-//! What a caller waits with: a result that is there already, and must not be seen before its batch is durable.
+//! The future that withholds a transition's result until its batch is durable.
 //!
-//! Promise: a ticket gives its value only once everything that it was computed from is durable: *Release*, see [`super`].
-//! Dropping one changes nothing but that nobody sees the value.
+//! A ticket yields its value only once everything that the value depends on is durable; this is *Release* in
+//! [`super`]. Dropping a ticket discards the value and does not affect the transition.
 
 use super::CommitError;
 use crate::bugs::{Bug, Bugs};
@@ -15,28 +15,28 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, Waker};
 use tokio::sync::Notify;
 
-/// Record states that a result was computed from. Most results read one record.
+/// The names and generations of the records that a result depends on. Most results read one record.
 pub(super) type Depends = SmallVec<[(RecordName, BatchNumber); 2]>;
 
 /// How a batch ended.
 #[derive(Debug)]
 pub(super) enum Outcome {
-    /// Every value of it is durable. The names that it removed.
+    /// The batch is durable. `removed` lists the records that it removed.
     Durable { removed: Vec<RecordName> },
-    /// It, or the one before it, could not be written; its transitions are undone.
+    /// This batch or its predecessor could not be written, and its transitions are undone.
     Failed(Arc<BatchError>),
-    /// The life ended first.
+    /// The writer stopped first.
     Unscheduled,
 }
 
-/// One batch, as those see it who wait for it.
+/// The handle on which callers wait for a batch's outcome.
 #[derive(Debug)]
 pub(super) struct Batch {
     pub(super) number: BatchNumber,
     host: Host,
     outcome: OnceLock<Outcome>,
     waiting: Mutex<Vec<Waker>>,
-    /// Transitions of callers who are gone: only an injected bug looks.
+    /// Transitions whose callers dropped their tickets. Only an injected bug uses this.
     cancelled: Mutex<Vec<TransitionNumber>>,
     caller_gone: Notify,
 }
@@ -53,14 +53,15 @@ impl Batch {
         })
     }
 
-    /// A batch that nobody has to wait for.
+    /// A batch that is already durable.
     pub(super) fn settled(host: &Host) -> Arc<Self> {
         let batch = Self::new(host, BatchNumber(0));
         batch.resolve(Outcome::Durable { removed: Vec::new() });
         batch
     }
 
-    /// Ends the wait of everybody, in the order in which they began to wait. Only the first call counts.
+    /// Sets the outcome and wakes the waiters in the order in which they registered. Later calls have no
+    /// effect.
     pub(super) fn resolve(&self, outcome: Outcome) {
         if self.outcome.set(outcome).is_ok() {
             let waiting = std::mem::take(&mut *locked(&self.waiting));
@@ -68,7 +69,7 @@ impl Batch {
         }
     }
 
-    /// Waits until a caller is gone; returns the transitions of all who are.
+    /// Waits until a caller drops its ticket, and returns all transitions cancelled so far.
     #[cfg(feature = "bugs")]
     pub(super) async fn caller_gone(&self) -> Vec<TransitionNumber> {
         loop {
@@ -80,16 +81,16 @@ impl Batch {
         }
     }
 
-    /// The outcome, or a place among those who are woken by it.
-    fn poll(&self, place: &mut Option<usize>, waker: &Waker) -> Poll<&Outcome> {
+    /// Returns the outcome, or registers `waker` and stores its position in `waker_index`.
+    fn poll(&self, waker_index: &mut Option<usize>, waker: &Waker) -> Poll<&Outcome> {
         let mut waiting = locked(&self.waiting);
         if let Some(outcome) = self.outcome.get() {
             return Poll::Ready(outcome);
         }
-        match *place {
+        match *waker_index {
             Some(at) => waiting[at].clone_from(waker),
             None => {
-                *place = Some(waiting.len());
+                *waker_index = Some(waiting.len());
                 waiting.push(waker.clone());
             }
         }
@@ -97,7 +98,8 @@ impl Batch {
     }
 }
 
-/// A transition's result, to be had once it is durable. The transition itself has already happened.
+/// A future that yields a transition's result once it is durable. The transition itself has already been
+/// applied.
 #[must_use = "the transition takes effect even if its result is not awaited"]
 #[derive(Debug)]
 pub struct Ticket<T>(pub(super) Option<Result<Waiting<T>, CommitError>>);
@@ -108,8 +110,8 @@ pub(super) struct Waiting<T> {
     pub(super) bugs: Bugs,
     pub(super) transition: TransitionNumber,
     pub(super) depends: Depends,
-    /// Its place among those who wait for the batch, once it has one.
-    pub(super) place: Option<usize>,
+    /// The index of this ticket's waker in the batch, once it has been polled.
+    pub(super) waker_index: Option<usize>,
     pub(super) value: T,
 }
 
@@ -121,7 +123,7 @@ impl<T> Future for Ticket<T> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         if let Some(Ok(waiting)) = &mut self.0
-            && waiting.batch.poll(&mut waiting.place, context.waker()).is_pending()
+            && waiting.batch.poll(&mut waiting.waker_index, context.waker()).is_pending()
         {
             return Poll::Pending;
         }

@@ -1,6 +1,7 @@
-//! The injected bug `cancelled-caller-breaks-order`: a write whose caller is gone is no longer waited for.
+//! The injected bug `cancelled-caller-breaks-order`: the writer stops waiting for a write whose caller has
+//! cancelled.
 //!
-//! Promise: compiled only with the feature `bugs`, and reached only where that injected bug is on.
+//! Compiled only with the `bugs` feature, and reached only if that bug is enabled.
 
 use super::State;
 use super::core::Closed;
@@ -13,22 +14,24 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 impl<S: State> Writer<S> {
-    /// Writes a batch on a task of its own. Once one of its callers is gone the writer goes on without it: it takes
-    /// the gone callers' transitions back in memory, and the write may land after those of later batches.
+    /// Writes a batch on a separate task. If one of its callers cancels, the writer undoes the cancelled
+    /// transitions in memory and moves on, so the write may land after those of later batches.
     pub(super) async fn write_unserialised(&mut self, closed: Closed) {
         let roles = roles(&closed.puts, &closed.removals);
         let batch = Arc::clone(&closed.batch);
-        let mut twin = self.store.clone();
+        let mut second_store = self.store.clone();
         let (done, written) = oneshot::channel();
         let write = async move {
             let Closed { batch, puts, removals, .. } = closed;
-            let result = twin.write_batch(batch.number, &puts, &removals).await;
-            if let Err((mut twin, result)) = done.send((twin, result)) {
+            let result = second_store.write_batch(batch.number, &puts, &removals).await;
+            if let Err((mut second_store, result)) = done.send((second_store, result)) {
                 batch.resolve(match result {
-                    Ok(()) => Outcome::Durable { removed: removals.iter().map(|one| one.name).collect() },
+                    Ok(()) => {
+                        Outcome::Durable { removed: removals.iter().map(|removal| removal.name).collect() }
+                    }
                     Err(error) => Outcome::Failed(Arc::new(error)),
                 });
-                twin.finish_batch().await;
+                second_store.finish_batch().await;
             }
         };
         if self.shared.host.spawn("unserialised-write", write).is_err() {
@@ -37,13 +40,13 @@ impl<S: State> Writer<S> {
         let mut written = written.fuse();
         let mut caller_gone = pin!(batch.caller_gone().fuse());
         futures_util::select_biased! {
-            result = written => if let Ok((twin, result)) = result {
-                self.store = twin;
+            result = written => if let Ok((second_store, result)) = result {
+                self.store = second_store;
                 self.end(&batch, roles, result).await;
             },
-            gone = caller_gone => {
+            cancelled = caller_gone => {
                 if let Ok(mut core) = self.shared.lock() {
-                    core.take_back_some(&gone);
+                    core.roll_back_cancelled(&cancelled);
                 }
             }
         }

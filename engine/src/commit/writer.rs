@@ -1,7 +1,7 @@
-//! The one writer of a life: it closes the gathering batch, writes it outside the lock, and releases or undoes.
+//! The writer task: closes the gathering batch, writes it outside the lock, and then releases or undoes it.
 //!
-//! Promise: batches are written one after the other, each only after the one before it is durable or undone. Whatever
-//! ends this task ends every wait for it.
+//! A batch is written only after the previous one is durable or undone. However the task ends, all waiting
+//! callers are woken.
 
 use super::core::{Closed, Phase, Undone};
 use super::ticket::{Batch, Outcome};
@@ -12,7 +12,7 @@ use crate::locked;
 use crate::store::{BatchError, FileStore, roles};
 use std::sync::Arc;
 
-/// The writer's own: when it is dropped, nobody waits any more and the directory is free.
+/// The writer task's state. Dropping it fails all waiting callers and unlocks the directory.
 pub(super) struct Writer<S: State> {
     pub(super) shared: Arc<Shared<S>>,
     pub(super) store: FileStore,

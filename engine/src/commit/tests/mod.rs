@@ -1,4 +1,4 @@
-//! Each invariant of group commit, over a disk that can be held and failed.
+//! Tests of the group commit's invariants, on a disk whose operations can be paused or made to fail.
 
 #[cfg(feature = "bugs")]
 mod buggy;
@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use std::collections::BTreeMap;
 
-/// Numbers under one-byte keys; a removed key is one without a number.
+/// A test state that maps one-byte keys to numbers, and logs its undos.
 #[derive(Default, Debug)]
 struct Numbers {
     values: BTreeMap<u8, u64>,
@@ -68,7 +68,8 @@ impl State for Numbers {
     }
 }
 
-struct Life {
+/// One boot of a group commit over [`Numbers`].
+struct Node {
     machine: Arc<TestMachine>,
     commit: GroupCommit<Numbers>,
 }
@@ -78,7 +79,7 @@ async fn open_store(machine: &Arc<TestMachine>, bugs: Bugs) -> (FileStore, Scan)
     FileStore::open(&machine.host(), root(), config).await.expect("the store opens")
 }
 
-impl Life {
+impl Node {
     async fn begin() -> Self {
         Self::of(&TestMachine::new(), Bugs::NONE).await
     }
@@ -117,7 +118,7 @@ impl Life {
         ticket.expect("running")
     }
 
-    fn look(&self, key: u8) -> Ticket<Option<u64>> {
+    fn read_key(&self, key: u8) -> Ticket<Option<u64>> {
         let ticket = self.commit.transact(|numbers, staging| {
             staging.depend_on(key);
             numbers.values.get(&key).copied()
@@ -137,7 +138,7 @@ impl Life {
     }
 }
 
-/// Lets every task run until nothing moves any more.
+/// Yields often enough for all other tasks to become idle.
 async fn settle() {
     for _ in 0..400 {
         tokio::task::yield_now().await;
