@@ -1,8 +1,8 @@
-//! Relay custody: deliveries out of the node's own relay inbox that are admitted and not taken.
+//! Custody: mail from the node's relay inbox that has been admitted, but not yet taken by the application.
 //!
-//! Promise: a delivery leaves custody when the application takes its mail or when it is spent, and for nothing else. At most
-//! [`super::Tuning::custody_entries`] are in custody, of the whole store; then a new one is refused and nothing changes. Each entry stands
-//! in its stream's record; what is here is counted from there.
+//! A delivery leaves custody only when the application takes its mail or when it is spent. The whole store
+//! holds at most [`super::Tuning::custody_entries`]; beyond that, a new delivery is refused and nothing
+//! changes. Each entry is stored in its stream's record, and the index here is derived from those records.
 
 use super::Streams;
 use super::events::{CustodyChange, CustodyStall, EngineEvent};
@@ -13,7 +13,7 @@ use crate::commit::Staging;
 use crate::units::{WallMs, count};
 use std::collections::BTreeSet;
 
-/// What happened to deliveries out of the relay inbox, counted since the open. What a failed batch took back is not counted.
+/// Custody events since the engine was opened, excluding those rolled back by a failed batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CustodyCounters {
     /// Deliveries that entered custody.
@@ -26,7 +26,7 @@ pub struct CustodyCounters {
     pub expired: u64,
     /// Deliveries refused because custody was at its limit.
     pub refused_full: u64,
-    /// Calls to take what was not in custody.
+    /// Attempts to take mail that was not in custody.
     pub not_in_custody: u64,
 }
 
@@ -37,7 +37,8 @@ pub(super) struct Held {
     pub(super) entry: CustodyEntry,
 }
 
-/// Every delivery in custody by the instant at which it is spent. Equal entries give equal indexes.
+/// All deliveries in custody, ordered by spent time. The index depends only on its entries, not on their
+/// history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct CustodyIndex(BTreeSet<(WallMs, Held)>);
 
@@ -54,20 +55,21 @@ impl CustodyIndex {
         self.0.len()
     }
 
-    /// The first spent first.
+    /// Iterates in order of spent time.
     pub(super) fn iter(&self) -> impl Iterator<Item = Held> {
         self.0.iter().map(|(_, held)| *held)
     }
 
-    /// The last instant of the delivery that is spent first.
+    /// The earliest spent time of any delivery.
     pub(super) fn until(&self) -> Option<WallMs> {
         self.iter().next().map(|held| held.entry.spent)
     }
 }
 
 impl Streams {
-    /// Reports what a transition did to custody, before the transition itself and in the order in which it happened: it held
-    /// `before`, then some of them expired, then one of them changed.
+    /// Reports a transition's effects on custody in the order in which they happened. Custody held `before`
+    /// entries, then `expired` left it, then `change` applied. Call this before reporting the transition
+    /// itself.
     pub(super) fn report_custody(
         &self,
         (before, expired): (usize, &[Held]),

@@ -1,7 +1,7 @@
-//! The streams of one node: open, reserve, admit.
+//! [`Streams`]: opens a node's tables, reserves sequence numbers and admits transactions.
 //!
-//! Promise: a reservation or an admission takes effect at the call, in the order of the calls, and its result is returned
-//! once everything that it was computed from is durable. Dropping the future abandons the wait and nothing else.
+//! Reservations and admissions take effect when they are called, in call order. A result is returned once all
+//! the state that it depends on is durable. Dropping the future only abandons the wait.
 
 use super::error::{AdmitError, OpenError, Refusal, ReserveError};
 use super::events::{CustodyChange, CustodyStall, EngineEvent};
@@ -15,7 +15,7 @@ use super::tables::{Arriving, BadStream, Counters, Decided, Tables};
 use super::transaction::spent_by;
 use super::tuning::Tuning;
 use super::verify::{Verified, keyed};
-use super::waits::{Admitting, Judged, Reserving, Taking, Waiting};
+use super::waits::{Admitting, PendingVerdict, Reserving, Taking, Waiting};
 use super::window::{Digest, Verdict};
 use crate::bugs::{Bug, Bugs};
 use crate::commit::{GroupCommit, Staging};
@@ -85,16 +85,16 @@ impl StreamsConfig {
     }
 }
 
-/// How a transaction came to its admission.
+/// The context in which a transaction arrived for admission.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Arrival<'a> {
-    /// Whom a new stream is charged to.
+    /// The introducer to charge if the stream is new.
     pub introducer: Introducer,
-    /// The authenticated connection that it came over, whole or in chunks; `None` for what came over none, or over one that
-    /// has ended since.
+    /// The authenticated connection that delivered it, whole or in chunks. `None` if there was none, or if it
+    /// has closed.
     pub link: Option<&'a Link>,
-    /// Who signs the evidence of a fork.
+    /// The key that signs fork evidence.
     pub witness: &'a Arc<Signer>,
 }
 
@@ -173,7 +173,7 @@ impl Streams {
         })
     }
 
-    /// Admits a verified transaction, if this node is its destination and its stream's window lets it in.
+    /// Admits a verified transaction if this node is its destination and its stream's window accepts it.
     #[doc(hidden)]
     pub fn admit(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
         let (destination, account) = (verified.transaction().destination, self.config.account);
@@ -184,8 +184,9 @@ impl Streams {
         self.admit_here(verified, arrival)
     }
 
-    /// The same for what ends here whoever it was signed for: mail that this node is to hold for another, and requests that
-    /// look for their end on the way. What this node only passes on is admitted by neither.
+    /// Like [`admit`](Self::admit), but accepts any destination. It is for messages whose route ends here
+    /// although they were signed for another node: mail to hold, and lookups. Messages that this node only
+    /// forwards are not admitted at all.
     #[doc(hidden)]
     pub fn admit_here(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
         let transaction = verified.transaction();
@@ -230,13 +231,13 @@ impl Streams {
             record = admitted.record;
             self.report(Table::Receiver, &stream, &admitted, refusal, tables, staging);
             let verdict = admitted.result?;
-            Judged::new(verdict, verified, arrival.witness, &self.config)
+            PendingVerdict::new(verdict, verified, arrival.witness, &self.config)
         });
         Admitting { record, judged }
     }
 
-    /// The application takes mail that was dispatched out of the relay inbox. It is handed over once that is durable: what
-    /// waits for this gets it, and nobody gets it again.
+    /// Removes dispatched mail from custody. The caller owns the mail once the future succeeds, which happens
+    /// at most once per mail and only after the removal is durable.
     #[doc(hidden)]
     pub fn taken(&self, stream: &StreamKey, sequence: Sequence, digest: &Digest) -> Taking {
         self.transact(|tables, staging| {
@@ -250,8 +251,9 @@ impl Streams {
         })
     }
 
-    /// A drain pass of this node's relay inbox read this much of what was admitted before. Nothing leaves custody on its
-    /// word: the reading may come from a holder that a membership change has just named.
+    /// Reports which previously admitted mail a drain pass read from the relay inbox. Without an injected bug
+    /// this has no effect. Unread mail must stay in custody, because the pass may have asked a carrier that a
+    /// membership change has only just appointed.
     #[doc(hidden)]
     pub fn drained(&self, read: &[(StreamKey, Sequence, Digest)]) {
         if self.config.bugs.has(Bug::CustodyDroppedOnAbsentCarrier) && read.is_empty() {
@@ -276,7 +278,8 @@ impl Streams {
         Waiting(started.map_err(|refusal| Some(refusal.into())))
     }
 
-    /// Reports what a transition decided, and before that what it was refused for and what it asked of the quota.
+    /// Reports a transition's events in order: details of its refusal, its quota charge, its decision, and
+    /// any change in table use.
     fn report<T, E>(
         &self,
         table: Table,
@@ -317,11 +320,11 @@ impl Streams {
         }
     }
 
-    /// A connection to `peer` is admitted: it takes the cleanest free slot, and keeps it for as long as it keeps the lease.
-    /// What it delivers is admitted under [`Introducer::Slot`] of that slot.
+    /// Assigns the least used free slot to a new connection to `peer`, until the lease is dropped.
+    /// Transactions from the connection are admitted with that slot as their [`Introducer::Slot`].
     ///
     /// # Errors
-    /// [`NoFreeSlot`]: the connection is not to be admitted.
+    /// [`NoFreeSlot`]. The caller must then refuse the connection.
     #[doc(hidden)]
     pub fn connected(&self, peer: Did) -> Result<SlotLease, NoFreeSlot> {
         let unused = || vec![0; usize::from(self.config.slots.slots)];
@@ -341,7 +344,7 @@ impl Streams {
         self.read(|tables| tables.charges().clone()).expect("a test has a store")
     }
 
-    /// What was counted since the open.
+    /// The counters since the open.
     #[cfg(test)]
     pub(in crate::streams) fn counters(&self) -> Counters {
         self.commit.as_ref().map_or_else(Counters::default, |commit| Counters {

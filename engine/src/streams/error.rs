@@ -1,6 +1,6 @@
-//! Why the streams refuse.
+//! Errors from opening streams, reserving, admitting and taking mail.
 //!
-//! Promise: every refusal names its stream and the limit or finding behind it, and has one name in kebab case.
+//! A refusal identifies its stream and the limit or condition that caused it, and has an id in kebab case.
 
 use super::evidence::ForkEvidence;
 use super::key::StreamKey;

@@ -1,7 +1,7 @@
-//! What streams report beside what every store does.
+//! The events that streams report in addition to the store's commit events.
 //!
-//! Promise: each is reported under the lock, in the order in which it happened. Nothing here refers to anything: an event
-//! stands for itself.
+//! The events of a transition are reported under the lock, in the order in which they happened. Each is
+//! self-contained and borrows nothing.
 
 use super::TableUse;
 use super::key::{Class, StreamKey, Table};
@@ -14,15 +14,15 @@ use crate::identity::NetworkId;
 use crate::units::{MonotonicNs, Sequence, WallMs};
 use std::fmt;
 
-/// What a transition decided, at the moment it held the lock.
+/// What a transition decided while it held the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Decision {
-    /// An admission, classified.
+    /// The verdict of an admission.
     Verdict { verdict: VerdictKind, sequence: Sequence, digest: [u8; 32] },
     /// A reservation of `first..=last`. `lease` is the last leased sequence once this transition is durable.
     Reserved { first: Sequence, last: Sequence, lease: Sequence },
-    /// Mail leaves custody for the application that takes it.
+    /// The application took mail out of custody.
     Taken { sequence: Sequence, digest: [u8; 32] },
     /// Refused before the window or the lease was consulted; `reason` is the typed error's name.
     Refused { reason: &'static str },
@@ -33,24 +33,24 @@ crate::named! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     pub enum CustodyChange {
-        /// It was admitted, and is in custody until it is taken or the instant `spent` is past.
+        /// It was admitted, and stays in custody until it is taken or `spent` has passed.
         TakenIn { spent: WallMs } = "taken-in",
-        /// It came again and is dispatched again.
+        /// It arrived again and is dispatched again.
         Redelivered = "redelivered",
         /// The application takes it.
         Taken = "taken",
-        /// Its last instant, `spent`, is past: no carrier can deliver it again.
+        /// Its `spent` time has passed, so no carrier can deliver it again.
         Expired { spent: WallMs } = "expired",
-        /// It was dropped, as only an engine with an injected bug does.
+        /// It was dropped by an injected bug.
         Dropped = "dropped",
     }
 
-    /// How relay custody stands to its limit.
+    /// The state of custody relative to its limit.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     pub enum CustodyStall {
-        /// It is at its limit: the next new delivery out of the relay inbox is refused. `until` is the last instant of the
-        /// delivery that is spent first.
+        /// Custody is full, so the next new delivery from the relay inbox will be refused. `until` is the
+        /// earliest spent time of its entries.
         Full { until: WallMs } = "full",
         /// A delivery was refused; `until` as above.
         Refused { until: WallMs } = "refused",
@@ -60,19 +60,19 @@ crate::named! {
 }
 
 crate::events! {
-    /// One thing that the streams of a node report.
+    /// An event reported by a node's streams.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     EngineEvent,
     /// The kinds of [`EngineEvent`]s.
     EngineKind;
 
-    /// A transition held the lock. Events of this kind stand in lock order.
+    /// A transition ran. These events appear in lock order.
     Transition = 33 "transition" {
         /// Its number.
         transition: TransitionNumber,
         /// Its stream.
         stream: StreamKey,
-        /// Whose table.
+        /// The table that it used.
         table: Table,
         /// Its record.
         record: RecordName,
@@ -81,8 +81,8 @@ crate::events! {
         /// What it decided.
         decision: Decision,
     };
-    /// A transition retires a stream, which is spent: its record is removed with the transition's batch. Reported before
-    /// the transition itself.
+    /// A transition retired a spent stream, whose record is removed in the transition's batch. Reported
+    /// before the transition itself.
     Retired = 40 "retire" {
         /// The transition.
         transition: TransitionNumber,
@@ -90,25 +90,25 @@ crate::events! {
         stream: StreamKey,
         /// Its record.
         record: RecordName,
-        /// Whom it was charged to.
+        /// The introducer that it was charged to.
         introducer: Introducer,
         /// The last instant at which anything that it admitted could be delivered.
         spent: WallMs,
         /// The batch that removes its record.
         staged: BatchNumber,
     };
-    /// A transition refuses a new stream at a limit of whom it would have been charged to. Reported before the transition
-    /// itself.
+    /// A transition refused a new stream because its introducer reached a limit. Reported before the
+    /// transition itself.
     LimitMet = 41 "limit-met" { transition: TransitionNumber, introducer: Introducer, limit: CapacityLimit, };
-    /// A transition that held the lock was judged by the volatile window of its link, and no record was looked at. Stands
-    /// where [`EngineEvent::Transition`] stands for others.
+    /// A transition was decided by its link's volatile window, without any record. Reported instead of
+    /// [`EngineEvent::Transition`].
     LinkLocal = 42 "link-local" { transition: TransitionNumber, stream: StreamKey, decision: Decision, };
-    /// A transition that held the lock asked its origin's quota; `charge` is what for, and whether it got it. Comes before
-    /// what it decided.
+    /// A transition tried to charge its origin's quota. `charge` has the amount and the result. Reported
+    /// before the transition itself.
     Quota = 43 "quota" { transition: TransitionNumber, stream: StreamKey, charge: QuotaCharge, };
-    /// What is in use of each limit of the receiver's table has changed: at open, and after a transition.
+    /// The use of the receiver table's limits, reported at open and after a transition that changes it.
     TableUse = 44 "table-use" { used: TableUse, };
-    /// What is in relay custody changes, or a redelivery finds it there. Reported before the transition itself.
+    /// Custody changed, or mail in custody was redelivered. Reported before the transition itself.
     Custody = 45 "custody" {
         /// The transition.
         transition: TransitionNumber,
@@ -120,23 +120,25 @@ crate::events! {
         digest: [u8; 32],
         /// What happened.
         change: CustodyChange,
-        /// Deliveries in custody now, of the whole store.
+        /// The number of deliveries now in custody, across all streams.
         held: u32,
     };
-    /// How custody stands to its limit, with so many deliveries `held` now. Reported before the transition itself.
+    /// Custody filled up, refused a delivery or has room again, and now has `held` entries. Reported before
+    /// the transition itself.
     CustodyStall = 46 "custody-stall" { transition: TransitionNumber, stall: CustodyStall, held: u32, };
-    /// A record could not be restored: its stream alone fails closed until an operator clears it. Reported once a record at each
-    /// open, before the store says that it is open.
+    /// A record could not be restored, so its stream is refused until an operator clears it. Reported once
+    /// per record at each open, before the `Opened` commit event.
     Unrestorable = 47 "bad-record" {
         /// Its name.
         record: RecordName,
         /// What is wrong with it, in kebab case.
         reason: &'static str,
-        /// The table and the stream that its intact start spells; of another name, where it is misfiled.
+        /// The table and stream in its storage key, if that is readable. For a misfiled record, they belong
+        /// to another name.
         spells: Option<(Table, StreamKey)>,
     };
-    /// A call is refused because its stream's record is bad, as `refused` were since the open, this one included.
-    /// Reported before its transition.
+    /// A call was refused because its stream's record is bad. `refused` counts such calls since the open,
+    /// including this one. Reported before the transition itself.
     UnavailableRefused = 49 "unavailable" { transition: TransitionNumber, record: RecordName, refused: u64, };
 }
 
@@ -192,7 +194,7 @@ impl Reported for EngineEvent {
     }
 }
 
-/// As a line goes on behind the stream: `#41 advance`.
+/// Formats the text that follows the stream in a trace line, such as `#41 advance`.
 impl fmt::Display for Decision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -243,7 +245,7 @@ impl Encode for QuotaCharge {
     fn encode(&self, out: &mut Vec<u8>) {
         (self.at, self.data_bytes).encode(out);
         (self.limit == MessageLimit::Delegated).encode(out);
-        // No reason is empty.
+        // A reason is never empty, so the empty string can stand for `None`.
         self.refused.unwrap_or("").encode(out);
     }
 }
@@ -255,7 +257,7 @@ impl Encode for TableUse {
     }
 }
 
-/// Records hold these bytes too: who changes them changes what stores have on their disks.
+/// Receiver records use this encoding too, so changing it changes the on-disk format.
 impl Encode for Introducer {
     fn encode(&self, out: &mut Vec<u8>) {
         match self {

@@ -1,8 +1,9 @@
 //! Evidence of a fork: two transactions of one origin at one sequence of one stream.
 //!
-//! Promise: anybody can verify that the origin signed the incoming transaction and that the destination, by its own
-//! signature, says which digest it had accepted at that sequence. A window keeps digests only, so the accepted transaction
-//! is not part of it; whoever holds it completes the evidence, and then no word of the destination is needed.
+//! Anyone can verify that the origin signed the incoming transaction, and that the destination signed the
+//! digest that it had accepted at that sequence. A window stores only digests, so the evidence does not
+//! include the accepted transaction. Anyone who has that transaction can complete the evidence, which then no
+//! longer relies on trusting the destination.
 //!
 //! A digest covers the delegation. The same content under another valid delegation is a fork too.
 
@@ -17,10 +18,10 @@ use crate::identity::signing::{Crypto, Purpose, Statement, sha256};
 use crate::units::{Sequence, WallMs};
 use bytes::Bytes;
 
-/// How the encoding of evidence begins.
+/// The prefix of encoded evidence.
 pub const EVIDENCE_MARKER: &[u8; 14] = b"GROUNDHOG-FORK";
 
-/// A destination's signed word on a fork, with the transaction that came second.
+/// A destination's signed report of a fork, with the transaction that arrived second.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForkEvidence {
     accepted: Digest,
@@ -29,7 +30,7 @@ pub struct ForkEvidence {
     seal: Seal,
 }
 
-/// What verified evidence says.
+/// The fork that verified evidence shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fork {
     /// The stream.
@@ -42,7 +43,7 @@ pub struct Fork {
     pub incoming: Digest,
 }
 
-/// Why evidence shows nothing.
+/// Why evidence is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EvidenceError {
     /// Both digests are the same.
@@ -51,22 +52,23 @@ pub enum EvidenceError {
     /// The incoming transaction did not verify when it was witnessed.
     #[error("the incoming transaction does not verify: {0}")]
     Incoming(VerifyError),
-    /// The witness's delegation did not count when it signed.
+    /// The witness's delegation was invalid when it signed.
     #[error("the witness: {0}")]
     Witness(DelegationError),
-    /// The witness is not the destination, which alone can say what it accepted.
+    /// The witness is not the destination, which alone knows what it accepted.
     #[error("the witness is not the destination")]
     NotDestination,
     /// The witness did not sign these digests.
     #[error("the signature of the witness does not match")]
     BadSignature,
-    /// The transaction offered as the accepted one is another, or does not prove a fork.
+    /// The supplied transaction is not the accepted one, or does not prove a fork.
     #[error("the transaction is not the accepted one of this stream and sequence")]
     NotAccepted,
 }
 
 impl ForkEvidence {
-    /// The destination's word that `incoming` came where `accepted` was accepted.
+    /// Signs the destination's report that `incoming` arrived at a sequence where it had already accepted
+    /// `accepted`.
     pub fn sign(
         accepted: Digest,
         incoming: Transaction,
@@ -89,8 +91,8 @@ impl ForkEvidence {
         &self.incoming
     }
 
-    /// Whether the origin signed the incoming transaction and the destination the two digests, both as of the instant at
-    /// which it was witnessed.
+    /// Verifies that the origin signed the incoming transaction and that the destination signed both digests.
+    /// Validity is checked as of the time at which the fork was witnessed.
     ///
     /// # Errors
     /// [`EvidenceError`].
@@ -116,8 +118,8 @@ impl ForkEvidence {
         Ok(Fork { stream, sequence, accepted: self.accepted, incoming })
     }
 
-    /// [`ForkEvidence::verify`], and that `accepted` is the accepted transaction, signed by the same origin in the same
-    /// stream at the same sequence: then the origin's own two signatures prove the fork.
+    /// Like [`ForkEvidence::verify`], and also checks that `accepted` is the accepted transaction, signed by
+    /// the same origin for the same stream and sequence. The origin's own two signatures then prove the fork.
     ///
     /// # Errors
     /// [`EvidenceError`].
@@ -140,7 +142,7 @@ impl ForkEvidence {
         if proven { Ok(fork) } else { Err(EvidenceError::NotAccepted) }
     }
 
-    /// The bytes that travel.
+    /// Encodes the evidence for sending.
     pub fn encode(&self) -> Bytes {
         let mut out = Vec::with_capacity(self.incoming.encoded().len() + 300);
         out.extend_from_slice(EVIDENCE_MARKER);
@@ -151,7 +153,7 @@ impl ForkEvidence {
         out.into()
     }
 
-    /// Reads evidence; it is not verified by that.
+    /// Decodes evidence without verifying it.
     ///
     /// # Errors
     /// [`DecodeError`].

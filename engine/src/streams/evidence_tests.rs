@@ -1,4 +1,4 @@
-//! What evidence shows, and what it does not.
+//! Tests of signing, verifying and completing fork evidence.
 
 use super::*;
 use crate::streams::fixtures::{self, CRYPTO, NETWORK, NOW, signer};
@@ -47,13 +47,13 @@ fn anybody_verifies_evidence_and_the_accepted_transaction_completes_it() {
 }
 
 #[test]
-fn evidence_of_another_network_witness_digest_or_instant_shows_nothing() {
+fn evidence_with_a_wrong_network_witness_digest_or_time_is_invalid() {
     let case = Case::new();
     let good = case.evidence();
     let elsewhere = good.verify(NetworkId(2), CRYPTO).unwrap_err();
     assert!(matches!(elsewhere, EvidenceError::Incoming(_)));
 
-    let stranger = ForkEvidence::sign(
+    let third_party = ForkEvidence::sign(
         case.accepted.digest(),
         case.incoming.clone(),
         NOW,
@@ -61,7 +61,7 @@ fn evidence_of_another_network_witness_digest_or_instant_shows_nothing() {
         NETWORK,
         CRYPTO,
     );
-    assert_eq!(stranger.verify(NETWORK, CRYPTO), Err(EvidenceError::NotDestination));
+    assert_eq!(third_party.verify(NETWORK, CRYPTO), Err(EvidenceError::NotDestination));
 
     let replay = ForkEvidence::sign(
         case.incoming.digest(),
@@ -92,12 +92,12 @@ fn a_transaction_of_another_sequence_or_class_does_not_complete_evidence() {
     let other = transaction(&case.destination, 8, 1);
     let evidence =
         ForkEvidence::sign(other.digest(), case.incoming.clone(), NOW, &case.destination, NETWORK, CRYPTO);
-    assert!(evidence.verify(NETWORK, CRYPTO).is_ok(), "the destination's word alone");
+    assert!(evidence.verify(NETWORK, CRYPTO).is_ok(), "the destination's report verifies");
     assert_eq!(evidence.complete(&other, NETWORK, CRYPTO), Err(EvidenceError::NotAccepted));
 }
 
 #[test]
-fn evidence_without_its_marker_or_with_more_behind_it_is_not_read() {
+fn evidence_without_its_marker_or_with_trailing_bytes_does_not_decode() {
     let encoded = Case::new().evidence().encode();
     assert_eq!(ForkEvidence::decode(&encoded.slice(1..)).unwrap_err(), DecodeError::NoMarker);
     let longer = Bytes::from([&encoded[..], &[0]].concat());

@@ -1,4 +1,4 @@
-//! People and transactions for the tests of the streams.
+//! Signers, configurations and transactions for the unit tests of streams.
 
 use super::engine::StreamsConfig;
 use super::key::{Class, NetworkId};
@@ -17,7 +17,8 @@ pub(super) const NETWORK: NetworkId = NetworkId(1);
 pub(super) const NOW: WallMs = WallMs(10_000_000);
 pub(super) const CRYPTO: Crypto = Crypto::KeyedHash;
 
-/// A signer of account `account` under delegatee `delegatee`, for ever.
+/// A signer whose keys are derived from the `account` and `delegatee` seeds, and whose delegation never
+/// expires.
 pub(super) fn signer(account: u8, delegatee: u8) -> Signer {
     signer_until(account, delegatee, WallMs(u64::MAX), NETWORK, CRYPTO)
 }
@@ -34,7 +35,7 @@ pub(super) fn signer_until(
     Signer::new(key, delegation)
 }
 
-/// The receiving node's account, and who signs its evidence.
+/// The receiving node's signer.
 pub(super) fn receiver() -> Arc<Signer> {
     Arc::new(signer(200, 201))
 }
@@ -43,7 +44,7 @@ pub(super) fn config(bugs: Bugs) -> StreamsConfig {
     StreamsConfig { crypto: CRYPTO, quota: None, bugs, ..StreamsConfig::new(NETWORK, receiver().account()) }
 }
 
-/// A transaction of application traffic to the receiver; `content` tells two of one sequence apart.
+/// An application transaction to the receiver. `content` distinguishes transactions with the same sequence.
 pub(super) fn transaction(origin: &Signer, sequence: u64, content: u8) -> Transaction {
     sign(origin, receiver().account(), Class::Application, sequence, content, (NOW, DEFAULT_LIFETIME_MS))
 }
@@ -68,7 +69,7 @@ pub(super) fn sign(
     Transaction::sign(&draft, origin, NETWORK, CRYPTO).unwrap()
 }
 
-/// A transaction as it verifies at the receiver when its origin sends it directly.
+/// Wraps a transaction in a payload and verifies it at [`NOW`].
 pub(super) fn verified(transaction: Transaction, bugs: Bugs) -> Verified {
     let payload = Payload::sign(transaction, &signer(1, 2), NETWORK, CRYPTO);
     Verifier::new(NETWORK, CRYPTO, bugs).verify(payload, NOW).unwrap()

@@ -1,4 +1,4 @@
-//! What an open would say of each record of a store, said without opening it.
+//! Reports the state of each record in a streams store, without opening the store.
 
 use super::key::{StreamKey, Table};
 use super::record::{self, Stored};
@@ -9,56 +9,56 @@ use crate::host::observe::RecordName;
 use crate::store::look::{Look, look};
 use crate::store::{OpenError, StoredRecord};
 
-/// One record, looked at.
+/// The result of inspecting one record.
 #[derive(Clone, Debug)]
 pub struct Inspected {
     /// Its name.
     pub record: RecordName,
-    /// Length of its file in bytes; `None` where there is none.
+    /// Length of its file in bytes; `None` if the file is missing.
     pub file_bytes: Option<u64>,
-    /// Whether it has its presence marker. An open marks one that has not.
+    /// Whether it has a presence marker. An open creates missing markers.
     pub is_marked: bool,
-    /// What it holds, or why it does not restore.
+    /// Its contents, or why it cannot be restored.
     pub finding: Result<Stored, Unrestorable>,
-    /// The table and the stream that it is of, as far as its bytes still say; of another name, where it is misfiled.
+    /// Its table and stream, if they can be recovered. For a misfiled record, they belong to another name.
     pub spells: Option<(Table, StreamKey)>,
 }
 
-/// Everything in one store.
+/// The result of inspecting a store.
 #[derive(Clone, Debug)]
 pub struct Inspection {
-    /// Every record, in the order of names.
+    /// Every record, sorted by name.
     pub records: Vec<Inspected>,
-    /// Leftovers of writes that were cut short: an open removes them.
+    /// Number of temporary files left by interrupted writes. The next open removes them.
     pub temporaries: usize,
 }
 
-/// Looks into the store of streams in `root`. Nothing of it changes.
+/// Inspects the streams store in `root` without changing it.
 ///
 /// # Errors
-/// [`OpenError`], `Locked` where a node holds the directory and `RootMissing` where there is none among them.
+/// [`OpenError`]; `Locked` if a node has the store open, `RootMissing` if the directory does not exist.
 pub async fn inspect(host: &Host, root: &DiskPath) -> Result<Inspection, OpenError> {
     let Look { scan, file_bytes, unmarked, temporaries } = look(host, root).await?;
-    let one = |record: RecordName, finding, spells| Inspected {
+    let describe = |record: RecordName, finding, spells| Inspected {
         record,
         file_bytes: file_bytes.get(&record).copied(),
         is_marked: !unmarked.contains(&record),
         finding,
         spells,
     };
-    let whole = scan.records.iter().map(|StoredRecord { name, record, .. }| {
+    let valid = scan.records.iter().map(|StoredRecord { name, record, .. }| {
         let finding = believed(*name, record);
         let spells = match &finding {
             Ok(stored) => Some((stored.table(), *stored.key())),
             Err(_) => record::parse_storage_key(&record.storage_key),
         };
-        one(*name, finding, spells)
+        describe(*name, finding, spells)
     });
     let bad = scan.bad.iter().cloned().map(|bad| {
         let BadStream { record, why, spells } = bad.into();
-        one(record, Err(why), spells)
+        describe(record, Err(why), spells)
     });
-    let mut records: Vec<Inspected> = whole.chain(bad).collect();
+    let mut records: Vec<Inspected> = valid.chain(bad).collect();
     records.sort_by_key(|inspected| inspected.record);
     Ok(Inspection { records, temporaries })
 }

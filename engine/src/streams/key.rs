@@ -54,7 +54,7 @@ pub struct StreamKey {
 }
 
 impl StreamKey {
-    /// By the nodes whose accounts are its ends, as far as they are some node's: `n1->n3/control`.
+    /// Formats the key with node names for the accounts that belong to nodes, as in `n1->n3/control`.
     #[doc(hidden)]
     pub fn named(&self, whose: Whose<'_>) -> String {
         format!("{}->{}/{}", self.origin.named(whose), self.destination.named(whose), self.class)

@@ -45,7 +45,7 @@ impl MessageKind {
     /// [`InvalidMessage`] for empty data or an unknown kind.
     pub fn of(data: &[u8]) -> Result<Self, InvalidMessage> {
         let first = data.first().copied();
-        // Postcard reads a variant by its place, which is the kind's byte.
+        // Postcard decodes a variant by its index, which equals the kind's byte.
         let kind = first.and_then(|byte| postcard::from_bytes(&[byte]).ok());
         kind.ok_or(InvalidMessage { first })
     }
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_class_follows_from_the_first_byte_and_an_unknown_one_is_refused() {
+    fn the_first_byte_determines_the_class_and_unknown_kinds_are_refused() {
         let class = |byte: u8| MessageKind::of(&[byte, 0xff]).map(MessageKind::class);
         let table: [(&[u8], Class); 4] = [
             (&[0, 1, 2, 3, 4, 5, 6, 16, 17, 19], Class::Control),

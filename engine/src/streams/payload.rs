@@ -1,7 +1,7 @@
-//! A payload: a transaction on its way, signed once more by the hop that sends it.
+//! A payload: a transaction in transit, with an additional signature by the hop that sends it.
 //!
-//! Promise: nothing is read of bytes that do not begin with the marker, and a relay signs the payload anew while the
-//! transaction stays as its origin signed it.
+//! Bytes without the marker are never parsed. Each relay replaces the hop's signature, and leaves the
+//! transaction as its origin signed it.
 
 use super::key::NetworkId;
 use super::transaction::{DecodeError, Seal, Transaction, signing_work};
@@ -12,10 +12,10 @@ use crate::identity::signing::{Crypto, Purpose};
 use crate::units::count;
 use bytes::Bytes;
 
-/// How the encoding of a payload begins.
+/// The prefix of an encoded payload.
 pub const PAYLOAD_MARKER: &[u8; 17] = b"GROUNDHOG-PAYLOAD";
 
-/// How a frame begins whose delegations may be references: see [`super::references`].
+/// The prefix of a frame whose delegations may be references; see [`super::references`].
 pub const LINK_FRAME_MARKER: &[u8; 14] = b"GROUNDHOG-LINK";
 
 /// A transaction with the proof of the hop that sent it. Cheap to clone.
@@ -24,12 +24,12 @@ pub struct Payload {
     encoded: Bytes,
     /// The transaction.
     pub transaction: Transaction,
-    /// The hop's over the same hash, in the payload domain.
+    /// The hop's signature over the same hash as the origin's, in the payload domain.
     pub seal: Seal,
 }
 
 impl Payload {
-    /// The payload that `hop` sends on: an origin its own transaction, a relay another's.
+    /// Signs `transaction` as `hop`, which is its origin or a relay.
     pub fn sign(transaction: Transaction, hop: &Signer, network_id: NetworkId, crypto: Crypto) -> Self {
         let seal = Seal::sign(hop, crypto, &transaction.statement(Purpose::Payload, network_id));
         let length = PAYLOAD_MARKER.len() + transaction.encoded().len() + Seal::MAX_BYTES;
@@ -41,7 +41,7 @@ impl Payload {
         Self { encoded: Bytes::from(out), transaction, seal }
     }
 
-    /// Reads a payload. The data of its transaction is a view of `bytes`.
+    /// Decodes a payload. Its transaction's data shares the memory of `bytes`.
     ///
     /// # Errors
     /// [`DecodeError`].
@@ -56,17 +56,17 @@ impl Payload {
         Ok(Self { encoded: bytes, transaction, seal })
     }
 
-    /// What travels.
+    /// The wire encoding.
     pub const fn encoded(&self) -> &Bytes {
         &self.encoded
     }
 
-    /// What signing it costs, apart from its transaction.
+    /// The cost of signing it, excluding the transaction's own signature.
     pub fn signing_work(&self) -> Work {
         signing_work(self.transaction.data(), &self.encoded)
     }
 
-    /// What decoding it cost.
+    /// The cost of decoding it.
     pub fn decoding_work(&self) -> Work {
         Work { coded_bytes: count(self.encoded.len()), ..Work::default() }
     }

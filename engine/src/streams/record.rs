@@ -1,7 +1,7 @@
-//! Records: what the store holds of one stream, and what it is filed under.
+//! The format of a stream's record and of its storage key.
 //!
-//! Promise: a record never exceeds the sizes declared below, and always holds all its fields. What does not decode
-//! whole, or holds no valid window, is an error that says why.
+//! A record always has all its fields, and never exceeds the sizes declared below. A value that does not
+//! decode completely, or whose window is invalid, gives a specific error.
 
 use super::key::{StreamKey, Table};
 use super::slots::SlotIndex;
@@ -17,28 +17,29 @@ use std::sync::Arc;
 /// The prefix of every storage key. The store's size limit depends on its length.
 pub const STORAGE_KEY_PREFIX: &str = "groundhog:transaction-replay:streams";
 
-/// What earlier builds filed one snapshot of all streams under. It is not converted.
+/// The storage key under which earlier builds kept one snapshot of all streams. Such a snapshot is not
+/// converted.
 pub const SHARED_SNAPSHOT_KEY: &str = "groundhog:transaction-replay";
 
-/// Deliveries in relay custody, for the whole store.
+/// The default limit on custody entries in the whole store, and the most that one record can hold.
 pub const CUSTODY_MAX_ENTRIES: usize = 64;
 
-/// An encoded stream key at its longest, in bytes.
+/// The maximum length of an encoded stream key, in bytes.
 pub const KEY_MAX_BYTES: usize = 92;
 
-/// An encoded window at its longest, in bytes.
+/// The maximum length of an encoded window, in bytes.
 pub const WINDOW_MAX_BYTES: usize = 1_066;
 
-/// An encoded custody entry at its longest, in bytes.
+/// The maximum length of an encoded custody entry, in bytes.
 pub const CUSTODY_ENTRY_MAX_BYTES: usize = 61;
 
-/// An encoded introducer and spent instant at their longest, in bytes.
+/// The maximum length of an encoded introducer and spent time, in bytes.
 pub const CHARGE_MAX_BYTES: usize = 23;
 
-/// A sender record at its longest, in bytes.
+/// The maximum length of a sender record, in bytes.
 pub const SENDER_RECORD_MAX_BYTES: usize = 1 + KEY_MAX_BYTES + 10;
 
-/// A receiver record at its longest, as a stored byte string: with the two bytes of its length.
+/// The maximum length of a receiver record in bytes, including a two-byte length prefix.
 pub const RECEIVER_RECORD_MAX_BYTES: usize = 2
     + 1
     + KEY_MAX_BYTES
@@ -47,7 +48,7 @@ pub const RECEIVER_RECORD_MAX_BYTES: usize = 2
     + CUSTODY_MAX_ENTRIES * CUSTODY_ENTRY_MAX_BYTES
     + CHARGE_MAX_BYTES;
 
-/// Through whom a stream came into the receiver's table.
+/// The source through which a stream entered the receiver table, and to which it is charged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Introducer {
     /// The slot of the authenticated connection that delivered its first transaction.
@@ -56,7 +57,7 @@ pub enum Introducer {
     Inbox,
     /// This node itself, for out-of-band connection signalling.
     Own,
-    /// Whoever hands over what ends here and has no slot: it has no floor, and draws on the pool alone.
+    /// A sender without a slot. It has no floor, and uses only the pool.
     Slotless,
 }
 
@@ -83,13 +84,13 @@ pub struct CustodyEntry {
 }
 
 impl CustodyEntry {
-    /// Whether it is that of this transaction.
+    /// Whether this entry is for the given transaction.
     pub fn is(&self, sequence: Sequence, digest: &Digest) -> bool {
         self.sequence == sequence && self.digest == *digest
     }
 }
 
-/// A record as it is decoded.
+/// A decoded record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stored {
     /// A sender's lease.
@@ -107,7 +108,7 @@ pub enum Stored {
         window: Window,
         /// Mail that is admitted and not yet taken.
         custody: Vec<CustodyEntry>,
-        /// Whom the stream is charged to.
+        /// The introducer that the stream is charged to.
         introducer: Introducer,
         /// When nothing that the stream admitted can be delivered any more.
         spent: WallMs,
@@ -115,7 +116,7 @@ pub enum Stored {
 }
 
 impl Stored {
-    /// Whose record.
+    /// The record's table.
     pub const fn table(&self) -> Table {
         match self {
             Stored::Sender { .. } => Table::Sender,
@@ -123,7 +124,7 @@ impl Stored {
         }
     }
 
-    /// Whose stream.
+    /// The record's stream.
     pub const fn key(&self) -> &StreamKey {
         match self {
             Stored::Sender { key, .. } | Stored::Receiver { key, .. } => key,
@@ -135,26 +136,26 @@ crate::named! {
     /// Why bytes are not a record.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     pub enum RecordError {
-        /// They do not decode, or not whole.
+        /// The value does not decode, or has trailing bytes.
         #[error("the record cannot be decoded completely")]
         Undecodable = "undecodable",
-        /// They are the record of a build that did not charge streams to anybody.
+        /// The value is from an earlier build that did not charge streams to an introducer.
         #[error("the record was written by an older build and has no expiry time")]
         WithoutCharge = "without-charge",
-        /// The window is not one.
+        /// The window is invalid.
         #[error(transparent)]
         InvalidWindow(#[from] InvalidWindow) = "invalid-window",
-        /// More custody than the whole store may hold.
+        /// It has more custody entries than a record may hold.
         #[error("{entries} custody entries exceed the limit of {CUSTODY_MAX_ENTRIES}")]
         CustodyTooLong {
-            /// How many.
+            /// The number of entries.
             entries: usize,
         } = "undecodable",
     }
 }
 
-/// The layout, as postcard sees it. Instants are 128 bits wide on disk and 64 in memory, which reads the same; one
-/// beyond 64 bits does not decode.
+/// The postcard layout of a record. The disk format allows 128-bit times. They are read as 64 bits, which has
+/// the same varint encoding, so a larger one fails to decode.
 #[derive(Serialize, Deserialize)]
 enum Layout {
     Sender(StreamKey, Sequence),
@@ -191,8 +192,8 @@ pub fn decode(value: &[u8]) -> Result<Stored, RecordError> {
     }
 }
 
-/// Whether this is, whole, the receiver record of a build before streams were charged: its variant of the layout, key and
-/// window, with custody or not.
+/// Whether `value` is a complete receiver record from a build before streams were charged: the variant tag,
+/// key and window, optionally followed by custody.
 fn is_without_charge(value: &[u8]) -> bool {
     let older = postcard::take_from_bytes::<(u8, StreamKey, Box<LayoutWindow>)>(value);
     older.is_ok_and(|((variant, ..), rest)| {
@@ -210,7 +211,7 @@ pub fn encode_sender(key: &StreamKey, leased: Sequence) -> Bytes {
     out.into()
 }
 
-/// The value of a receiver record. Written by hand, for this is done for every admission.
+/// The value of a receiver record. It is encoded without serde for speed, because every admission writes one.
 pub fn encode_receiver(
     key: &StreamKey,
     window: &Window,
@@ -236,7 +237,7 @@ pub fn encode_receiver(
         out.extend_from_slice(&entry.digest);
         put_number(&mut out, entry.spent.0);
     }
-    // Events spell it as records do.
+    // Events and records share this encoding.
     introducer.encode(&mut out);
     put_number(&mut out, spent.0);
     out.into()
@@ -249,7 +250,7 @@ fn put_key(out: &mut Vec<u8>, key: &StreamKey) {
     out.push(key.class as u8);
 }
 
-/// What a stream's record is filed under: prefix, table, and the encoded key in lower-case hex.
+/// The storage key of a stream's record: the prefix, the table, and the encoded stream key in lower-case hex.
 pub fn storage_key(table: Table, key: &StreamKey) -> Arc<str> {
     let table = match table {
         Table::Sender => ":sender:",
@@ -264,7 +265,7 @@ pub fn storage_key(table: Table, key: &StreamKey) -> Arc<str> {
     text.into()
 }
 
-/// The table and the stream that a storage key spells; `None` where it is not one of a stream's record.
+/// The inverse of [`storage_key`]. Returns `None` if `text` is not the key of a stream's record.
 pub fn parse_storage_key(text: &str) -> Option<(Table, StreamKey)> {
     let rest = text.strip_prefix(STORAGE_KEY_PREFIX)?;
     let (table, digits) = [(Table::Sender, ":sender:"), (Table::Receiver, ":receiver:")]
@@ -277,7 +278,7 @@ pub fn parse_storage_key(text: &str) -> Option<(Table, StreamKey)> {
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
     let encoded = pairs.map(byte).collect::<Option<Vec<u8>>>()?;
     let (key, rest) = postcard::take_from_bytes::<StreamKey>(&encoded).ok()?;
-    // Only what is spelled as it would be written is believed.
+    // Accept only the canonical form.
     (rest.is_empty() && *storage_key(table, &key) == *text).then_some((table, key))
 }
 

@@ -23,11 +23,12 @@ fn full_window() -> Window {
     window
 }
 
-/// The longest encoding of an instant of 128 bits; in memory an instant has 64, whose longest is nine bytes shorter.
+/// How much shorter the longest encoding of a 64-bit time is than that of the 128-bit time that the format
+/// allows.
 const INSTANT_SLACK_BYTES: usize = 19 - 10;
 
 #[test]
-fn the_sizes_are_the_seeds() {
+fn maximum_encoded_sizes_match_their_constants() {
     let mut key = Vec::new();
     put_key(&mut key, &widest_key());
     assert_eq!(key.len(), 92);
@@ -75,7 +76,7 @@ fn the_sizes_are_the_seeds() {
 }
 
 #[test]
-fn a_full_store_has_the_seeds_limit() {
+fn a_full_store_has_the_expected_size() {
     assert_eq!(STORAGE_KEY_PREFIX.len(), 36);
     let sender_key = storage_key(Table::Sender, &widest_key()).len();
     let receiver_key = storage_key(Table::Receiver, &widest_key()).len();
@@ -107,7 +108,7 @@ fn a_storage_key_is_prefix_table_and_hex() {
 }
 
 #[test]
-fn what_is_not_a_record_says_why() {
+fn invalid_records_give_specific_errors() {
     let good = encode_receiver(&widest_key(), &full_window(), &[], Introducer::Inbox, WallMs(5));
     assert!(decode(&good).is_ok());
     assert_eq!(decode(&good[..good.len() - 1]), Err(RecordError::Undecodable));
@@ -132,7 +133,7 @@ fn what_is_not_a_record_says_why() {
 }
 
 #[test]
-fn a_record_of_a_build_without_charges_says_so_and_is_never_read() {
+fn a_record_from_a_build_without_charges_is_recognised_and_refused() {
     let full = encode_receiver(&widest_key(), &full_window(), &[], Introducer::Own, WallMs(9));
     let charge = 1 + 1;
     let bare = &full[..full.len() - charge];
@@ -143,7 +144,7 @@ fn a_record_of_a_build_without_charges_says_so_and_is_never_read() {
 }
 
 #[test]
-fn a_storage_key_is_read_as_it_was_written_and_nothing_else_is() {
+fn storage_keys_round_trip_and_other_text_is_rejected() {
     let key = widest_key();
     for table in [Table::Sender, Table::Receiver] {
         let text = storage_key(table, &key);
@@ -184,7 +185,7 @@ fn introducers() -> impl Strategy<Value = Introducer> {
 
 proptest! {
     #[test]
-    fn records_are_the_layouts_and_decode_to_themselves(
+    fn records_match_the_postcard_layout_and_round_trip(
         key in keys(),
         leased in any::<u64>(),
         steps in proptest::collection::vec((0u64..80, any::<u8>()), 1..60),

@@ -128,7 +128,7 @@ impl Transaction {
         Ok(Self { encoded, data, kind, destination, id, sequence, reply_via, issued, lifetime_ms, seal })
     }
 
-    /// Reads a transaction from `bytes` at the reader's place. Nothing is copied but the fixed fields.
+    /// Decodes a transaction at the reader's position in `bytes`. Only the fixed-size fields are copied.
     pub(super) fn read(bytes: &Bytes, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let start = reader.position();
         let destination = Did(reader.array("destination")?);
@@ -166,7 +166,7 @@ impl Transaction {
         self.kind.class()
     }
 
-    /// SHA-256 of the whole transaction. One hash of its length; keep the result.
+    /// SHA-256 of the whole transaction. Each call hashes it again, so keep the result.
     pub fn digest(&self) -> Digest {
         sha256(&[&self.encoded])
     }
@@ -182,23 +182,24 @@ impl Transaction {
         self.issued.plus_ms(self.lifetime_ms)
     }
 
-    /// What `purpose` signs of it: its hash, and its lifetime.
+    /// The statement to sign for `purpose`: the transaction's hash, issue time and lifetime.
     #[doc(hidden)]
     pub fn statement(&self, purpose: Purpose, network_id: NetworkId) -> Statement {
         Statement::new(purpose, network_id, &self.signed_hash(), [self.issued.0, self.lifetime_ms])
     }
 
-    /// What signing it costs.
+    /// The cost of signing it.
     #[doc(hidden)]
     pub fn signing_work(&self) -> Work {
         signing_work(&self.data, &self.encoded)
     }
 }
 
-/// The last instant at which a transaction can be delivered, by a clock up to the tolerance behind: after its lifetime, and
-/// for application traffic after the time that mail may wait in a relay inbox. It is spent after it.
+/// The last instant at which a transaction can be delivered, allowing for a clock that is behind by the
+/// tolerance. This is the end of its lifetime, plus, for application traffic, the time that mail may wait in
+/// a relay inbox. After it, the transaction is spent.
 ///
-/// What is spent need not be remembered: a stream that is forgotten once all it admitted is spent reopens nothing.
+/// A stream whose transactions are all spent can be forgotten without allowing a replay.
 #[doc(hidden)]
 pub fn spent(transaction: &Transaction) -> WallMs {
     let spent = transaction.expires().plus_ms(CLOCK_TOLERANCE_MS);
@@ -208,7 +209,7 @@ pub fn spent(transaction: &Transaction) -> WallMs {
     }
 }
 
-/// [`spent`], as an engine with these injected bugs reckons it.
+/// [`spent`], unless an injected bug changes it.
 pub(super) fn spent_by(transaction: &Transaction, bugs: Bugs) -> WallMs {
     if bugs.has(Bug::RetiredTooEarly) { transaction.expires() } else { spent(transaction) }
 }
@@ -230,31 +231,31 @@ pub enum DecodeError {
     InvalidMessage(#[from] InvalidMessage),
 }
 
-/// All of an encoding but the data: fixed fields, and numbers at their longest.
+/// The maximum length of an encoded transaction, excluding its data.
 const ENCODED_AROUND_DATA_MAX_BYTES: usize = 20 + 16 + 10 + 21 + 5 + 10 + 10 + Seal::MAX_BYTES;
 
-/// An encoded delegation at its longest.
+/// The maximum length of an encoded delegation.
 pub(super) const DELEGATION_MAX_BYTES: usize = 32 + 32 + 10 + 10 + 64;
 
-/// A delegatee's signature, and in whose name it signed.
+/// A signature by a delegated key, with its delegation.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seal {
-    /// In whose name.
+    /// The delegation from the account to the signing key.
     pub delegation: Delegation,
     /// The delegatee's signature.
     pub signature: Signature,
 }
 
 impl Seal {
-    /// An encoded seal at its longest.
+    /// The maximum length of an encoded seal.
     pub(super) const MAX_BYTES: usize = DELEGATION_MAX_BYTES + 64;
 
     pub(super) fn sign(signer: &Signer, crypto: Crypto, statement: &Statement) -> Self {
         Self { delegation: *signer.delegation(), signature: signer.key().sign(crypto, statement) }
     }
 
-    /// Whether the delegatee signed this. Whether the delegation counts is another question.
+    /// Whether the delegatee signed `statement`. Does not validate the delegation.
     pub(super) fn is_over(&self, crypto: Crypto, statement: &Statement) -> bool {
         self.delegation.delegatee.verifies(crypto, statement, &self.signature)
     }
@@ -287,13 +288,13 @@ pub(super) fn read_delegation(reader: &mut Reader<'_>) -> Result<Delegation, Wir
     })
 }
 
-/// What signing a transaction's data costs, in an encoding of this length.
+/// The cost of hashing and signing `data`, and of producing `encoded`.
 pub(super) fn signing_work(data: &Bytes, encoded: &Bytes) -> Work {
     let (hashed_bytes, coded_bytes) = (count(data.len()), count(encoded.len()));
     Work { signatures: 1, verifications: 0, hashed_bytes, coded_bytes }
 }
 
-/// SHA-256 of destination, id, sequence (big endian), reply path (behind its presence byte) and data.
+/// SHA-256 of destination, id, sequence (big endian), reply path (after its presence byte) and data.
 fn signed_hash(
     destination: Did,
     id: TransactionId,

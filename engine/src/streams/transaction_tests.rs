@@ -1,4 +1,4 @@
-//! The encoding against postcard, and what a signature covers.
+//! Compares the encoding with postcard's, and checks what a signature covers.
 
 use super::*;
 use crate::streams::fixtures::{CRYPTO, NETWORK, signer};
@@ -58,7 +58,7 @@ fn mirror_proof(delegation: &Delegation, signature: &Signature) -> MirrorProof {
 
 proptest! {
     #[test]
-    fn the_encoding_is_postcards_and_decodes_to_itself(
+    fn the_encoding_matches_postcard_and_round_trips(
         sequence in any::<u64>(),
         issued in any::<u64>(),
         lifetime_ms in 0..=LIFETIME_MAX_MS,
@@ -100,7 +100,7 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_payload_is_never_another_encoding_of_the_same(at in 0usize..600, bit in 0u8..8) {
+    fn a_flipped_bit_never_decodes_to_the_same_payload(at in 0usize..600, bit in 0u8..8) {
         let transaction = Transaction::sign(&draft(&[12; 40]), &signer(1, 101), NETWORK, CRYPTO).unwrap();
         let payload = Payload::sign(transaction, &signer(2, 102), NETWORK, CRYPTO);
         let mut bytes = payload.encoded().to_vec();
@@ -132,7 +132,7 @@ fn payloads_without_the_marker_are_refused_before_they_are_read() {
 }
 
 #[test]
-fn what_cannot_be_delivered_is_not_signed() {
+fn an_invalid_draft_is_not_signed() {
     let sign = |draft: &Draft<'_>| Transaction::sign(draft, &signer(1, 101), NETWORK, CRYPTO).err();
     let unknown = DraftError::InvalidMessage(InvalidMessage { first: Some(200) });
     assert_eq!(sign(&draft(&[200])), Some(unknown));

@@ -1,4 +1,4 @@
-//! The result of verifying a payload's signatures, delegations and lifetime.
+//! Verifies a payload's signatures, delegations and lifetime.
 
 use super::inbox::{HeldMail, WitnessError};
 use super::key::{NetworkId, StreamKey};
@@ -17,9 +17,9 @@ crate::named! {
     /// Which of a payload's two proofs.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Proof {
-        /// The origin's over the transaction.
+        /// The origin's proof over the transaction.
         Transaction = "transaction",
-        /// The hop's over the payload.
+        /// The hop's proof over the payload.
         Payload = "payload",
     }
 }
@@ -31,7 +31,7 @@ pub enum VerifyError {
     /// The transaction has expired.
     #[error("the transaction expired at {expires}, and it is now {now}")]
     Expired { expires: WallMs, now: WallMs },
-    /// The transaction was issued further ahead than clocks may differ.
+    /// The transaction was issued further in the future than the clock tolerance allows.
     #[error("the transaction was issued at {issued}, more than {CLOCK_TOLERANCE_MS} ms after {now}")]
     FromTheFuture { issued: WallMs, now: WallMs },
     /// The lifetime is beyond its limit.
@@ -105,7 +105,7 @@ impl Verified {
     }
 }
 
-/// One node's verification: its network, its way of signing, and the delegations that it knows.
+/// Verifies payloads for one node, and caches the delegations that it has verified.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Verifier {
@@ -117,12 +117,12 @@ pub struct Verifier {
 }
 
 impl Verifier {
-    /// A verifier that knows no delegation yet.
+    /// Creates a verifier with an empty cache.
     pub fn new(network_id: NetworkId, crypto: Crypto, bugs: Bugs) -> Self {
         Self { network_id, crypto, bugs, delegations: VerifiedDelegations::default(), work: Work::default() }
     }
 
-    /// Checks both proofs of `payload` by the clock `now`. What is cheap comes first.
+    /// Verifies both proofs of `payload` at time `now`. The cheap checks run first.
     ///
     /// # Errors
     /// [`VerifyError`].
@@ -143,7 +143,7 @@ impl Verifier {
         Ok(Verified { payload, stream, digest, at: now })
     }
 
-    /// Whether the origin's proof over `transaction` counts at `now`; then the origin.
+    /// Verifies the origin's proof over `transaction` at time `now`, and returns the origin.
     pub(super) fn check_transaction(
         &mut self,
         transaction: &Transaction,
@@ -154,7 +154,7 @@ impl Verifier {
         self.check(Proof::Transaction, &transaction.seal, &statement, now)
     }
 
-    /// One proof over a statement. Gives the delegator.
+    /// Verifies one proof over a statement, and returns the delegator.
     fn check(
         &mut self,
         proof: Proof,
@@ -171,7 +171,7 @@ impl Verifier {
         if counts { Ok(delegator) } else { Err(VerifyError::BadSignature { proof }) }
     }
 
-    /// Whether the holder's proof over held mail counted when it began to hold it.
+    /// Verifies the holder's proof over held mail, as of the hold time.
     pub(super) fn check_holder(&mut self, mail: &HeldMail) -> Result<(), WitnessError> {
         let (verified, holder) =
             self.delegations.check(&mail.seal.delegation, mail.held, self.network_id, self.crypto);
@@ -182,14 +182,14 @@ impl Verifier {
         if mail.seal.is_over(self.crypto, &statement) { Ok(()) } else { Err(WitnessError::BadSignature) }
     }
 
-    /// The work done since this was last asked, for the caller to charge.
+    /// Returns the work done since the last call, for the caller to charge.
     pub fn take_work(&mut self) -> Work {
         std::mem::take(&mut self.work)
     }
 }
 
-/// Whether a transaction may be delivered at `now`: the tolerance counts at its beginning, never at its end, for what a
-/// stream forgets rests on the end.
+/// Checks a transaction's lifetime at `now`. The clock tolerance applies to the issue time but never to the
+/// expiry, because retiring streams relies on the expiry.
 const fn live(transaction: &Transaction, now: WallMs) -> Result<(), VerifyError> {
     let (issued, lifetime_ms, expires) = (transaction.issued, transaction.lifetime_ms, transaction.expires());
     if lifetime_ms > LIFETIME_MAX_MS {
@@ -203,8 +203,8 @@ const fn live(transaction: &Transaction, now: WallMs) -> Result<(), VerifyError>
     }
 }
 
-/// The stream of what is signed under `delegation`, as an engine with these injected bugs keys it: on the sending and on the
-/// receiving side alike.
+/// Returns `stream` unchanged, unless an injected bug alters how streams are keyed. Sender and receiver both
+/// use it.
 pub(super) fn keyed(stream: StreamKey, delegation: &Delegation, bugs: Bugs) -> StreamKey {
     let origin = if bugs.has(Bug::KeyedByDelegatee) { delegation.delegatee.did() } else { stream.origin };
     let class = if bugs.has(Bug::OneStreamForAllClasses) { Class::Control } else { stream.class };

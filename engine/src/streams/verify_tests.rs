@@ -1,4 +1,4 @@
-//! What verifies, when, for which network, and what it costs.
+//! Tests of verification: signatures, validity times, networks and cost.
 
 use super::*;
 use crate::identity::delegation::Signer;
@@ -56,7 +56,7 @@ fn a_payload_verifies_for_its_own_network_only() {
 }
 
 #[test]
-fn a_transaction_is_live_from_sigma_before_its_issue_to_its_last_instant() {
+fn a_transaction_is_valid_from_the_tolerance_before_its_issue_until_its_expiry() {
     let end = NOW.0 + DEFAULT_LIFETIME_MS;
     let cases = [
         (NOW.0 - 3_001, Err("from-the-future")),
@@ -73,7 +73,7 @@ fn a_transaction_is_live_from_sigma_before_its_issue_to_its_last_instant() {
 }
 
 #[test]
-fn both_delegations_must_last() {
+fn both_delegations_must_be_unexpired() {
     let until = |end| signer_until(1, 2, WallMs(end), NETWORK, CRYPTO);
     let lasting = signer(3, 4);
     let cases = [
@@ -116,11 +116,11 @@ fn every_part_of_both_proofs_is_checked() {
     let mut swapped = good.clone();
     swapped.seal = swapped.transaction.seal;
     let refused = verify(swapped, NOW).unwrap_err();
-    assert_eq!(refused, VerifyError::BadSignature { proof: Proof::Payload }, "a transaction's is no hop's");
+    assert_eq!(refused, VerifyError::BadSignature { proof: Proof::Payload }, "signature domains differ");
 }
 
 #[test]
-fn a_relay_signs_the_payload_anew_and_the_transaction_stays() {
+fn relaying_changes_the_payload_but_not_the_transaction() {
     let first = payload(&draft(), &signer(1, 2), &signer(1, 2), NETWORK, CRYPTO);
     let arrived = verify(first.clone(), NOW).unwrap();
     let relayed = Payload::sign(arrived.transaction().clone(), &signer(5, 6), NETWORK, CRYPTO);
@@ -152,7 +152,7 @@ fn a_known_delegation_saves_its_verification() {
 
 #[cfg(feature = "bugs")]
 #[test]
-fn the_buggy_keys_are_what_they_say() {
+fn the_injected_key_bugs_have_their_described_effects() {
     let key = |bugs| {
         let mut verifier = Verifier::new(NETWORK, CRYPTO, bugs);
         let payload = payload(&draft(), &signer(1, 2), &signer(3, 4), NETWORK, CRYPTO);

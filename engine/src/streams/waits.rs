@@ -1,7 +1,6 @@
-//! What callers wait with: a reservation or an admission that has taken effect, until its result is durable.
+//! Futures that wait until a reservation or admission, which has already taken effect, is durable.
 //!
-//! Promise: dropping a wait abandons it and nothing else. Evidence of a fork is signed when it is asked for, not under the
-//! lock.
+//! Dropping one only abandons the wait. Fork evidence is signed when the result is polled, outside the lock.
 
 use super::engine::StreamsConfig;
 use super::error::{AdmitError, Refusal, ReserveError, TakeError};
@@ -28,7 +27,8 @@ pub struct Reservation {
     pub last: Sequence,
 }
 
-/// The wait for what has taken effect already, until it is durable: a ticket, or why there is none, taken out when it is told.
+/// Waits until an operation that has already taken effect is durable. It holds a ticket, or the error that
+/// prevented the operation until that is returned.
 #[must_use = "the operation takes effect even if its result is not awaited"]
 #[derive(Debug)]
 pub struct Waiting<T, E>(pub(super) Result<Ticket<Result<T, E>>, Option<E>>);
@@ -38,26 +38,26 @@ impl<T, E: From<Refusal> + Unpin> Future for Waiting<T, E> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.0 {
-            Ok(ticket) => Pin::new(ticket).poll(context).map(|told| told.map_err(Refusal::from)?),
+            Ok(ticket) => Pin::new(ticket).poll(context).map(|committed| committed.map_err(Refusal::from)?),
             Err(refusal) => Poll::Ready(Err(refusal.take().expect("polled after it gave its result"))),
         }
     }
 }
 
-/// The wait for a reservation. One that nobody waits for skips its sequences.
+/// Waits for a reservation. If it is dropped, the reserved sequences are skipped.
 pub type Reserving = Waiting<Reservation, ReserveError>;
 
-/// The wait for mail that the application takes, and which has left custody already. The mail is the application's once this
-/// says so, and not before.
+/// Waits until mail has durably left custody. The application must not act on the mail before this succeeds.
 pub type Taking = Waiting<(), TakeError>;
 
-/// A verdict that waits for its release; of a fork what signs its evidence, which is not done under the lock.
-pub(super) enum Judged {
+/// A verdict that waits to become durable. For a fork, it holds a closure that signs the evidence outside the
+/// lock.
+pub(super) enum PendingVerdict {
     Dispatches(VerdictKind),
     Fork(Box<dyn FnOnce() -> AdmitError + Send>),
 }
 
-impl Judged {
+impl PendingVerdict {
     pub(super) fn new(
         verdict: Verdict,
         verified: &Verified,
@@ -67,7 +67,7 @@ impl Judged {
         let (stream, sequence) = (*verified.stream(), verified.transaction().sequence);
         match verdict {
             Verdict::First | Verdict::Advance | Verdict::Late | Verdict::Redelivered => {
-                Ok(Judged::Dispatches(verdict.kind()))
+                Ok(PendingVerdict::Dispatches(verdict.kind()))
             }
             Verdict::Replay => Err(AdmitError::Replay { stream, sequence }),
             Verdict::Stale { retained_min } => Err(AdmitError::Stale { stream, sequence, retained_min }),
@@ -75,7 +75,7 @@ impl Judged {
                 let (incoming, at, witness) =
                     (verified.transaction().clone(), verified.at(), Arc::clone(witness));
                 let StreamsConfig { network_id, crypto, .. } = *config;
-                Ok(Judged::Fork(Box::new(move || {
+                Ok(PendingVerdict::Fork(Box::new(move || {
                     let evidence = ForkEvidence::sign(accepted, incoming, at, &witness, network_id, crypto);
                     AdmitError::Fork { stream, evidence: Box::new(evidence) }
                 })))
@@ -84,15 +84,16 @@ impl Judged {
     }
 }
 
-/// The wait for an admission, which has taken effect already. Gives `First`, `Advance`, `Late` or `Redelivered`.
+/// Waits for an admission that has already taken effect. On success it yields `First`, `Advance`, `Late` or
+/// `Redelivered`.
 #[must_use = "the transaction is lost if its admission is not awaited"]
 pub struct Admitting {
     pub(super) record: Option<RecordName>,
-    pub(super) judged: Waiting<Judged, AdmitError>,
+    pub(super) judged: Waiting<PendingVerdict, AdmitError>,
 }
 
 impl Admitting {
-    /// The record of the transaction's stream; `None` when the tables were not asked.
+    /// The record of the transaction's stream; `None` if no record was consulted.
     pub const fn record(&self) -> Option<RecordName> {
         self.record
     }
@@ -103,8 +104,8 @@ impl Future for Admitting {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         Poll::Ready(match ready!(Pin::new(&mut self.judged).poll(context))? {
-            Judged::Dispatches(verdict) => Ok(verdict),
-            Judged::Fork(sign) => Err(sign()),
+            PendingVerdict::Dispatches(verdict) => Ok(verdict),
+            PendingVerdict::Fork(sign) => Err(sign()),
         })
     }
 }

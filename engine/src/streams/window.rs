@@ -47,7 +47,7 @@ impl VerdictKind {
     }
 }
 
-/// A verdict with what it found.
+/// A verdict with its details.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
@@ -59,16 +59,16 @@ pub enum Verdict {
     Late,
     /// See [`VerdictKind::Replay`].
     Replay,
-    /// See [`VerdictKind::Fork`]: the digest in the slot, and the one that came.
+    /// See [`VerdictKind::Fork`]. Holds the digest in the slot and the incoming one.
     Fork { accepted: Digest, incoming: Digest },
-    /// See [`VerdictKind::Stale`]: the lowest sequence that the window still judges.
+    /// See [`VerdictKind::Stale`]. Holds the lowest sequence in the window.
     Stale { retained_min: Sequence },
-    /// See [`VerdictKind::Redelivered`]; no window gives it.
+    /// See [`VerdictKind::Redelivered`]. A window never returns it.
     Redelivered,
 }
 
 impl Verdict {
-    /// The verdict without its findings.
+    /// The verdict without its details.
     pub const fn kind(self) -> VerdictKind {
         match self {
             Verdict::First => VerdictKind::First,
@@ -84,8 +84,9 @@ impl Verdict {
 
 /// The highest accepted sequence and the digests of the 32 sequences up to it.
 ///
-/// A sequence's digest lies in place `sequence mod 32`, under a bit that says whether it counts. So an advance clears bits
-/// and writes one digest, and undoing it puts back one digest and the bits: what was cleared still lies in its place.
+/// The digests form a ring indexed by `sequence mod 32`, and a bitmap marks the valid ones. An advance clears
+/// bits and writes one digest. Cleared digests stay in the ring, so an undo only has to restore the bitmap
+/// and that one digest.
 #[doc(hidden)]
 #[derive(Clone)]
 pub struct Window {
@@ -94,7 +95,7 @@ pub struct Window {
     digests: Box<[Digest; WINDOW_SLOTS as usize]>,
 }
 
-/// What [`Window::undo`] needs to take an acceptance back.
+/// The data that [`Window::undo`] needs to undo an acceptance.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct WindowUndo {
@@ -129,7 +130,7 @@ impl Window {
         self.high
     }
 
-    /// The lowest sequence that is judged by its slot; what lies below is stale.
+    /// The lowest sequence in the window. Lower ones are stale.
     pub const fn retained_min(&self) -> Sequence {
         Sequence(self.high.0.saturating_sub(WINDOW_BACKTRACK))
     }
@@ -140,7 +141,7 @@ impl Window {
         (retained && self.occupied & bit(sequence) != 0).then(|| &self.digests[place(sequence)])
     }
 
-    /// The slots as a record holds them: the last is that of the highest sequence.
+    /// The slots in record order, ending with that of the highest sequence.
     pub fn slots(&self) -> [Option<&Digest>; WINDOW_SLOTS as usize] {
         std::array::from_fn(|slot| {
             let below = WINDOW_BACKTRACK - slot as u64;
@@ -148,7 +149,7 @@ impl Window {
         })
     }
 
-    /// The window of stored slots.
+    /// Rebuilds a window from stored slots.
     ///
     /// # Errors
     /// [`InvalidWindow`]: the highest slot must be set, and those below sequence zero empty.
@@ -170,7 +171,7 @@ impl Window {
         Ok(window)
     }
 
-    /// Judges one transaction, and accepts it where the verdict dispatches; then the second value takes it back.
+    /// Returns the verdict on a transaction. If the verdict admits it, records it and also returns an undo.
     pub fn observe(&mut self, sequence: Sequence, digest: &Digest) -> (Verdict, Option<WindowUndo>) {
         let before = self.digests[place(sequence)];
         let verdict = if sequence > self.high {
@@ -196,20 +197,20 @@ impl Window {
         (verdict, Some(undo))
     }
 
-    /// Takes back the last acceptance that was not taken back yet.
+    /// Undoes the latest acceptance that has not been undone yet.
     pub fn undo(&mut self, undo: &WindowUndo) {
         self.high = undo.high;
         self.occupied = undo.occupied;
         self.digests[place(undo.sequence)] = undo.digest;
     }
 
-    /// The lowest `gap` sequences count no longer.
+    /// Clears the lowest `gap` slots before the window advances by `gap`.
     fn leave_behind(&mut self, gap: u64) {
         assert!(gap > 0, "an advance moves upwards");
         if gap >= WINDOW_SLOTS {
             self.occupied = 0;
         } else {
-            // They lie in the places that the next `gap` sequences get.
+            // They have the same ring indexes as the next `gap` sequences.
             let left_behind = (1u32 << gap) - 1;
             let from = u32::try_from((self.high.0 + 1) % WINDOW_SLOTS).expect("below 32");
             self.occupied &= !left_behind.rotate_left(from);
@@ -236,6 +237,7 @@ impl std::fmt::Debug for Window {
     }
 }
 
+/// A sequence's index in the ring of digests.
 const fn place(sequence: Sequence) -> usize {
     (sequence.0 % WINDOW_SLOTS) as usize
 }
@@ -244,7 +246,7 @@ const fn bit(sequence: Sequence) -> u32 {
     1 << place(sequence)
 }
 
-/// Judges one transaction of a stream that may not be retained: [`Window::observe`], and `First` where there is no window.
+/// Like [`Window::observe`], but if there is no window, creates one and returns `First` without an undo.
 #[doc(hidden)]
 pub fn observe(
     window: &mut Option<Window>,

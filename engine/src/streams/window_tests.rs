@@ -1,4 +1,4 @@
-//! The table of edge cases, and the window against a model that copies whole states.
+//! Edge cases of the window, and a comparison with a simple model.
 
 use super::*;
 use groundhog_filter::{All, Filter, Item, Promise, check};
@@ -89,7 +89,7 @@ fn edge_cases_of_the_window() {
 }
 
 #[test]
-fn verdicts_carry_what_they_found() {
+fn fork_and_stale_verdicts_include_their_details() {
     let mut window = Some(Window::first(Sequence(100), digest(1)));
     let fork = observe(&mut window, Sequence(100), &digest(2)).0;
     assert_eq!(fork, Verdict::Fork { accepted: digest(1), incoming: digest(2) });
@@ -98,7 +98,7 @@ fn verdicts_carry_what_they_found() {
 }
 
 #[test]
-fn which_stored_slots_are_a_window() {
+fn restore_accepts_only_valid_slots() {
     let set = |slots: &[usize]| {
         let mut all = [None; 32];
         for slot in slots {
@@ -128,7 +128,7 @@ fn which_stored_slots_are_a_window() {
     }
 }
 
-/// A stream's window, which goes through its record at each restart.
+/// A stream's window, which is saved and restored at each restart.
 struct Recorded(Option<Window>);
 
 impl Filter for Recorded {
@@ -145,7 +145,7 @@ impl Filter for Recorded {
 }
 
 #[test]
-fn the_window_keeps_the_promise_of_32_numbers() {
+fn the_window_passes_the_filter_check_for_32_slots() {
     check(Promise::window(WINDOW_SLOTS).numbers(0..=u64::MAX).restart_keeps(All), || Recorded(None));
 }
 

@@ -1,20 +1,20 @@
-//! Reading and writing postcard's wire format without a copy.
+//! Zero-copy reading and writing of postcard's wire format.
 //!
-//! Promise: what is read back is what was written, byte for byte. A number in more bytes than it needs is refused, so an
-//! encoding is canonical and its digest can be taken from the bytes that arrived.
+//! Values round-trip byte for byte. Overlong numbers are refused, so every encoding is canonical and a digest
+//! can be computed directly from the received bytes.
 
 use crate::host::observe::number;
 use crate::identity::Did;
 use bytes::Bytes;
 
-/// Why bytes are not an encoding of what was expected.
+/// Why bytes could not be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum WireError {
     /// The bytes end inside the named field.
     #[error("unexpected end of input in {field}")]
     Short { field: &'static str },
-    /// A number is longer than its type, or than it needs to be.
+    /// A number overflows its type, or has an overlong encoding.
     #[error("{field} is not a canonical number")]
     Number { field: &'static str },
     /// An option's tag is neither 0 nor 1.
@@ -36,17 +36,17 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// A reader from `at` on.
+    /// Creates a reader at offset `at`.
     pub const fn new(bytes: &'a Bytes, at: usize) -> Self {
         Self { bytes, at }
     }
 
-    /// A reader of what follows `marker`; `None` where the bytes do not begin with it.
+    /// Creates a reader positioned after `marker`; `None` if the bytes do not start with it.
     pub fn behind(marker: &[u8], bytes: &'a Bytes) -> Option<Self> {
         bytes.starts_with(marker).then(|| Self::new(bytes, marker.len()))
     }
 
-    /// How far it has read.
+    /// The current offset.
     pub const fn position(&self) -> usize {
         self.at
     }
@@ -62,7 +62,7 @@ impl<'a> Reader<'a> {
         Ok(bytes.try_into().expect("the range has N bytes"))
     }
 
-    /// A number in groups of seven bits, lowest first.
+    /// Reads a varint: groups of seven bits, lowest first.
     ///
     /// # Errors
     /// [`WireError::Short`] or [`WireError::Number`].
@@ -82,7 +82,7 @@ impl<'a> Reader<'a> {
         Err(WireError::Number { field })
     }
 
-    /// An option's tag.
+    /// Reads an option's tag.
     ///
     /// # Errors
     /// [`WireError::Short`] or [`WireError::Tag`].
@@ -94,7 +94,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Bytes after their length, at most `limit`, as a view.
+    /// Reads a length-prefixed byte string of at most `limit` bytes, without copying.
     ///
     /// # Errors
     /// [`WireError`].
@@ -111,7 +111,7 @@ impl<'a> Reader<'a> {
         Ok(slice)
     }
 
-    /// That nothing follows.
+    /// Checks that no bytes remain.
     ///
     /// # Errors
     /// [`WireError::Trailing`].
@@ -123,12 +123,12 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Appends a number in groups of seven bits, lowest first.
+/// Appends a varint: groups of seven bits, lowest first.
 pub fn put_number(out: &mut Vec<u8>, value: u64) {
     number(value, out);
 }
 
-/// Appends bytes after their length.
+/// Appends a length-prefixed byte string.
 pub fn put_slice(out: &mut Vec<u8>, bytes: &[u8]) {
     put_number(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
@@ -146,7 +146,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn numbers_are_postcards_and_read_back(value in prop_oneof![any::<u64>(), 0u64..300, Just(u64::MAX)]) {
+        fn numbers_match_postcard_and_round_trip(value in prop_oneof![any::<u64>(), 0u64..300, Just(u64::MAX)]) {
             let mut out = Vec::new();
             put_number(&mut out, value);
             prop_assert_eq!(&out, &postcard::to_allocvec(&value).unwrap());
@@ -157,7 +157,7 @@ mod tests {
         }
 
         #[test]
-        fn whatever_reads_as_a_number_is_its_only_encoding(bytes in proptest::collection::vec(any::<u8>(), 1..12)) {
+        fn only_the_canonical_encoding_of_a_number_decodes(bytes in proptest::collection::vec(any::<u8>(), 1..12)) {
             let bytes = Bytes::from(bytes);
             let mut reader = Reader::new(&bytes, 0);
             if let Ok(value) = reader.number("value") {

@@ -1,17 +1,17 @@
-//! Messages too long for one frame: cut into chunks, and put together again in bounded memory.
+//! Splits messages that are too long for one frame into chunks, and reassembles them in bounded memory.
 //!
-//! Promise: whatever chunks arrive, in whatever order, more than once or not at all, what is put together is exactly the
-//! message that was cut, or nothing. A chunk's envelope is a signed transaction that repeats the sequence, id and lifetime
-//! of the transaction it carries a piece of; it has no sequence of its own, moves no replay window and pays no quota
-//! ([`super::Streams::admit`] refuses it). The transaction that was put together is verified and admitted like any other,
-//! once.
+//! Even if chunks are reordered, duplicated or lost, reassembly yields exactly the original message or
+//! nothing. Each chunk travels in an envelope: a signed transaction that repeats the sequence, id and
+//! lifetime of the chunked transaction. An envelope has no sequence of its own, changes no replay window and
+//! uses no quota ([`super::Streams::admit`] refuses it). The reassembled transaction is verified and admitted
+//! once, like any other.
 //!
-//! What waits belongs to a peer and not to one connection with it: envelopes name their message and are signed, and the peer
-//! may bring the rest over its next connection. What never becomes whole goes when it expires, within the limits of its peer
-//! until then.
+//! Incomplete messages are buffered per peer, not per connection. Envelopes are signed and identify their
+//! message, so a peer may send the remaining chunks after it reconnects. An incomplete message counts against
+//! its peer's limits until it expires.
 //!
-//! What was put together leaves a tombstone until it expires, so that a whole retransmission is dropped here. Tombstones
-//! are bounded, so this is a saving and no guarantee: the replay window is what rejects the transaction again.
+//! A reassembled message leaves a tombstone until it expires, so that a full retransmission is dropped early.
+//! Tombstones are bounded, so they are only an optimisation; the replay window provides the guarantee.
 
 mod reassembly;
 #[cfg(test)]
@@ -28,48 +28,48 @@ use crate::identity::Did;
 use crate::units::{Sequence, WallMs};
 use bytes::Bytes;
 
-/// The longest message that is cut, in bytes: a payload, encoded.
+/// The maximum length in bytes of an encoded payload that can be split into chunks.
 pub const MESSAGE_MAX_BYTES: usize = 60_000_000;
 
-/// The least that a chunk carries, the last one excepted, in bytes.
+/// The minimum data length of a chunk other than the last, in bytes.
 pub const CHUNK_DATA_MIN_BYTES: usize = 1_024;
 
-/// The most that a chunk carries, in bytes: with its envelope it fits a frame of 64 KiB.
+/// The maximum data length of a chunk, in bytes. With its envelope, it fits a frame of 64 KiB.
 pub const CHUNK_DATA_MAX_BYTES: usize = 64 * 1_024 - 1_024;
 
-/// The most chunks that a message has.
+/// The maximum number of chunks in a message.
 pub const CHUNKS_MAX: u32 = (MESSAGE_MAX_BYTES / CHUNK_DATA_MIN_BYTES + 1) as u32;
 
 /// One piece of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chunk {
-    /// Which piece, from 0.
+    /// The chunk's index, starting at 0.
     pub position: u32,
-    /// How many there are.
+    /// The number of chunks in the message.
     pub total: u32,
-    /// The piece.
+    /// The chunk's bytes.
     pub data: Bytes,
 }
 
-/// Why a message cannot be cut.
+/// Why a message cannot be split into chunks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum CutError {
-    /// It is too long.
+    /// The message is too long.
     #[error("a message of {bytes} bytes is longer than {MESSAGE_MAX_BYTES}")]
     MessageTooLong { bytes: usize },
-    /// Pieces of that size are not allowed.
+    /// The chunk size is out of range.
     #[error(
         "a chunk size of {bytes} bytes is outside the range {CHUNK_DATA_MIN_BYTES} to {CHUNK_DATA_MAX_BYTES}"
     )]
     ChunkSize { bytes: usize },
-    /// A piece is not cut again.
+    /// The message is itself a chunk.
     #[error("the message is a chunk itself and cannot be split again")]
     Nested,
 }
 
-/// The pieces of a payload, each of `chunk_bytes` but the last, none of them copied. The payload carries both delegations
-/// inline, for it is decoded outside the order of its link.
+/// Splits a payload into chunks of `chunk_bytes`, without copying; the last may be shorter. The payload
+/// carries both delegations inline, because it is not decoded in link order.
 ///
 /// # Errors
 /// [`CutError`].
@@ -94,7 +94,7 @@ pub fn cut(payload: &Payload, chunk_bytes: usize) -> Result<impl ExactSizeIterat
 }
 
 impl Chunk {
-    /// The data of the envelope that carries it.
+    /// Encodes the chunk as the data of its envelope.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(1 + 5 + 5 + 5 + self.data.len());
         out.push(MessageKind::Chunk as u8);
@@ -120,24 +120,24 @@ impl Chunk {
 
 type MessageKey = (Did, TransactionId);
 
-/// A chunk as it arrives: in an envelope that was verified.
+/// A received chunk, with the fields of its verified envelope.
 #[derive(Clone, Debug)]
 pub struct Envelope {
-    /// Who signed the envelope: the transaction's origin, or a relay that cut it up.
+    /// The envelope's signer: the transaction's origin, or the relay that split it.
     pub origin: Did,
-    /// The id of the transaction that it carries a piece of.
+    /// The id of the chunked transaction.
     pub id: TransactionId,
     /// The sequence that is reserved for that transaction.
     pub sequence: Sequence,
     /// When that transaction was issued.
     pub issued: WallMs,
-    /// For how long, in milliseconds.
+    /// That transaction's lifetime, in milliseconds.
     pub lifetime_ms: u64,
-    /// The piece.
+    /// The chunk.
     pub chunk: Chunk,
 }
 
-/// Why a transaction is no envelope.
+/// Why a transaction is not a chunk envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoEnvelope {
     /// It carries a message of another kind.
@@ -149,7 +149,7 @@ pub enum NoEnvelope {
 }
 
 impl Envelope {
-    /// The envelope that a verified transaction is.
+    /// Parses a verified transaction as an envelope.
     ///
     /// # Errors
     /// [`NoEnvelope`].
@@ -163,12 +163,14 @@ impl Envelope {
         Ok(Self { origin: verified.stream().origin, id, sequence, issued, lifetime_ms, chunk })
     }
 
-    /// What its message is known by. Nobody can add to another's message.
+    /// The key of its message. It includes the signer, so that no account can add chunks to another's
+    /// message.
     const fn key(&self) -> MessageKey {
         (self.origin, self.id)
     }
 
-    /// The payload that was put together with this envelope, to be verified.
+    /// Decodes the reassembled `message` and checks that it matches this envelope. The caller must still
+    /// verify it.
     ///
     /// # Errors
     /// [`NotLogical`].
@@ -190,17 +192,17 @@ impl Envelope {
 }
 
 crate::named! {
-    /// Why what was put together is dropped.
+    /// Why a reassembled message is dropped.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum NotLogical {
-        /// It is no payload.
+        /// It does not decode as a payload.
         #[error(transparent)]
         Undecodable(#[from] DecodeError) = "undecodable",
-        /// It is a chunk's envelope in its turn.
+        /// It is itself a chunk envelope.
         #[error("a chunk must not contain another chunk")]
         Nested = "nested-chunk",
-        /// Its envelopes speak for another transaction.
+        /// It does not match the fields of its envelopes.
         #[error(
             "the chunks have sequence {envelope}, but the reassembled message has sequence {sequence}"
         )]

@@ -1,4 +1,4 @@
-//! Putting messages together, in bounded memory.
+//! Reassembles chunked messages in bounded memory.
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
 use crate::identity::Did;
@@ -10,10 +10,10 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, VecDeque};
 
-/// The limits of what waits to be put together. A buffered chunk costs its bytes and `slot_cost_bytes`.
+/// Limits on incomplete messages. A buffered chunk costs its length plus `slot_cost_bytes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReassemblyLimits {
-    /// Messages of one peer that wait.
+    /// Incomplete messages per peer.
     pub pending_messages: usize,
     /// Bytes of one message.
     pub message_bytes: usize,
@@ -21,11 +21,11 @@ pub struct ReassemblyLimits {
     pub chunks: u32,
     /// Bytes of one chunk.
     pub chunk_bytes: usize,
-    /// Cost of everything that waits.
+    /// Total cost of all buffered chunks.
     pub cost_bytes: usize,
-    /// Cost of what waits for one peer.
+    /// Cost of one peer's buffered chunks.
     pub peer_cost_bytes: usize,
-    /// What a chunk costs beside its bytes.
+    /// Fixed overhead charged for each chunk.
     pub slot_cost_bytes: usize,
     /// Messages of one peer that are remembered as complete.
     pub tombstones: usize,
@@ -45,68 +45,68 @@ impl ReassemblyLimits {
     };
 }
 
-/// What a chunk that was taken has led to.
+/// The result of accepting a chunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reassembled {
-    /// Others are missing.
+    /// More chunks are needed.
     Waits,
-    /// A chunk of that place was there already; the first one stays.
+    /// A chunk with this position is already buffered, and is kept.
     Duplicate,
-    /// Its message was complete before, and is not put together again.
+    /// The message was already completed, and is not reassembled again.
     AlreadyComplete,
     /// The whole message.
     Complete(Bytes),
 }
 
 crate::named! {
-    /// Why a chunk is not taken. What waits stays as it was.
+    /// Why a chunk is rejected. Buffered chunks are not affected.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum Rejected {
         /// The lifetime is beyond its limit.
         #[error("a lifetime of {lifetime_ms} ms is longer than {LIFETIME_MAX_MS} ms")]
         LifetimeTooLong { lifetime_ms: u64 } = "lifetime-too-long",
-        /// It was issued further ahead than clocks may differ.
+        /// It was issued further in the future than the clock tolerance allows.
         #[error("the chunk was issued at {issued}, more than {CLOCK_TOLERANCE_MS} ms after {now}")]
         FromTheFuture { issued: WallMs, now: WallMs } = "from-the-future",
-        /// Its lifetime is past.
+        /// It has expired.
         #[error("the chunk expired at {expires}, and it is now {now}")]
         Expired { expires: WallMs, now: WallMs } = "expired",
-        /// Its place is not one of its message.
+        /// Its position is not below the number of chunks.
         #[error("there is no chunk {position}: the message has {total}")]
         NoSuchPosition { position: u32, total: u32 } = "no-such-position",
         /// Its message has too many chunks.
         #[error("{total} chunks exceed the limit of {limit}")]
         TooManyChunks { total: u32, limit: u32 } = "too-many-chunks",
-        /// It carries too much, or nothing.
+        /// It is empty or too long.
         #[error("a chunk of {bytes} bytes is not between 1 and {limit}")]
         ChunkLength { bytes: usize, limit: usize } = "chunk-length",
-        /// Sequence, number of chunks or lifetime are not those of the chunks before it.
+        /// Its sequence, number of chunks or lifetime differs from the message's earlier chunks.
         #[error("the chunk does not match the others of its message")]
         Mismatch = "chunk-mismatch",
         /// Its message grows too long.
         #[error("the message exceeds {limit} bytes")]
         MessageTooLong { limit: usize } = "message-too-long",
-        /// Too many messages of its peer wait.
+        /// The peer has too many incomplete messages.
         #[error("{limit} messages of this peer already wait for chunks")]
         TooManyMessages { limit: usize } = "too-many-messages",
-        /// Too much of its peer waits.
+        /// The peer's buffered chunks would exceed their cost limit.
         #[error("the incomplete messages of this peer would cost more than {limit} bytes")]
         PeerFull { limit: usize } = "peer-full",
-        /// Too much waits.
+        /// All buffered chunks would exceed the total cost limit.
         #[error("all incomplete messages would cost more than {limit} bytes")]
         Full { limit: usize } = "reassembly-full",
     }
 }
 
-/// What became of chunks and messages.
+/// Counts of chunk and message outcomes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReassemblyCounters {
-    /// Messages put together.
+    /// Messages reassembled.
     pub completed: u64,
     /// Messages that expired before they were complete.
     pub expired: u64,
-    /// Chunks whose place was taken.
+    /// Chunks whose position was already buffered.
     pub duplicates: u64,
     /// Chunks of messages that were complete.
     pub after_completion: u64,
@@ -116,7 +116,7 @@ pub struct ReassemblyCounters {
     pub rejected: u64,
 }
 
-/// A message of which chunks are missing.
+/// An incomplete message.
 #[derive(Debug)]
 pub(super) struct Pending {
     sequence: Sequence,
@@ -133,7 +133,7 @@ impl Pending {
         Self { sequence, total: chunk.total, issued, lifetime_ms, chunks: BTreeMap::new(), bytes: 0 }
     }
 
-    /// Whether an envelope of its key belongs to it.
+    /// Whether an envelope with this message's key also matches its other fields.
     fn goes_on_with(&self, envelope: &Envelope) -> bool {
         let Envelope { sequence, issued, lifetime_ms, ref chunk, .. } = *envelope;
         (self.sequence, self.total, self.issued, self.lifetime_ms)
@@ -158,7 +158,7 @@ impl Pending {
 #[derive(Debug, Default)]
 pub(super) struct Peer {
     pub(super) pending: BTreeMap<MessageKey, Pending>,
-    /// Messages that are complete, until they expire; of too many the one that was complete first is forgotten.
+    /// Completed messages and their expiry times. On overflow, the oldest is dropped.
     tombstones: VecDeque<(MessageKey, WallMs)>,
     cost_bytes: usize,
 }
@@ -169,8 +169,8 @@ impl Peer {
     }
 }
 
-/// What waits to be put together on one node. A chunk is kept with the peer of the connection that it arrived on, so that a
-/// peer that floods fills its own share.
+/// A node's reassembly buffers. A chunk is charged to the peer that delivered it, so a flooding peer fills
+/// only its own share.
 #[derive(Debug)]
 pub struct Reassembly {
     limits: ReassemblyLimits,
@@ -186,7 +186,7 @@ impl Default for Reassembly {
 }
 
 impl Reassembly {
-    /// Nothing waits yet.
+    /// Creates empty buffers.
     pub fn new(limits: ReassemblyLimits) -> Self {
         Self { limits, peers: IndexMap::default(), cost_bytes: 0, counters: ReassemblyCounters::default() }
     }
@@ -277,7 +277,7 @@ impl Reassembly {
         }
         let peer = self.peers.entry(peer).or_default();
         let pending = peer.pending.entry(envelope.key()).or_insert_with(|| Pending::begun_by(envelope));
-        // A view of the chunk would keep the whole frame that it arrived in.
+        // Copy the data, because a slice would keep the whole received frame alive.
         let data = Bytes::copy_from_slice(&envelope.chunk.data);
         pending.bytes += data.len();
         pending.chunks.insert(envelope.chunk.position, data);
@@ -286,7 +286,7 @@ impl Reassembly {
         if pending.chunks.len() < pending.total as usize {
             return Reassembled::Waits;
         }
-        let complete = peer.pending.remove(&envelope.key()).expect("it is the one that was added to");
+        let complete = peer.pending.remove(&envelope.key()).expect("the message was just updated");
         let freed = complete.cost(limits.slot_cost_bytes);
         peer.cost_bytes -= freed;
         self.cost_bytes -= freed;
@@ -298,7 +298,8 @@ impl Reassembly {
         Reassembled::Complete(complete.message())
     }
 
-    /// Lets go of everything that is expired. What a peer holds is also looked at when it sends a chunk.
+    /// Drops all expired messages and tombstones. A peer's entries are also checked whenever it sends a
+    /// chunk.
     pub fn sweep(&mut self, now: WallMs) {
         for at in (0..self.peers.len()).rev() {
             let (peer, _) = self.peers.get_index(at).expect("an index below the length");
@@ -320,12 +321,12 @@ impl Reassembly {
         }
     }
 
-    /// What was counted.
+    /// The outcome counters.
     pub const fn counters(&self) -> &ReassemblyCounters {
         &self.counters
     }
 
-    /// What everything that waits costs, in bytes.
+    /// The total cost of all buffered chunks, in bytes.
     pub const fn cost_bytes(&self) -> usize {
         self.cost_bytes
     }
@@ -350,7 +351,7 @@ impl Reassembly {
         self.peers.get(peer).map_or(0, |peer| peer.tombstones.len())
     }
 
-    /// How many messages wait, of all peers.
+    /// The number of incomplete messages of all peers.
     pub fn pending_messages(&self) -> usize {
         self.peers.values().map(|peer| peer.pending.len()).sum()
     }

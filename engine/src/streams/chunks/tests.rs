@@ -1,3 +1,5 @@
+//! Tests of chunking and reassembly.
+
 use super::*;
 use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, receiver, signer, verified};
 use crate::streams::transaction::{DEFAULT_LIFETIME_MS, Draft, LIFETIME_MAX_MS};
@@ -27,8 +29,8 @@ fn envelope_of(payload: &Payload) -> Result<Envelope, NoEnvelope> {
     Envelope::of(&verified(payload.transaction.clone(), Bugs::NONE))
 }
 
-/// A logical message of so many bytes of data, and the envelopes that its origin sends instead.
-fn cut_up(id: u8, bytes: usize, chunk_bytes: usize) -> (Payload, Vec<Envelope>) {
+/// A message with `bytes` bytes of data, and the envelopes of its chunks.
+fn chunked_message(id: u8, bytes: usize, chunk_bytes: usize) -> (Payload, Vec<Envelope>) {
     let origin = signer(1, 2);
     let data: Vec<u8> = std::iter::once(MessageKind::Custom as u8)
         .chain((0..bytes).map(|n| (n * 31 + usize::from(id)) as u8))
@@ -65,8 +67,8 @@ const SMALL: ReassemblyLimits = ReassemblyLimits {
 };
 
 #[test]
-fn a_message_is_put_together_from_its_chunks_and_opened_once() {
-    let (logical, envelopes) = cut_up(1, 10_000, 1_024);
+fn a_message_is_reassembled_from_its_chunks_once() {
+    let (logical, envelopes) = chunked_message(1, 10_000, 1_024);
     assert_eq!(envelopes.len(), logical.encoded().len().div_ceil(1_024));
     let mut reassembly = Reassembly::default();
     let (last, before) = envelopes.split_last().unwrap();
@@ -91,8 +93,8 @@ fn a_message_is_put_together_from_its_chunks_and_opened_once() {
 }
 
 #[test]
-fn a_message_is_cut_within_its_limits_only() {
-    let (logical, envelopes) = cut_up(1, 100, CHUNK_DATA_MAX_BYTES);
+fn cut_enforces_its_limits() {
+    let (logical, envelopes) = chunked_message(1, 100, CHUNK_DATA_MAX_BYTES);
     assert_eq!(envelopes.len(), 1, "one chunk is enough for what fits it");
     for bytes in [0, CHUNK_DATA_MIN_BYTES - 1, CHUNK_DATA_MAX_BYTES + 1] {
         assert_eq!(cut(&logical, bytes).map(|_| ()), Err(CutError::ChunkSize { bytes }));
@@ -115,7 +117,7 @@ fn a_full_chunk_in_its_envelope_fits_a_frame() {
 }
 
 #[test]
-fn what_is_no_chunk_is_no_envelope() {
+fn other_kinds_and_malformed_chunks_are_not_envelopes() {
     let read = |data: &[u8]| envelope_of(&payload(&signer(1, 2), &draft(1, 1, data)));
     assert_eq!(read(&[MessageKind::Custom as u8]).unwrap_err(), NoEnvelope::OtherKind);
     let whole = envelope(1, 0, 1, 5).chunk.encode();
@@ -127,21 +129,21 @@ fn what_is_no_chunk_is_no_envelope() {
 }
 
 #[test]
-fn a_chunk_inside_chunks_and_a_transaction_that_its_envelopes_do_not_speak_for_are_refused() {
+fn nested_chunks_and_messages_that_differ_from_their_envelopes_are_refused() {
     let inner = payload(&signer(1, 2), &draft(1, 1, &envelope(1, 0, 1, 5).chunk.encode()));
-    let (logical, envelopes) = cut_up(1, 100, 1_024);
-    let speaks = &envelopes[0];
-    assert_eq!(speaks.open(inner.encoded().clone()).unwrap_err(), NotLogical::Nested);
+    let (logical, envelopes) = chunked_message(1, 100, 1_024);
+    let outer = &envelopes[0];
+    assert_eq!(outer.open(inner.encoded().clone()).unwrap_err(), NotLogical::Nested);
     for other in [draft(2, 40, &[12]), draft(1, 41, &[12]), Draft { lifetime_ms: 5, ..draft(1, 40, &[12]) }] {
-        let refused = speaks.open(payload(&signer(1, 2), &other).encoded().clone());
+        let refused = outer.open(payload(&signer(1, 2), &other).encoded().clone());
         assert_eq!(refused.unwrap_err().id(), "other-transaction");
     }
-    assert_eq!(speaks.open(Bytes::from_static(b"nothing")).unwrap_err().id(), "undecodable");
-    assert!(speaks.open(logical.encoded().clone()).is_ok());
+    assert_eq!(outer.open(Bytes::from_static(b"nothing")).unwrap_err().id(), "undecodable");
+    assert!(outer.open(logical.encoded().clone()).is_ok());
 }
 
 #[test]
-fn what_breaks_a_limit_is_rejected_and_named() {
+fn each_limit_rejects_a_chunk_with_its_own_error() {
     let plain = envelope(1, 0, 3, 100);
     let late = WallMs(NOW.0 + 1_001);
     let early = WallMs(NOW.0 - 3_001);
@@ -167,7 +169,7 @@ fn what_breaks_a_limit_is_rejected_and_named() {
 }
 
 #[test]
-fn a_chunk_that_does_not_go_with_those_before_it_is_rejected_and_they_stay() {
+fn a_mismatched_chunk_is_rejected_and_earlier_chunks_are_kept() {
     let mut reassembly = Reassembly::new(SMALL);
     let plain = envelope(1, 1, 2, 10);
     assert_eq!(reassembly.take(PEER, &envelope(1, 0, 2, 10), NOW), Ok(Reassembled::Waits));
@@ -179,16 +181,16 @@ fn a_chunk_that_does_not_go_with_those_before_it_is_rejected_and_they_stay() {
     ] {
         assert_eq!(reassembly.take(PEER, &other, NOW), Err(Rejected::Mismatch));
     }
-    let stranger = Envelope { origin: Did([2; 20]), ..plain.clone() };
+    let other_origin = Envelope { origin: Did([2; 20]), ..plain.clone() };
     assert_eq!(
-        reassembly.take(PEER, &stranger, NOW),
+        reassembly.take(PEER, &other_origin, NOW),
         Ok(Reassembled::Waits),
-        "another origin's message is another"
+        "another origin's chunk starts another message"
     );
     assert_eq!(
         reassembly.take(Did([8; 20]), &plain, NOW),
         Ok(Reassembled::Waits),
-        "and so is what another peer sent"
+        "so does a chunk from another peer"
     );
     assert_eq!(reassembly.take(PEER, &plain, NOW), Ok(Reassembled::Complete(vec![1; 20].into())));
 }
@@ -210,16 +212,16 @@ fn memory_is_bounded_for_each_peer_and_for_all_and_expired_messages_make_room() 
     assert_eq!(take(2, &envelope(0, 1, 9, 201), 0), ("reassembly-full", 1_700));
     assert_eq!(take(2, &envelope(0, 1, 9, 200), 0), ("taken", 2_000));
     let later = Envelope { issued: WallMs(NOW.0 + 1_001), ..envelope(0, 0, 9, 200) };
-    assert_eq!(take(3, &later, 1_001), ("taken", 300), "what the others had is expired");
+    assert_eq!(take(3, &later, 1_001), ("taken", 300), "the other peers' chunks have expired");
     reassembly.sweep(WallMs(NOW.0 + 2_001));
     assert_eq!((reassembly.cost_bytes(), reassembly.counters().expired), (300, 4), "its last instant");
     reassembly.sweep(WallMs(NOW.0 + 2_002));
     assert_eq!((reassembly.cost_bytes(), reassembly.counters().expired), (0, 5));
-    assert!(reassembly.peers.is_empty(), "a peer of whom nothing waits costs nothing");
+    assert!(reassembly.peers.is_empty(), "peers without entries are removed");
 }
 
 #[test]
-fn a_message_that_grows_too_long_is_rejected_at_the_chunk_that_would_do_it() {
+fn the_chunk_that_makes_a_message_too_long_is_rejected() {
     let mut reassembly = Reassembly::new(ReassemblyLimits { peer_cost_bytes: 2_000, ..SMALL });
     for position in 0..3 {
         assert!(reassembly.take(PEER, &envelope(1, position, 5, 300), NOW).is_ok());
@@ -229,7 +231,7 @@ fn a_message_that_grows_too_long_is_rejected_at_the_chunk_that_would_do_it() {
 }
 
 #[test]
-fn tombstones_expire_and_of_too_many_the_oldest_is_dropped() {
+fn tombstones_expire_and_overflow_oldest_first() {
     let mut reassembly = Reassembly::new(SMALL);
     let mut take = |id, now_ms| match reassembly.take(PEER, &envelope(id, 0, 1, 5), WallMs(NOW.0 + now_ms)) {
         Ok(Reassembled::Complete(_)) => "complete",
@@ -245,21 +247,21 @@ fn tombstones_expire_and_of_too_many_the_oldest_is_dropped() {
     let expired = reassembly.take(PEER, &envelope(1, 0, 1, 5), WallMs(NOW.0 + 1_001));
     assert_eq!(expired.unwrap_err().id(), "expired");
     reassembly.sweep(WallMs(NOW.0 + 1_001));
-    assert!(reassembly.peers.is_empty(), "nothing is remembered of what can no longer arrive");
+    assert!(reassembly.peers.is_empty(), "expired tombstones are removed");
 }
 
-/// Past its tombstone a message is put together again, and its stream's window is what rejects it.
+/// Once its tombstone is gone, a message is reassembled again, and its stream's window rejects it.
 #[test]
-fn a_retransmission_past_its_tombstone_meets_the_replay_window() {
+fn a_retransmission_without_a_tombstone_is_refused_by_the_replay_window() {
     let mut reassembly = Reassembly::new(ReassemblyLimits { tombstones: 1, ..ReassemblyLimits::SEED });
     let mut window: Option<Window> = None;
     let mut verdicts = Vec::new();
     for id in [1, 2, 1] {
-        let (_, envelopes) = cut_up(id, 3_000, 1_024);
+        let (_, envelopes) = chunked_message(id, 3_000, 1_024);
         for envelope in &envelopes {
             if let Reassembled::Complete(message) = reassembly.take(PEER, envelope, NOW).unwrap() {
                 let logical = verified(envelope.open(message).unwrap().transaction, Bugs::NONE);
-                // Messages of one test share a sequence; the second goes to another stream.
+                // Both messages have the same sequence, so only the first is passed to the window.
                 if id == 1 {
                     let sequence = logical.transaction().sequence;
                     verdicts.push(
@@ -277,7 +279,7 @@ fn a_retransmission_past_its_tombstone_meets_the_replay_window() {
 }
 
 #[derive(Clone, Debug)]
-enum Act {
+enum Action {
     Chunk { message: usize, chunk: prop::sample::Index, times: u8 },
     Later { ms: u64 },
 }
@@ -287,23 +289,23 @@ proptest! {
     #[test]
     fn any_order_duplication_and_loss_of_chunks_gives_exactly_the_messages_or_nothing(
         sizes in proptest::collection::vec(1usize..6_000, 1..4),
-        acts in proptest::collection::vec(
+        actions in proptest::collection::vec(
             prop_oneof![
                 30 => (0usize..4, any::<prop::sample::Index>(), 1u8..3)
-                    .prop_map(|(message, chunk, times)| Act::Chunk { message, chunk, times }),
-                1 => (0u64..300_000).prop_map(|ms| Act::Later { ms }),
+                    .prop_map(|(message, chunk, times)| Action::Chunk { message, chunk, times }),
+                1 => (0u64..300_000).prop_map(|ms| Action::Later { ms }),
             ],
             1..120,
         ),
     ) {
-        let messages: Vec<_> = sizes.iter().zip(0u8..).map(|(bytes, id)| cut_up(id, *bytes, 1_024)).collect();
+        let messages: Vec<_> = sizes.iter().zip(0u8..).map(|(bytes, id)| chunked_message(id, *bytes, 1_024)).collect();
         let limits = ReassemblyLimits { pending_messages: 2, cost_bytes: 9_000, peer_cost_bytes: 9_000, ..ReassemblyLimits::SEED };
         let mut reassembly = Reassembly::new(limits);
         let mut now = NOW;
-        for act in acts {
-            match act {
-                Act::Later { ms } => now = now.plus_ms(ms),
-                Act::Chunk { message, chunk, times } => {
+        for action in actions {
+            match action {
+                Action::Later { ms } => now = now.plus_ms(ms),
+                Action::Chunk { message, chunk, times } => {
                     let (logical, envelopes) = &messages[message % messages.len()];
                     let envelope = chunk.get(envelopes);
                     for _ in 0..times {
@@ -324,11 +326,11 @@ proptest! {
     }
 
     #[test]
-    fn every_message_whose_chunks_all_arrive_is_put_together_once(
+    fn every_message_whose_chunks_all_arrive_is_reassembled_once(
         order in Just((0..18usize).collect::<Vec<_>>()).prop_shuffle(),
         again in proptest::collection::vec(0..18usize, 0..30),
     ) {
-        let messages = [cut_up(1, 5_500, 1_024), cut_up(2, 5_500, 1_024), cut_up(3, 5_500, 1_024)];
+        let messages = [chunked_message(1, 5_500, 1_024), chunked_message(2, 5_500, 1_024), chunked_message(3, 5_500, 1_024)];
         let chunks: Vec<_> = messages.iter().flat_map(|(_, envelopes)| envelopes).collect();
         prop_assert_eq!(chunks.len(), 18);
         let mut reassembly = Reassembly::default();

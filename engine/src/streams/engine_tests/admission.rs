@@ -6,7 +6,7 @@ use crate::streams::fixtures::{NETWORK, NOW, sign};
 use proptest::prelude::*;
 
 #[tokio::test]
-async fn an_admitted_transaction_is_a_replay_for_ever() {
+async fn an_admitted_transaction_stays_a_replay_across_restarts() {
     let mut node = Node::start().await;
     let alice = signer(1, 2);
     let first = transaction(&alice, 40, 0);
@@ -28,7 +28,7 @@ async fn an_admitted_transaction_is_a_replay_for_ever() {
 }
 
 #[tokio::test]
-async fn classes_and_origins_have_streams_of_their_own_and_delegatees_do_not() {
+async fn streams_are_separate_per_class_and_origin_but_not_per_delegatee() {
     let node = Node::start().await;
     let me = receiver().account();
     let of = |origin: &Signer, class| sign(origin, me, class, 5, 0, (NOW, 1_000));
@@ -62,7 +62,7 @@ async fn a_fork_gives_evidence_that_anybody_can_verify() {
 }
 
 #[tokio::test]
-async fn what_is_for_another_destination_changes_no_table_and_no_disk() {
+async fn a_transaction_for_another_destination_changes_neither_tables_nor_disk() {
     let node = Node::start().await;
     node.machine.take_seen();
     node.take_reports();
@@ -87,12 +87,12 @@ async fn nothing_is_released_before_it_is_durable_refusals_included() {
     assert!((&mut admitted).now_or_never().is_none());
     assert!((&mut replay).now_or_never().is_none());
     node.machine.let_go();
-    assert_eq!(word(replay.await), "replay");
-    assert_eq!(word(admitted.await), "first");
+    assert_eq!(outcome_id(replay.await), "replay");
+    assert_eq!(outcome_id(admitted.await), "first");
 }
 
 #[tokio::test]
-async fn a_cancelled_caller_s_transaction_is_admitted_all_the_same() {
+async fn a_transaction_is_admitted_even_if_its_caller_cancels() {
     let mut node = Node::start().await;
     let alice = signer(1, 2);
     drop(node.admit(transaction(&alice, 1, 0)));
@@ -160,7 +160,7 @@ async fn a_stream_is_spent_when_its_longest_lived_transaction_is() {
 }
 
 #[tokio::test]
-async fn a_full_receiver_table_refuses_new_streams_while_old_ones_go_on() {
+async fn a_full_receiver_table_refuses_new_streams_but_serves_existing_ones() {
     let node = Node::start_with(StreamsConfig { capacity: 2, ..fixtures::config(Bugs::NONE) }).await;
     assert_eq!(node.verdict(transaction(&signer(1, 2), 1, 0)).await, "first");
     assert_eq!(node.verdict(transaction(&signer(2, 2), 1, 0)).await, "first");
@@ -177,7 +177,8 @@ proptest! {
     fn verdicts_do_not_depend_on_timestamps(
         arrivals in proptest::collection::vec((0u64..80, 0u8..2, 0u64..3_000, 1_000u64..6_000_000), 1..40),
     ) {
-        // One instant a content, for a digest covers the instant: what varies is the instants' order against the sequences'.
+        // The digest covers the timestamp, so each transaction keeps one timestamp. Only the order of
+        // timestamps relative to sequences varies.
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let (stamped, plain) = (Node::start().await, Node::start().await);

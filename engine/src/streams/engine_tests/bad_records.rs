@@ -1,4 +1,4 @@
-//! Records that do not restore: their streams alone are refused.
+//! A record that cannot be restored makes only its own stream unavailable.
 
 use super::*;
 use crate::host::observe::BatchNumber;
@@ -56,7 +56,7 @@ async fn a_corrupt_record_refuses_its_own_stream_and_is_kept() {
 }
 
 #[tokio::test]
-async fn a_lost_record_is_missing_and_never_first() {
+async fn a_lost_record_is_reported_missing_and_its_stream_is_refused() {
     let mut node = node_with_two_streams().await;
     node.machine.take_away(&record_path(&root(), name(&signer(1, 2))));
     node.restart().await;
@@ -91,7 +91,7 @@ async fn two_swapped_records_are_both_refused() {
 }
 
 #[tokio::test]
-async fn a_whole_file_with_a_wrong_value_is_refused_for_its_own_reason() {
+async fn a_valid_file_with_an_invalid_value_is_refused_with_the_right_reason() {
     let alice = signer(1, 2);
     let (storage_key, path) =
         (record::storage_key(Table::Receiver, &stream(&alice)), record_path(&root(), name(&alice)));
@@ -118,20 +118,20 @@ async fn a_whole_file_with_a_wrong_value_is_refused_for_its_own_reason() {
 }
 
 #[tokio::test]
-async fn each_bad_record_holds_a_place_in_both_tables() {
+async fn a_bad_record_counts_against_the_capacity_of_both_tables() {
     let mut node = node_with_two_streams().await;
     node.machine.take_away(&record_path(&root(), name(&signer(1, 2))));
     node.config.capacity = 2;
     node.restart().await;
     assert_eq!(node.verdict(transaction(&signer(5, 2), 1, 0)).await, "stream-capacity-exceeded");
     assert_eq!(node.verdict(transaction(&signer(3, 2), 6, 0)).await, "advance");
-    assert_eq!(node.reserved(1).await, (0, 0), "one of two places is free");
+    assert_eq!(node.reserved(1).await, (0, 0), "there is room for one stream");
     let refused = node.reserve_of(&signer(1, 2), Class::Control, 1).await.unwrap_err();
     assert_eq!(refused.id(), "stream-capacity-exceeded");
 }
 
 #[tokio::test]
-async fn a_snapshot_of_all_streams_is_kept_named_and_refuses_nobody() {
+async fn an_old_shared_snapshot_is_kept_and_reported_and_blocks_no_stream() {
     let mut node = node_with_two_streams().await;
     let name = record_name(record::SHARED_SNAPSHOT_KEY);
     let record = Record {
@@ -148,7 +148,7 @@ async fn a_snapshot_of_all_streams_is_kept_named_and_refuses_nobody() {
 }
 
 #[tokio::test]
-async fn each_bad_record_is_told_once_at_open_with_its_stream_and_each_refusal_is_counted() {
+async fn bad_records_are_reported_once_at_open_and_refusals_are_counted() {
     let mut node = node_with_two_streams().await;
     let (alice, bob) = (name(&signer(1, 2)), name(&signer(3, 2)));
     let path = record_path(&root(), alice);
@@ -161,14 +161,14 @@ async fn each_bad_record_is_told_once_at_open_with_its_stream_and_each_refusal_i
     for _ in 0..2 {
         assert_eq!(node.verdict(transaction(&signer(1, 2), 6, 0)).await, "stream-unavailable");
     }
-    let told = node.take_reports().into_iter().filter_map(|event| match event {
+    let reported = node.take_reports().into_iter().filter_map(|event| match event {
         EngineEvent::Unrestorable { record, reason, spells } => Some((record, reason, spells, 0)),
         EngineEvent::UnavailableRefused { record, refused, .. } => Some((record, "refused", None, refused)),
         _ => None,
     });
-    let spelled = Some((Table::Receiver, stream(&signer(1, 2))));
-    let mut expected = vec![(alice, "undecodable", spelled, 0), (bob, "missing", None, 0)];
+    let recovered = Some((Table::Receiver, stream(&signer(1, 2))));
+    let mut expected = vec![(alice, "undecodable", recovered, 0), (bob, "missing", None, 0)];
     expected.sort_by_key(|(record, ..)| *record);
     expected.extend([(alice, "refused", None, 1), (alice, "refused", None, 2)]);
-    assert_eq!(told.collect::<Vec<_>>(), expected);
+    assert_eq!(reported.collect::<Vec<_>>(), expected);
 }

@@ -1,4 +1,4 @@
-//! Each injected bug of the streams does what it says, and the plain engine does not.
+//! Each injected bug of streams has its described effect.
 
 use super::*;
 
@@ -38,7 +38,7 @@ async fn a_memory_store_forgets_windows_and_leases() {
 }
 
 #[tokio::test]
-async fn keyed_by_delegatee_begins_anew_with_each_one() {
+async fn keyed_by_delegatee_starts_a_new_stream_for_each_key() {
     let node = start(Bug::KeyedByDelegatee).await;
     let reserve =
         async |delegatee| node.reserve_of(&signer(1, delegatee), Class::Control, 1).await.unwrap().first.0;
@@ -60,8 +60,8 @@ async fn early_release_of_refusals_returns_them_before_they_are_durable() {
     node.machine.hold("flush directory");
     let mut admitted = node.admit(transaction(&signer(1, 2), 5, 0));
     let replay = node.admit(transaction(&signer(1, 2), 5, 0)).now_or_never();
-    assert_eq!(replay.map(word), Some("replay"));
+    assert_eq!(replay.map(outcome_id), Some("replay"));
     assert!((&mut admitted).now_or_never().is_none());
     node.machine.let_go();
-    assert_eq!(word(admitted.await), "first");
+    assert_eq!(outcome_id(admitted.await), "first");
 }

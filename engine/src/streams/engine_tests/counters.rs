@@ -1,10 +1,10 @@
-//! What is counted is what callers are told.
+//! The counters match the results that callers receive.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
 
 #[tokio::test]
-async fn what_fails_with_its_batch_is_counted_as_a_failure_and_nothing_else() {
+async fn calls_that_fail_with_their_batch_count_only_as_one_persistence_failure() {
     let node = Node::start().await;
     let alice = signer(1, 2);
     assert_eq!(node.verdict(transaction(&alice, 40, 0)).await, "first");
@@ -17,7 +17,7 @@ async fn what_fails_with_its_batch_is_counted_as_a_failure_and_nothing_else() {
     node.machine.fail("flush directory", "", DiskErrorKind::Io);
     let mut waiting = vec![node.admit(transaction(&alice, 41, 0))];
     tokio::task::yield_now().await;
-    // These were computed from what is being written, or gathers on top of it.
+    // These depend on the batch in flight, or on the one gathering behind it.
     waiting.push(node.admit(transaction(&alice, 41, 0)));
     waiting.push(node.admit(transaction(&alice, 41, 1)));
     waiting.push(node.admit(transaction(&alice, 42, 0)));
@@ -25,7 +25,7 @@ async fn what_fails_with_its_batch_is_counted_as_a_failure_and_nothing_else() {
     waiting.push(node.admit(transaction(&alice, 2, 0)));
     node.machine.let_go();
     for admitting in waiting {
-        assert_eq!(word(admitting.await), "persistence");
+        assert_eq!(outcome_id(admitting.await), "persistence");
     }
     assert_eq!(node.streams.counters(), Counters { persistence_failure: 1, ..before });
 
@@ -35,7 +35,7 @@ async fn what_fails_with_its_batch_is_counted_as_a_failure_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn who_looks_on_sees_the_same_and_keeps_nothing_alive() {
+async fn watch_counters_reads_the_counters_without_keeping_the_engine_alive() {
     let node = Node::start().await;
     let watch = node.streams.watch_counters();
     assert_eq!(node.verdict(transaction(&signer(1, 2), 1, 0)).await, "first");
@@ -47,7 +47,7 @@ async fn who_looks_on_sees_the_same_and_keeps_nothing_alive() {
 }
 
 #[tokio::test]
-async fn a_scan_that_fails_as_a_whole_is_a_persistence_failure_of_its_own() {
+async fn a_failed_open_counts_its_own_persistence_failure() {
     let node = Node::start().await;
     node.machine.crash();
     node.machine.fail("list", "", DiskErrorKind::Io);

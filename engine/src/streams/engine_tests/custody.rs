@@ -1,4 +1,4 @@
-//! Relay custody: what enters it, what finds itself there, what leaves it, and what a failure or a death makes of it.
+//! Custody: adding, redelivering, taking and expiring mail, including after failed batches and crashes.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
@@ -26,7 +26,7 @@ fn stream_of(transaction: &Transaction) -> StreamKey {
 
 impl Node {
     async fn deliver(&self, mail: Transaction) -> &'static str {
-        word(self.admit_by(INBOX, mail).await)
+        outcome_id(self.admit_by(INBOX, mail).await)
     }
 
     fn taking(&self, mail: &Transaction) -> crate::streams::Taking {
@@ -37,7 +37,7 @@ impl Node {
         taken(self.taking(mail).await)
     }
 
-    /// 64 deliveries of one origin are in custody.
+    /// Starts a node whose custody is filled by 64 deliveries from one origin.
     async fn full() -> Self {
         let node = Node::start().await;
         for sequence in 0..CUSTODY_MAX_ENTRIES as u64 {
@@ -68,23 +68,23 @@ async fn mail_is_delivered_again_until_it_is_taken_and_never_after() {
 }
 
 #[tokio::test]
-async fn only_what_came_out_of_the_inbox_enters_custody_and_only_from_there_is_it_delivered_again() {
+async fn only_inbox_deliveries_enter_custody_or_are_redelivered() {
     let node = Node::start().await;
-    assert_eq!(word(node.admit_by(SLOT, mail(1, 5)).await), "first");
+    assert_eq!(outcome_id(node.admit_by(SLOT, mail(1, 5)).await), "first");
     assert_eq!(node.deliver(mail(1, 5)).await, "replay", "it came over a connection first");
     assert_eq!(node.take(&mail(1, 5)).await, "not-in-custody");
     assert_eq!(node.deliver(mail(1, 6)).await, "advance");
     for other in [SLOT, Introducer::Own] {
-        assert_eq!(word(node.admit_by(other, mail(1, 6)).await), "replay", "{other}");
+        assert_eq!(outcome_id(node.admit_by(other, mail(1, 6)).await), "replay", "{other}");
     }
     let forged = transaction(&signer(1, 2), 6, 9);
     assert_eq!(node.deliver(forged).await, "fork", "another digest is not in custody");
     assert_eq!(node.deliver(mail(1, 6)).await, "redelivered");
-    assert_eq!(node.streams.charges().of(INBOX), 0, "the stream stays charged to who introduced it");
+    assert_eq!(node.streams.charges().of(INBOX), 0, "the stream stays charged to its introducer");
 }
 
 #[tokio::test]
-async fn a_redelivery_is_dispatched_whatever_the_window_says_and_changes_nothing() {
+async fn a_redelivery_bypasses_window_and_quota_and_changes_nothing() {
     let limits = LaneQuota { messages_per_s: 1, message_burst: 40, ..LaneQuota::SEED };
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
     let config = StreamsConfig { quota, ..fixtures::config(Bugs::NONE) };
@@ -111,7 +111,7 @@ async fn a_redelivery_is_dispatched_whatever_the_window_says_and_changes_nothing
 }
 
 #[tokio::test]
-async fn the_65th_delivery_is_refused_changes_nothing_and_a_redelivery_is_not() {
+async fn full_custody_refuses_new_mail_but_allows_redelivery() {
     let node = Node::full().await;
     assert_eq!(node.streams.custody(), 64);
     settle().await;
@@ -125,15 +125,15 @@ async fn the_65th_delivery_is_refused_changes_nothing_and_a_redelivery_is_not() 
     assert_eq!(node.streams.counters().custody.refused_full, 2);
     assert_eq!(node.deliver(mail(1, 0)).await, "redelivered", "below the window, and custody is full");
     let fork = transaction(&signer(1, 2), 63, 9);
-    assert_eq!(node.deliver(fork).await, "relay-custody-full", "asked before the window");
-    assert_eq!(node.verdict(mail(3, 0)).await, "first", "and connections go on");
+    assert_eq!(node.deliver(fork).await, "relay-custody-full", "checked before the window");
+    assert_eq!(node.verdict(mail(3, 0)).await, "first", "connections are unaffected");
     assert_eq!(node.take(&mail(1, 7)).await, "taken");
     assert_eq!(node.deliver(mail(1, 64)).await, "advance");
     assert_eq!(node.deliver(mail(2, 0)).await, "relay-custody-full");
 }
 
 #[tokio::test]
-async fn a_full_custody_costs_no_quota_and_no_place_in_the_inbox_share() {
+async fn mail_refused_by_full_custody_is_not_charged_to_the_inbox_share() {
     let node = Node::full().await;
     let charged = node.streams.charges().of(INBOX);
     for origin in 2..6 {
@@ -196,18 +196,18 @@ async fn a_restart_restores_custody_from_the_records() {
     assert_eq!(node.take(&mail(1, 3)).await, "taken");
     node.restart().await;
     assert_eq!(node.streams.custody(), 63);
-    assert_eq!(node.deliver(mail(1, 3)).await, "stale", "taken is taken");
+    assert_eq!(node.deliver(mail(1, 3)).await, "stale", "taken mail is not restored");
     assert_eq!(node.deliver(mail(1, 63)).await, "redelivered");
     assert_eq!(node.deliver(mail(1, 64)).await, "advance");
     assert_eq!(node.deliver(mail(1, 65)).await, "relay-custody-full");
 }
 
 #[tokio::test]
-async fn what_expired_in_memory_leaves_its_record_with_the_next_write() {
+async fn an_expired_entry_leaves_its_record_at_the_next_write() {
     let mut node = Node::start().await;
     let brief = lasting(1, 1, 1_000);
     assert_eq!(node.deliver(brief.clone()).await, "first");
-    assert_eq!(word(node.admit_by(SLOT, lasting(1, 2, 9_000)).await), "advance");
+    assert_eq!(outcome_id(node.admit_by(SLOT, lasting(1, 2, 9_000)).await), "advance");
     node.at(spent(&brief).plus_ms(1));
     assert_eq!(node.verdict(mail(9, 1)).await, "first", "another stream's admission sweeps");
     assert_eq!(node.streams.custody(), 0);
@@ -245,7 +245,7 @@ async fn mail_is_handed_over_when_its_batch_is_durable_and_not_before() {
     assert!((&mut delivered).now_or_never().is_none());
     node.machine.let_go();
     assert_eq!((taken(taking.await), taken(again.await)), ("taken", "not-in-custody"));
-    assert_eq!(word(delivered.await), "replay");
+    assert_eq!(outcome_id(delivered.await), "replay");
 }
 
 #[tokio::test]
@@ -257,11 +257,11 @@ async fn a_redelivery_waits_for_the_batch_that_admitted_it() {
     settle().await;
     assert!((&mut again).now_or_never().is_none());
     node.machine.let_go();
-    assert_eq!((word(first.await), word(again.await)), ("first", "redelivered"));
+    assert_eq!((outcome_id(first.await), outcome_id(again.await)), ("first", "redelivered"));
 }
 
 #[tokio::test]
-async fn a_failed_batch_takes_everything_back_exactly() {
+async fn a_failed_batch_undoes_all_custody_changes() {
     for verb in ["create", "write", "flush", "rename", "flush directory"] {
         let mut node = Node::start().await;
         let brief = lasting(2, 1, 1_000);
@@ -282,7 +282,7 @@ async fn a_failed_batch_takes_everything_back_exactly() {
             assert_eq!(taken(taking.await), "persistence", "{verb}");
         }
         for admitting in [new, first, again] {
-            assert_eq!(word(admitting.await), "persistence", "{verb}");
+            assert_eq!(outcome_id(admitting.await), "persistence", "{verb}");
         }
         assert_eq!(node.streams.state_digest(), digest, "{verb}: memory is as it was");
         let after = node.streams.counters().custody;
@@ -301,7 +301,7 @@ async fn a_failed_batch_takes_everything_back_exactly() {
 }
 
 #[tokio::test]
-async fn a_death_at_any_operation_of_a_take_hands_the_mail_over_at_most_once_and_never_loses_it_unseen() {
+async fn a_crash_at_any_point_of_a_take_hands_mail_over_at_most_once() {
     let ready = async || {
         let node = Node::start().await;
         assert_eq!(node.deliver(mail(1, 5)).await, "first");
@@ -342,7 +342,7 @@ async fn a_death_at_any_operation_of_a_take_hands_the_mail_over_at_most_once_and
 }
 
 #[tokio::test]
-async fn a_death_at_any_operation_of_an_inbox_admission_leaves_the_mail_deliverable() {
+async fn a_crash_at_any_point_of_an_inbox_admission_leaves_the_mail_deliverable() {
     for first in [true, false] {
         let ready = async || {
             let node = Node::start().await;
@@ -364,7 +364,7 @@ async fn a_death_at_any_operation_of_an_inbox_admission_leaves_the_mail_delivera
             node.machine.stand_still_after(operation);
             let admitting = node.admit_by(INBOX, mail(1, 5));
             settle().await;
-            let released = admitting.now_or_never().map(word);
+            let released = admitting.now_or_never().map(outcome_id);
             node.restart().await;
             assert!(node.streams.unrestorable().is_empty(), "operation {operation}");
             let again = node.deliver(mail(1, 5)).await;
@@ -380,7 +380,7 @@ async fn a_death_at_any_operation_of_an_inbox_admission_leaves_the_mail_delivera
 }
 
 #[tokio::test]
-async fn a_record_with_all_of_custody_is_within_its_longest() {
+async fn a_record_with_full_custody_is_within_the_size_limit() {
     let node = Node::full().await;
     settle().await;
     let closed = node.machine.take_seen().into_iter().filter_map(|seen| match seen {
@@ -392,14 +392,18 @@ async fn a_record_with_all_of_custody_is_within_its_longest() {
 }
 
 #[tokio::test]
-async fn mail_of_a_new_stream_is_held_against_the_share_of_the_inbox() {
+async fn a_new_stream_from_mail_is_limited_by_the_inbox_share() {
     let slots = SlotLimits { slots: 2, floor: 2, pool: 1, inbox: 2, self_share: 2 };
     let node = Node::start_with(StreamsConfig { slots, ..fixtures::config(Bugs::NONE) }).await;
     assert_eq!(node.deliver(mail(1, 0)).await, "first");
     assert_eq!(node.deliver(mail(2, 0)).await, "first");
     assert_eq!(node.deliver(mail(3, 0)).await, "stream-capacity-exceeded");
     assert_eq!(node.streams.custody(), 2, "what is refused is not in custody");
-    assert_eq!(word(node.admit_by(Introducer::Own, mail(3, 0)).await), "first", "signalling has its own");
+    assert_eq!(
+        outcome_id(node.admit_by(Introducer::Own, mail(3, 0)).await),
+        "first",
+        "signalling has its own"
+    );
 }
 
 #[cfg(feature = "bugs")]
@@ -411,7 +415,7 @@ mod buggy {
     }
 
     #[tokio::test]
-    async fn custody_that_needs_a_replay_loses_what_the_window_passed() {
+    async fn custody_needs_replay_loses_mail_that_fell_below_the_window() {
         let node = start(Bug::CustodyNeedsReplay).await;
         assert_eq!(node.deliver(mail(1, 0)).await, "first");
         assert_eq!(node.deliver(mail(1, 0)).await, "redelivered");
@@ -438,7 +442,7 @@ mod buggy {
     }
 
     #[tokio::test]
-    async fn custody_that_is_not_undone_dispatches_what_was_never_admitted() {
+    async fn custody_not_undone_redelivers_mail_that_was_never_admitted() {
         let node = start(Bug::CustodyNotUndone).await;
         assert_eq!(node.deliver(mail(1, 0)).await, "first");
         node.machine.fail("rename", "", DiskErrorKind::Io);

@@ -1,4 +1,4 @@
-//! A failed batch: what it takes back, and what it does not.
+//! What a failed batch undoes, and what it leaves in place.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use std::collections::BTreeMap;
 
 #[tokio::test]
-async fn a_failed_batch_takes_back_its_own_transitions_and_those_gathering_on_top() {
+async fn a_failed_batch_undoes_its_transitions_and_those_of_the_gathering_batch() {
     let node = Node::start().await;
     let (alice, bob) = (signer(1, 2), signer(3, 2));
     assert_eq!(node.verdict(transaction(&alice, 1, 0)).await, "first");
@@ -25,7 +25,7 @@ async fn a_failed_batch_takes_back_its_own_transitions_and_those_gathering_on_to
     let reserving = node.reserve(70);
     node.machine.let_go();
     for admitting in waiting {
-        assert_eq!(word(admitting.await), "persistence");
+        assert_eq!(outcome_id(admitting.await), "persistence");
     }
     assert_eq!(reserving.await.unwrap_err().id(), "persistence");
     assert_eq!(node.streams.state_digest(), digest);
@@ -37,7 +37,7 @@ async fn a_failed_batch_takes_back_its_own_transitions_and_those_gathering_on_to
 }
 
 #[tokio::test]
-async fn a_reservation_that_wrote_nothing_is_taken_back_with_the_batch_it_waited_for() {
+async fn a_reservation_within_its_lease_is_undone_with_the_batch_it_waited_for() {
     let node = Node::start().await;
     assert_eq!(node.reserved(1).await, (0, 0));
     node.machine.hold("flush directory");
@@ -47,7 +47,7 @@ async fn a_reservation_that_wrote_nothing_is_taken_back_with_the_batch_it_waited
     let in_flight = node.reserve(1);
     node.machine.let_go();
     assert_eq!(in_flight.await.unwrap_err().id(), "persistence");
-    assert_eq!(word(admitting.await), "persistence");
+    assert_eq!(outcome_id(admitting.await), "persistence");
     assert_eq!(node.reserved(1).await, (1, 1), "nothing was exposed, so nothing is skipped");
 }
 
@@ -57,11 +57,11 @@ async fn a_released_reservation_stays_when_a_later_batch_fails() {
     assert_eq!(node.reserved(1).await, (0, 0));
     assert_eq!(node.reserved(1).await, (1, 1), "nothing was pending");
     node.machine.fail("flush directory", "", DiskErrorKind::Io);
-    assert_eq!(word(node.admit(transaction(&signer(3, 2), 1, 0)).await), "persistence");
+    assert_eq!(outcome_id(node.admit(transaction(&signer(3, 2), 1, 0)).await), "persistence");
     assert_eq!(node.reserved(1).await, (2, 2));
 }
 
-/// What an onlooker rebuilds from released results alone.
+/// A model of the tables, built only from released results.
 #[derive(Clone, Default)]
 struct Reference {
     windows: BTreeMap<u8, Option<Window>>,
@@ -123,7 +123,7 @@ enum Wait {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn after_failures_the_tables_are_those_of_a_reference_that_saw_only_what_was_released(rounds in rounds()) {
+    fn after_failures_the_tables_match_a_model_of_the_released_results(rounds in rounds()) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let node = Node::start().await;
@@ -151,7 +151,7 @@ proptest! {
                 for wait in waiting {
                     match wait {
                         Wait::Admit(origin, sequence, content, admitting) => {
-                            let released = word(admitting.await);
+                            let released = outcome_id(admitting.await);
                             if released == "persistence" {
                                 continue;
                             }

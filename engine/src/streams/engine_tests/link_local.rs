@@ -1,4 +1,4 @@
-//! Link-local admissions: what is written of them, what they cost, and what becomes of their windows.
+//! Link-local admissions: disk writes, quota charges and the lifetime of their windows.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
@@ -40,7 +40,7 @@ fn over(node: &Node, lease: &SlotLease, transaction: Transaction) -> Admitting {
 }
 
 #[tokio::test]
-async fn a_link_local_transaction_is_judged_by_its_link_alone_and_never_written() {
+async fn a_link_local_transaction_uses_only_its_link_window_and_is_never_written() {
     let node = start(fixtures::config(Bugs::NONE)).await;
     let (alice, mut sender) = (signer(1, 2), ReferenceSender::open("onion", 0).unwrap());
     let lease = node.streams.connected(alice.account()).unwrap();
@@ -48,8 +48,8 @@ async fn a_link_local_transaction_is_judged_by_its_link_alone_and_never_written(
     node.machine.take_log();
     let admitting = over(&node, &lease, cell.clone());
     assert_eq!(admitting.record(), None);
-    assert_eq!(word(admitting.await), "first");
-    assert_eq!(word(over(&node, &lease, cell.clone()).await), "replay");
+    assert_eq!(outcome_id(admitting.await), "first");
+    assert_eq!(outcome_id(over(&node, &lease, cell.clone()).await), "replay");
     settle().await;
     assert!(node.machine.take_log().is_empty());
     assert_eq!(node.streams.streams(Table::Receiver), 0);
@@ -60,9 +60,9 @@ async fn a_link_local_transaction_is_judged_by_its_link_alone_and_never_written(
 
     drop(lease);
     let next_generation = node.streams.connected(alice.account()).unwrap();
-    assert_eq!(word(over(&node, &next_generation, cell.clone()).await), "first");
-    assert_eq!(word(node.admit(cell.clone()).await), "first", "its stream's durable window is another");
-    assert_eq!(word(node.admit(cell).await), "replay");
+    assert_eq!(outcome_id(over(&node, &next_generation, cell.clone()).await), "first");
+    assert_eq!(outcome_id(node.admit(cell.clone()).await), "first", "the durable window is separate");
+    assert_eq!(outcome_id(node.admit(cell).await), "replay");
 }
 
 #[tokio::test]
@@ -72,13 +72,17 @@ async fn relayed_copies_other_namespaces_and_other_classes_keep_the_durable_wind
     let payload = ReferenceSender::open("onion", 0).unwrap().payload(EPOCH, b"cell");
     let relay = node.streams.connected(carrier.account()).unwrap();
     let own = node.streams.connected(alice.account()).unwrap();
-    assert_eq!(word(over(&node, &relay, cell(&alice, 1, &payload)).await), "first");
-    assert_eq!(word(over(&node, &own, transaction(&alice, 2, 0)).await), "advance", "no namespace is named");
+    assert_eq!(outcome_id(over(&node, &relay, cell(&alice, 1, &payload)).await), "first");
+    assert_eq!(
+        outcome_id(over(&node, &own, transaction(&alice, 2, 0)).await),
+        "advance",
+        "no namespace is named"
+    );
     assert!(!own.link().has_window() && !relay.link().has_window());
     node.restart().await;
     node.streams = node.streams.clone().declaring(namespaces());
-    assert_eq!(word(node.admit(transaction(&alice, 2, 0)).await), "replay");
-    assert_eq!(word(node.admit(cell(&alice, 1, &payload)).await), "replay");
+    assert_eq!(outcome_id(node.admit(transaction(&alice, 2, 0)).await), "replay");
+    assert_eq!(outcome_id(node.admit(cell(&alice, 1, &payload)).await), "replay");
 }
 
 #[tokio::test]
@@ -110,7 +114,7 @@ async fn a_namespace_acts_once_on_a_payload_that_both_windows_and_two_generation
 }
 
 #[tokio::test]
-async fn a_delegated_limit_is_for_the_origins_own_link_and_skips_messages_alone() {
+async fn a_delegated_limit_applies_only_on_the_origins_link_and_only_to_the_message_bucket() {
     let limits =
         LaneQuota { message_burst: 2, byte_burst: 5 * DELEGATED_MIN_CHARGE_BYTES, ..LaneQuota::SEED };
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
@@ -126,10 +130,14 @@ async fn a_delegated_limit_is_for_the_origins_own_link_and_skips_messages_alone(
         assert!(over(&node, &own, cell).await.is_ok(), "cell {sequence}");
     }
     let sixth = cell(&alice, 5, &sender.payload(EPOCH, b"cell"));
-    assert_eq!(word(over(&node, &own, sixth).await), "byte-rate-exhausted", "each paid the least charge");
+    assert_eq!(
+        outcome_id(over(&node, &own, sixth).await),
+        "byte-rate-exhausted",
+        "each paid the minimum charge"
+    );
     for (sequence, expected) in [(0, "first"), (1, "advance"), (2, "message-rate-exhausted")] {
         let cell = cell(&bob, sequence, &sender.payload(EPOCH, b"cell"));
-        assert_eq!(word(over(&node, &relay, cell).await), expected, "relayed cell {sequence}");
+        assert_eq!(outcome_id(over(&node, &relay, cell).await), expected, "relayed cell {sequence}");
     }
 }
 
@@ -146,20 +154,20 @@ async fn a_refusal_leaves_a_links_window_as_it_was() {
     let lease = node.streams.connected(alice.account()).unwrap();
     let first = cell(&alice, 1, &sender.payload(EPOCH, b"cell"));
     let second = cell(&alice, 2, &sender.payload(EPOCH, b"cell"));
-    assert_eq!(word(over(&node, &lease, first).await), "first");
-    assert_eq!(word(over(&node, &lease, second.clone()).await), "byte-rate-exhausted");
+    assert_eq!(outcome_id(over(&node, &lease, first).await), "first");
+    assert_eq!(outcome_id(over(&node, &lease, second.clone()).await), "byte-rate-exhausted");
     node.machine.set_monotonic(crate::units::MonotonicNs(1_000_000_000));
-    assert_eq!(word(over(&node, &lease, second).await), "advance");
+    assert_eq!(outcome_id(over(&node, &lease, second).await), "advance");
 }
 
 #[tokio::test]
-async fn a_failed_batch_takes_back_what_waited_for_it_in_a_links_window() {
+async fn a_failed_batch_undoes_link_local_admissions_that_waited_for_it() {
     let quota = Some(QuotaConfig::SEED);
     let node = start(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
     let (alice, mut sender) = (signer(1, 2), ReferenceSender::open("onion", 0).unwrap());
     let lease = node.streams.connected(alice.account()).unwrap();
     let cells: Vec<_> = (0..3).map(|n| cell(&alice, n, &sender.payload(EPOCH, b"cell"))).collect();
-    assert_eq!(word(over(&node, &lease, cells[0].clone()).await), "first");
+    assert_eq!(outcome_id(over(&node, &lease, cells[0].clone()).await), "first");
     let digest = node.streams.state_digest();
     node.machine.hold("flush directory");
     node.machine.fail("flush directory", "", DiskErrorKind::Io);
@@ -168,16 +176,20 @@ async fn a_failed_batch_takes_back_what_waited_for_it_in_a_links_window() {
     waiting.push(over(&node, &lease, cells[2].clone()));
     node.machine.let_go();
     for admitting in waiting {
-        assert_eq!(word(admitting.await), "persistence");
+        assert_eq!(outcome_id(admitting.await), "persistence");
     }
     assert_eq!(node.streams.state_digest(), digest);
     for cell in &cells[1..] {
-        assert_eq!(word(over(&node, &lease, cell.clone()).await), "advance", "nothing of it was accepted");
+        assert_eq!(
+            outcome_id(over(&node, &lease, cell.clone()).await),
+            "advance",
+            "nothing of it was accepted"
+        );
     }
 }
 
 #[tokio::test]
-async fn a_stream_of_the_set_u_is_refused_on_its_link_too() {
+async fn a_stream_with_a_bad_record_is_refused_on_its_link_too() {
     let mut node = start(fixtures::config(Bugs::NONE)).await;
     let alice = signer(1, 2);
     assert_eq!(node.verdict(transaction(&alice, 1, 0)).await, "first");
@@ -189,9 +201,9 @@ async fn a_stream_of_the_set_u_is_refused_on_its_link_too() {
     node.streams = node.streams.clone().declaring(namespaces());
     let lease = node.streams.connected(alice.account()).unwrap();
     let payload = ReferenceSender::open("onion", 0).unwrap().payload(EPOCH, b"cell");
-    assert_eq!(word(over(&node, &lease, cell(&alice, 1, &payload)).await), "stream-unavailable");
+    assert_eq!(outcome_id(over(&node, &lease, cell(&alice, 1, &payload)).await), "stream-unavailable");
     assert!(!lease.link().has_window());
     let bob = signer(3, 2);
     let lease = node.streams.connected(bob.account()).unwrap();
-    assert_eq!(word(over(&node, &lease, cell(&bob, 1, &payload)).await), "first");
+    assert_eq!(outcome_id(over(&node, &lease, cell(&bob, 1, &payload)).await), "first");
 }

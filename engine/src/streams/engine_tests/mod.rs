@@ -1,4 +1,4 @@
-//! The streams over a disk that can be held, failed and crashed, and over real files.
+//! Tests of [`Streams`] on real files, and on a test disk that can pause, fail and crash.
 
 mod admission;
 mod bad_records;
@@ -29,25 +29,25 @@ use futures_util::FutureExt;
 use std::any::Any;
 use std::sync::Mutex;
 
-/// What the tables hold, staged effects included.
+/// Test accessors for the tables, including staged effects.
 impl Streams {
     /// How many deliveries are in relay custody, staged ones included.
     fn custody(&self) -> usize {
         self.read(|tables| tables.custody().len()).unwrap_or(0)
     }
 
-    /// Whom a retained stream is charged to.
+    /// The introducer that a retained stream is charged to.
     fn introducer(&self, stream: &StreamKey) -> Option<Introducer> {
         self.read(|tables| tables.introducer(stream)).flatten()
     }
 
-    /// Every record that did not restore, and why.
+    /// Every record that could not be restored, with the reason.
     fn unrestorable(&self) -> Vec<(RecordName, Unrestorable)> {
         self.read(|tables| tables.unrestorable().iter().map(|(name, why)| (*name, *why)).collect())
             .unwrap_or_default()
     }
 
-    /// When nothing that a retained stream admitted can be delivered any more, by a clock up to the tolerance behind.
+    /// The spent time of a retained stream.
     fn spent(&self, stream: &StreamKey) -> Option<WallMs> {
         self.read(|tables| tables.spent(stream)).flatten()
     }
@@ -64,7 +64,7 @@ impl Streams {
     }
 }
 
-/// One node, life after life on one disk.
+/// A node that can be restarted on the same disk.
 struct Node {
     machine: Arc<TestMachine>,
     reports: Arc<Mutex<Vec<EngineEvent>>>,
@@ -92,12 +92,12 @@ impl Node {
         Self { machine, reports, config, streams }
     }
 
-    /// What the streams reported so far, which is then forgotten.
+    /// Takes the events reported so far.
     fn take_reports(&self) -> Vec<EngineEvent> {
         std::mem::take(&mut self.reports.lock().unwrap())
     }
 
-    /// What was told last of the use of the receiver's table, and how often it was told.
+    /// The last reported use of the receiver table, and the number of such reports.
     fn table_use(&self) -> (TableUse, usize) {
         let reports = self.reports.lock().unwrap();
         let used = reports.iter().filter_map(|event| match event {
@@ -107,12 +107,12 @@ impl Node {
         (used.clone().next_back().unwrap_or_default(), used.count())
     }
 
-    /// The wall clock says this from now on.
+    /// Sets the wall clock.
     fn at(&self, now: WallMs) {
         self.machine.set_wall(now);
     }
 
-    /// The process dies and starts again.
+    /// Crashes the process and reopens the streams.
     async fn restart(&mut self) {
         self.machine.crash();
         self.streams = Streams::open(&self.machine.host(), root(), self.config).await.unwrap();
@@ -132,7 +132,7 @@ impl Node {
     }
 
     async fn verdict(&self, transaction: Transaction) -> &'static str {
-        word(self.admit(transaction).await)
+        outcome_id(self.admit(transaction).await)
     }
 
     fn reserve_of(&self, signer: &Signer, class: Class, count: u64) -> Reserving {
@@ -149,14 +149,14 @@ impl Node {
     }
 }
 
-/// Lets every task run until nothing moves any more.
+/// Yields often enough for all other tasks to become idle.
 async fn settle() {
     for _ in 0..400 {
         tokio::task::yield_now().await;
     }
 }
 
-fn word(result: Result<VerdictKind, AdmitError>) -> &'static str {
+fn outcome_id(result: Result<VerdictKind, AdmitError>) -> &'static str {
     match result {
         Ok(verdict) => verdict.id(),
         Err(error) => error.id(),

@@ -1,4 +1,4 @@
-//! The quota at admission: what pays, what does not, and what a refusal or a failed batch leaves behind.
+//! The quota at admission: which transactions are charged, and the state after a refusal or a failed batch.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
@@ -38,7 +38,7 @@ fn of_length(origin: &Signer, sequence: u64, bytes: usize) -> Transaction {
 }
 
 #[tokio::test]
-async fn a_node_as_the_seed_describes_it_has_the_seeds_quota() {
+async fn the_default_configuration_has_the_production_quota() {
     assert_eq!(StreamsConfig::new(NETWORK, receiver().account()).quota, Some(QuotaConfig::SEED));
     let node = Node::start_with(config(LaneQuota::SEED)).await;
     let alice = signer(1, 2);
@@ -91,7 +91,7 @@ async fn a_refusal_by_the_quota_leaves_window_and_disk_as_they_were_and_is_count
 }
 
 #[tokio::test]
-async fn an_origin_has_one_allowance_here_whomever_it_signs_for() {
+async fn an_origin_has_one_quota_for_all_destinations() {
     let node = Node::start_with(config(SMALL)).await;
     let alice = signer(1, 2);
     let held_for = |other: u8| {
@@ -102,25 +102,25 @@ async fn an_origin_has_one_allowance_here_whomever_it_signs_for() {
     };
     for (other, expected) in [(7, "first"), (8, "first"), (9, "message-rate-exhausted")] {
         let (as_its_own, here) = held_for(other);
-        assert_eq!((word(as_its_own.await), word(here.await)), ("not-destination", expected));
+        assert_eq!((outcome_id(as_its_own.await), outcome_id(here.await)), ("not-destination", expected));
     }
     assert_eq!(node.verdict(transaction(&alice, 0, 0)).await, "message-rate-exhausted");
 }
 
 #[tokio::test]
-async fn a_refusal_that_comes_after_the_quota_gives_it_back() {
+async fn a_capacity_refusal_uses_no_quota() {
     let slots = SlotLimits { slots: 1, floor: 1, pool: 0, inbox: 1, self_share: 1 };
     let node = Node::start_with(StreamsConfig { slots, ..config(SMALL) }).await;
     let (alice, bob) = (signer(1, 2), signer(3, 2));
     let by = |introducer, transaction| node.admit_by(introducer, transaction);
     let slot = Introducer::Slot(SlotIndex::new(0));
-    assert_eq!(word(by(slot, transaction(&alice, 1, 0)).await), "first");
+    assert_eq!(outcome_id(by(slot, transaction(&alice, 1, 0)).await), "first");
     let digest = node.streams.state_digest();
     for _ in 0..5 {
-        assert_eq!(word(by(slot, transaction(&bob, 1, 0)).await), "stream-capacity-exceeded");
+        assert_eq!(outcome_id(by(slot, transaction(&bob, 1, 0)).await), "stream-capacity-exceeded");
     }
     assert_eq!(node.streams.state_digest(), digest);
-    assert_eq!(word(by(Introducer::Inbox, transaction(&bob, 1, 0)).await), "first", "a token is there");
+    assert_eq!(outcome_id(by(Introducer::Inbox, transaction(&bob, 1, 0)).await), "first", "a token is there");
 }
 
 #[tokio::test]
@@ -137,7 +137,7 @@ async fn an_origin_beyond_the_table_is_refused_until_another_is_replenished() {
 }
 
 #[tokio::test]
-async fn the_clock_is_read_inside_the_boundary_and_one_that_goes_back_lets_nothing_pass() {
+async fn the_quota_clock_is_read_at_admission_and_a_regression_is_refused() {
     let node = Node::start_with(config(SMALL)).await;
     let alice = signer(1, 2);
     at(&node, 2_000);
@@ -145,7 +145,11 @@ async fn the_clock_is_read_inside_the_boundary_and_one_that_goes_back_lets_nothi
     let arrival = Arrival { introducer: Introducer::Inbox, link: None, witness: &receiver() };
     at(&node, 3_000);
     assert_eq!(node.verdict(transaction(&alice, 2, 0)).await, "first");
-    assert_eq!(word(node.streams.admit(&late, arrival).await), "late", "verified before, admitted after");
+    assert_eq!(
+        outcome_id(node.streams.admit(&late, arrival).await),
+        "late",
+        "verified before, admitted after"
+    );
     assert_eq!(node.streams.counters().quota.arithmetic_failure, [0; 4]);
     at(&node, 2_999);
     assert_eq!(node.verdict(transaction(&alice, 3, 0)).await, "quota-clock-regressed");
@@ -164,7 +168,7 @@ async fn a_restart_forgets_the_quota() {
 }
 
 #[tokio::test]
-async fn a_failed_batch_gives_back_what_its_transitions_were_charged() {
+async fn a_failed_batch_refunds_its_quota_charges() {
     let node = Node::start_with(config(SMALL)).await;
     let (alice, bob, carol) = (signer(1, 2), signer(3, 2), signer(5, 2));
     assert_eq!(node.verdict(transaction(&alice, 1, 0)).await, "first");
@@ -180,20 +184,16 @@ async fn a_failed_batch_gives_back_what_its_transitions_were_charged() {
     }
     node.machine.let_go();
     for admitting in waiting {
-        assert_eq!(word(admitting.await), "persistence");
+        assert_eq!(outcome_id(admitting.await), "persistence");
     }
-    assert_eq!(
-        node.streams.state_digest(),
-        digest,
-        "carol's record is gone, and who made room for her is back"
-    );
+    assert_eq!(node.streams.state_digest(), digest, "carol's record is gone, and the evicted record is back");
     for (sequence, expected) in [(2, "advance"), (3, "advance"), (4, "message-rate-exhausted")] {
         assert_eq!(node.verdict(transaction(&alice, sequence, 0)).await, expected);
     }
 }
 
 #[tokio::test]
-async fn an_onlooker_is_told_what_the_quota_was_asked_for_and_nothing_that_was_given_back() {
+async fn quota_events_are_reported_only_for_calls_that_reach_the_quota() {
     let slots = SlotLimits { slots: 1, floor: 1, pool: 0, inbox: 1, self_share: 1 };
     let node = Node::start_with(StreamsConfig { slots, ..config(SMALL) }).await;
     let (alice, bob) = (signer(1, 2), signer(3, 2));
@@ -217,11 +217,11 @@ async fn an_onlooker_is_told_what_the_quota_was_asked_for_and_nothing_that_was_g
             _ => None,
         })
         .collect();
-    assert_eq!(charges, [(0, true), (2, true), (3, false)], "the replay asked for nothing");
+    assert_eq!(charges, [(0, true), (2, true), (3, false)], "the replay did not reach the quota");
 }
 
 #[tokio::test]
-async fn what_carries_a_chunk_is_never_admitted_and_pays_nothing() {
+async fn a_chunk_envelope_is_never_admitted_or_charged() {
     let node = Node::start_with(config(SMALL)).await;
     let alice = signer(1, 2);
     let chunk = crate::streams::chunks::Chunk { position: 0, total: 2, data: vec![1; 80].into() };
@@ -242,7 +242,7 @@ async fn what_carries_a_chunk_is_never_admitted_and_pays_nothing() {
     assert_eq!(
         node.verdict(of_length(&alice, 1, 100)).await,
         "first",
-        "the sequence is there for the whole message"
+        "the sequence is still free for the whole message"
     );
 }
 
@@ -269,7 +269,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     /// The reference sees only what was released, in the order of the calls.
     #[test]
-    fn after_failures_the_quota_is_that_of_a_reference_that_saw_only_what_was_released(rounds in rounds()) {
+    fn after_failures_the_quota_matches_a_model_of_the_released_results(rounds in rounds()) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let limits = QuotaConfig::new([SMALL; 4]).unwrap();
@@ -293,9 +293,9 @@ proptest! {
                 }
                 node.machine.let_go();
                 for (now_ms, stream, admitting) in waiting {
-                    let released = word(admitting.await);
-                    let asks = !matches!(released, "persistence" | "replay" | "fork" | "stale");
-                    if asks {
+                    let released = outcome_id(admitting.await);
+                    let reaches_quota = !matches!(released, "persistence" | "replay" | "fork" | "stale");
+                    if reaches_quota {
                         let now = MonotonicNs(now_ms * 1_000_000);
                         let (expected, _) = reference.reserve(&stream, 2, MessageLimit::Enforced, now);
                         match expected {

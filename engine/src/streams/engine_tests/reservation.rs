@@ -75,7 +75,7 @@ async fn a_reservation_that_would_wrap_fails_closed_and_writes_nothing() {
 }
 
 #[tokio::test]
-async fn a_full_sender_table_refuses_new_streams_while_old_ones_go_on() {
+async fn a_full_sender_table_refuses_new_streams_but_serves_existing_ones() {
     let node = Node::start().await;
     assert_eq!(STREAM_CAPACITY, 16_384);
     let destination = |number: usize| {
@@ -99,7 +99,7 @@ async fn a_full_sender_table_refuses_new_streams_while_old_ones_go_on() {
 }
 
 #[tokio::test]
-async fn another_delegatee_goes_on_where_the_one_before_it_stopped() {
+async fn a_new_delegatee_continues_the_same_sequence() {
     let node = Node::start().await;
     let reserve =
         async |delegatee, class| node.reserve_of(&signer(1, delegatee), class, 1).await.unwrap().first.0;
@@ -122,7 +122,7 @@ async fn without_an_authoritative_store_everything_is_refused_and_nothing_touche
 }
 
 #[tokio::test]
-async fn a_machine_that_goes_down_starts_nothing() {
+async fn opening_during_shutdown_fails() {
     let machine = TestMachine::new();
     machine.shutdown();
     let opened = Streams::open(&machine.host(), root(), fixtures::config(Bugs::NONE)).await;

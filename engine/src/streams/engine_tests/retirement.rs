@@ -1,4 +1,4 @@
-//! Streams leave once they are spent: when, how many, in which order, and what a failure or a death makes of it.
+//! Retirement of spent streams: its timing, limit and order, including after failed batches and crashes.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
@@ -8,7 +8,7 @@ use crate::streams::record;
 use crate::streams::slots::SlotLimits;
 use crate::streams::tables::SWEPT_AT_A_TIME;
 
-/// A lifetime, and when what lives so long is spent, unless it is application traffic.
+/// A short lifetime, and the spent time of a non-application transaction that has it.
 const LIFETIME_MS: u64 = 1_000;
 const SPENT: WallMs = WallMs(NOW.0 + LIFETIME_MS + 3_000);
 
@@ -48,7 +48,7 @@ impl Node {
         (there(record_path(&root(), name)), there(marker_path(&root(), name)))
     }
 
-    /// An admission of another stream, which sweeps.
+    /// Triggers a sweep by admitting a transaction of another stream.
     async fn sweep(&self) {
         assert!(["first", "replay"].contains(&self.verdict(lasting(99, 1, 6_000_000)).await));
         settle().await;
@@ -87,25 +87,21 @@ async fn a_stream_stays_for_its_longest_lived_transaction() {
 }
 
 #[tokio::test]
-async fn what_is_spent_when_it_comes_to_its_admission_is_refused() {
+async fn a_transaction_that_is_spent_at_admission_is_refused() {
     let node = Node::start().await;
     assert_eq!(node.verdict(brief(1, 5)).await, "first");
     let (again, other) = (brief(1, 5), brief(2, 5));
     node.at(later(1));
     let spent =
         AdmitError::Spent { stream: stream_of(&again), sequence: Sequence(5), spent: SPENT, now: later(1) };
-    assert_eq!(
-        node.admit(again).await,
-        Err(spent),
-        "its stream is forgotten, and it was verified long before"
-    );
-    assert_eq!(node.verdict(other).await, "spent", "as is what is new");
+    assert_eq!(node.admit(again).await, Err(spent), "it was verified before its stream was retired");
+    assert_eq!(node.verdict(other).await, "spent", "so is a transaction of a new stream");
     assert_eq!(node.streams.streams(Table::Receiver), 0);
     assert_eq!((node.streams.counters().spent, node.streams.counters().retired), (2, 1));
 }
 
 #[tokio::test]
-async fn a_spent_stream_begins_anew_with_the_transaction_that_finds_it() {
+async fn a_new_transaction_restarts_a_spent_stream() {
     let node = Node::start().await;
     assert_eq!(node.verdict(brief(1, 5)).await, "first");
     node.at(later(1));
@@ -117,7 +113,7 @@ async fn a_spent_stream_begins_anew_with_the_transaction_that_finds_it() {
 }
 
 #[tokio::test]
-async fn a_stream_that_this_node_signs_for_is_never_retired() {
+async fn a_sender_stream_is_never_retired() {
     let node = Node::start().await;
     assert_eq!(node.reserved(1).await, (0, 0));
     node.at(WallMs(u64::MAX - 1));
@@ -127,18 +123,18 @@ async fn a_stream_that_this_node_signs_for_is_never_retired() {
 }
 
 #[tokio::test]
-async fn an_admission_retires_64_streams_at_most_the_introducers_first() {
+async fn an_admission_retires_at_most_64_streams_starting_with_its_introducers() {
     let node = Node::start().await;
     for origin in 0..70 {
-        assert_eq!(word(node.admit_by(slot(1), brief(origin, 1)).await), "first");
+        assert_eq!(outcome_id(node.admit_by(slot(1), brief(origin, 1)).await), "first");
     }
     for origin in 70..80 {
-        assert_eq!(word(node.admit_by(slot(2), lasting(origin, 1, LIFETIME_MS + 10)).await), "first");
+        assert_eq!(outcome_id(node.admit_by(slot(2), lasting(origin, 1, LIFETIME_MS + 10)).await), "first");
     }
     assert_eq!(SWEPT_AT_A_TIME, 64);
     node.at(later(11));
     node.take_reports();
-    assert_eq!(word(node.admit_by(slot(2), lasting(90, 1, 9_000)).await), "first");
+    assert_eq!(outcome_id(node.admit_by(slot(2), lasting(90, 1, 9_000)).await), "first");
     let charges = node.streams.charges();
     assert_eq!((charges.of(slot(1)), charges.of(slot(2))), (70 - 54, 1), "its own ten, then the earliest");
     let seen = node.take_reports();
@@ -146,21 +142,21 @@ async fn an_admission_retires_64_streams_at_most_the_introducers_first() {
     assert_eq!(retired, 64);
     let own = |event: &EngineEvent| matches!(event, EngineEvent::Retired { record, .. } if *record == name_of(&brief(70, 1)));
     assert!(seen.iter().take(10).any(own), "reported before the transition: {seen:?}");
-    assert_eq!(word(node.admit_by(slot(2), lasting(90, 2, 9_000)).await), "advance");
+    assert_eq!(outcome_id(node.admit_by(slot(2), lasting(90, 2, 9_000)).await), "advance");
     assert_eq!(node.streams.charges().of(slot(1)), 0, "the rest with the next");
     assert_eq!(node.streams.counters().retired, 80);
 }
 
 #[tokio::test]
-async fn a_spent_stream_of_the_transaction_at_hand_goes_before_64_others() {
+async fn the_arriving_transactions_own_spent_stream_is_retired_first() {
     let node = Node::start().await;
-    assert_eq!(word(node.admit_by(slot(2), lasting(200, 5, LIFETIME_MS + 10)).await), "first");
+    assert_eq!(outcome_id(node.admit_by(slot(2), lasting(200, 5, LIFETIME_MS + 10)).await), "first");
     for origin in 0..70 {
-        assert_eq!(word(node.admit_by(slot(1), brief(origin, 1)).await), "first");
+        assert_eq!(outcome_id(node.admit_by(slot(1), brief(origin, 1)).await), "first");
     }
     node.at(later(11));
-    assert_eq!(word(node.admit_by(slot(1), lasting(200, 6, 9_000)).await), "first");
-    assert_eq!(node.streams.charges().of(slot(1)), 70 - 63 + 1, "charged anew, to who brought it now");
+    assert_eq!(outcome_id(node.admit_by(slot(1), lasting(200, 6, 9_000)).await), "first");
+    assert_eq!(node.streams.charges().of(slot(1)), 70 - 63 + 1, "charged to its new introducer");
 }
 
 #[tokio::test]
@@ -170,18 +166,26 @@ async fn a_refused_introducer_is_admitted_again_once_its_streams_are_spent() {
     for (introducer, room) in [(slot(0), 3), (Introducer::Inbox, 2), (Introducer::Own, 2)] {
         node.at(WallMs(0));
         for origin in 1..=room {
-            assert_eq!(word(node.admit_by(introducer, brief(origin, 1)).await), "first", "{introducer}");
+            assert_eq!(
+                outcome_id(node.admit_by(introducer, brief(origin, 1)).await),
+                "first",
+                "{introducer}"
+            );
         }
         for now in [WallMs(0), SPENT] {
             node.at(now);
             let refused = node.admit_by(introducer, lasting(9, 1, 9_000)).await;
-            assert_eq!(word(refused), "stream-capacity-exceeded", "{introducer}");
+            assert_eq!(outcome_id(refused), "stream-capacity-exceeded", "{introducer}");
         }
         node.at(later(1));
-        assert_eq!(word(node.admit_by(introducer, lasting(9, 1, 9_000)).await), "first", "{introducer}");
+        assert_eq!(
+            outcome_id(node.admit_by(introducer, lasting(9, 1, 9_000)).await),
+            "first",
+            "{introducer}"
+        );
         assert_eq!(node.streams.charges().of(introducer), 1);
         node.at(later(60_000));
-        assert_eq!(word(node.admit_by(introducer, lasting(9, 2, 9_000)).await), "spent");
+        assert_eq!(outcome_id(node.admit_by(introducer, lasting(9, 2, 9_000)).await), "spent");
         assert_eq!(node.streams.streams(Table::Receiver), 0);
     }
 }
@@ -191,7 +195,7 @@ async fn a_failed_batch_restores_what_it_retired() {
     for verb in ["create", "write", "flush", "remove", "rename", "flush directory"] {
         let mut node = Node::start().await;
         for origin in 1..=3 {
-            assert_eq!(word(node.admit_by(slot(origin.into()), brief(origin, 5)).await), "first");
+            assert_eq!(outcome_id(node.admit_by(slot(origin.into()), brief(origin, 5)).await), "first");
         }
         settle().await;
         let (digest, charges) = (node.streams.state_digest(), node.streams.charges());
@@ -199,12 +203,16 @@ async fn a_failed_batch_restores_what_it_retired() {
         node.machine.fail(verb, "", DiskErrorKind::Io);
         let waiting = [lasting(9, 1, 9_000), lasting(1, 4, 9_000), brief(2, 5)].map(|tx| node.admit(tx));
         for admitting in waiting {
-            assert_eq!(word(admitting.await), "persistence", "{verb}: what is refused as spent waits too");
+            assert_eq!(
+                outcome_id(admitting.await),
+                "persistence",
+                "{verb}: what is refused as spent waits too"
+            );
         }
         assert_eq!(node.streams.state_digest(), digest, "{verb}");
         assert_eq!(node.streams.charges(), charges, "{verb}");
         assert_eq!(node.streams.counters().retired, 0, "{verb}");
-        // The clock was wrong: it is not too late after all, and what was restored is as it was.
+        // Set the clock back, to check that the restored streams are intact.
         node.at(WallMs(0));
         assert_eq!(node.verdict(brief(1, 5)).await, "replay", "{verb}");
         assert_eq!(node.verdict(brief(1, 6)).await, "advance", "{verb}");
@@ -226,7 +234,7 @@ async fn a_failed_batch_restores_what_it_retired() {
 }
 
 #[tokio::test]
-async fn a_marker_goes_before_its_record_and_the_record_after_the_flush() {
+async fn retirement_removes_the_marker_then_flushes_then_removes_the_record() {
     let node = Node::start().await;
     assert_eq!(node.verdict(brief(1, 5)).await, "first");
     settle().await;
@@ -243,7 +251,7 @@ async fn a_marker_goes_before_its_record_and_the_record_after_the_flush() {
     assert!(marker < flush && flush < at("remove", &name), "{log:?}");
 }
 
-/// Two streams are spent, and an admission that is about to retire them.
+/// Starts a node with two spent streams, which its next admission will retire.
 async fn about_to_retire() -> Node {
     let node = Node::start().await;
     assert_eq!(node.verdict(brief(1, 5)).await, "first");
@@ -254,7 +262,7 @@ async fn about_to_retire() -> Node {
 }
 
 #[tokio::test]
-async fn a_death_at_any_operation_of_a_retirement_leaves_nothing_missing_and_dispatches_nothing_again() {
+async fn a_crash_at_any_point_of_a_retirement_causes_no_bad_record_or_duplicate() {
     let operations = {
         let node = about_to_retire().await;
         node.machine.take_log();
@@ -267,7 +275,7 @@ async fn a_death_at_any_operation_of_a_retirement_leaves_nothing_missing_and_dis
         node.machine.stand_still_after(operation);
         let admitting = node.admit(lasting(99, 1, 6_000_000));
         settle().await;
-        let released = admitting.now_or_never().map(word);
+        let released = admitting.now_or_never().map(outcome_id);
         node.restart().await;
         assert!(
             node.streams.unrestorable().is_empty(),
@@ -288,10 +296,10 @@ async fn a_death_at_any_operation_of_a_retirement_leaves_nothing_missing_and_dis
 }
 
 #[tokio::test]
-async fn a_restart_keeps_what_is_not_spent_and_retires_the_rest() {
+async fn after_a_restart_only_spent_streams_are_retired() {
     let mut node = Node::start().await;
-    assert_eq!(word(node.admit_by(slot(7), brief(1, 5)).await), "first");
-    assert_eq!(word(node.admit_by(Introducer::Inbox, lasting(2, 5, 9_000)).await), "first");
+    assert_eq!(outcome_id(node.admit_by(slot(7), brief(1, 5)).await), "first");
+    assert_eq!(outcome_id(node.admit_by(Introducer::Inbox, lasting(2, 5, 9_000)).await), "first");
     node.restart().await;
     assert_eq!((node.streams.charges().of(slot(7)), node.streams.charges().of(Introducer::Inbox)), (1, 1));
     node.at(later(1));
@@ -307,7 +315,7 @@ async fn a_refusal_waits_for_the_batch_that_removes_what_it_retired() {
     settle().await;
     assert!((&mut refused).now_or_never().is_none());
     node.machine.let_go();
-    assert_eq!(word(refused.await), "spent");
+    assert_eq!(outcome_id(refused.await), "spent");
 }
 
 #[cfg(feature = "bugs")]

@@ -1,4 +1,4 @@
-//! Whom streams are charged to, who is refused, and which slot a connection gets.
+//! Charging streams to introducers, refusing new streams, and assigning slots to connections.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;
@@ -32,13 +32,16 @@ fn stream(origin: u8) -> StreamKey {
 }
 
 #[tokio::test]
-async fn a_stream_stays_charged_to_who_brought_its_first_transaction() {
+async fn a_stream_stays_charged_to_its_first_introducer() {
     let mut node = Node::start().await;
     let introducers = [slot(0), Introducer::Inbox, Introducer::Own];
     for (origin, introducer) in (1..).zip(introducers) {
-        assert_eq!(word(node.admit_by(introducer, new(origin)).await), "first");
+        assert_eq!(outcome_id(node.admit_by(introducer, new(origin)).await), "first");
         for (sequence, other) in (2..).zip(introducers.iter().chain([&slot(327)])) {
-            assert_eq!(word(node.admit_by(*other, lasting(origin, sequence, 600_000)).await), "advance");
+            assert_eq!(
+                outcome_id(node.admit_by(*other, lasting(origin, sequence, 600_000)).await),
+                "advance"
+            );
         }
         assert_eq!(node.streams.introducer(&stream(origin)), Some(introducer));
     }
@@ -50,23 +53,23 @@ async fn a_stream_stays_charged_to_who_brought_its_first_transaction() {
 }
 
 #[tokio::test]
-async fn what_is_in_use_is_told_when_it_changes_and_only_then() {
+async fn table_use_is_reported_only_when_it_changes() {
     let mut node = Node::start_with(small()).await;
     assert_eq!(node.table_use(), (TableUse::default(), 1), "at open");
     for (origin, introducer) in [(1, slot(1)), (2, slot(1)), (3, slot(1)), (4, Introducer::Inbox)] {
-        assert_eq!(word(node.admit_by(introducer, new(origin)).await), "first");
+        assert_eq!(outcome_id(node.admit_by(introducer, new(origin)).await), "first");
     }
     let used = TableUse { streams: 4, fullest_slot: 3, pool: 1, inbox: 1, own: 0, custody: 1 };
     assert_eq!(node.table_use(), (used, 5));
-    assert_eq!(word(node.admit_by(slot(1), lasting(1, 2, 600_000)).await), "advance");
+    assert_eq!(outcome_id(node.admit_by(slot(1), lasting(1, 2, 600_000)).await), "advance");
     assert_eq!(node.table_use(), (used, 5), "nothing changed");
     node.machine.fail("flush directory", "", DiskErrorKind::Io);
-    assert_eq!(word(node.admit_by(Introducer::Own, new(5)).await), "persistence");
+    assert_eq!(outcome_id(node.admit_by(Introducer::Own, new(5)).await), "persistence");
     assert_eq!(node.table_use(), (TableUse { streams: 5, own: 1, ..used }, 6));
-    assert_eq!(word(node.admit_by(slot(1), lasting(1, 3, 600_000)).await), "advance");
-    assert_eq!(node.table_use(), (used, 7), "what a failed batch takes back");
+    assert_eq!(outcome_id(node.admit_by(slot(1), lasting(1, 3, 600_000)).await), "advance");
+    assert_eq!(node.table_use(), (used, 7), "after the failed batch is undone");
     node.restart().await;
-    assert_eq!(node.table_use(), (used, 8), "what was restored");
+    assert_eq!(node.table_use(), (used, 8), "after a restart");
 }
 
 #[tokio::test]
@@ -74,13 +77,13 @@ async fn a_refusal_names_introducer_and_limit_and_changes_nothing() {
     let slots = SlotLimits { pool: 6, ..SMALL };
     let node = Node::start_with(StreamsConfig { capacity: 14, slots, ..small() }).await;
     for origin in 101..104 {
-        assert_eq!(word(node.admit_by(slot(1), new(origin)).await), "first");
+        assert_eq!(outcome_id(node.admit_by(slot(1), new(origin)).await), "first");
     }
     let mut origins = 1..;
     let mut fill = async |introducer, room: u8| {
         for _ in 0..room {
             let new = new(origins.next().unwrap());
-            assert_eq!(word(node.admit_by(introducer, new).await), "first", "{introducer}");
+            assert_eq!(outcome_id(node.admit_by(introducer, new).await), "first", "{introducer}");
         }
         let (origin, digest) = (origins.next().unwrap(), node.streams.state_digest());
         let refused = node.admit_by(introducer, new(origin)).await.unwrap_err();
@@ -116,64 +119,68 @@ async fn a_refusal_names_introducer_and_limit_and_changes_nothing() {
         (slot(2), "table"),
     ];
     assert_eq!(met, expected);
-    assert_eq!(word(node.admit_by(slot(0), lasting(1, 2, 600_000)).await), "advance", "old streams go on");
+    assert_eq!(
+        outcome_id(node.admit_by(slot(0), lasting(1, 2, 600_000)).await),
+        "advance",
+        "old streams go on"
+    );
 }
 
 #[tokio::test]
-async fn a_refusal_reads_well() {
+async fn a_refusal_message_names_the_introducer_and_its_share() {
     let node = Node::start_with(small()).await;
-    assert_eq!(word(node.admit_by(Introducer::Own, new(1)).await), "first");
+    assert_eq!(outcome_id(node.admit_by(Introducer::Own, new(1)).await), "first");
     let refused = node.admit_by(Introducer::Own, new(2)).await.unwrap_err().to_string();
     let ending = "is refused: this node itself has reached its share of 1 streams";
     assert!(refused.ends_with(ending), "{refused}");
 }
 
 #[tokio::test]
-async fn a_connection_takes_the_cleanest_free_slot_also_after_a_restart() {
+async fn a_connection_takes_the_least_used_free_slot_even_after_a_restart() {
     let mut node = Node::start_with(small()).await;
     let connect = |node: &Node| node.streams.connected(Did([1; 20]));
     let leases: Vec<SlotLease> = (0..3).map(|_| connect(&node).unwrap()).collect();
     assert_eq!(connect(&node).unwrap_err(), NoFreeSlot { slots: 3 });
     for (origin, lease) in [(1, 0), (2, 0), (3, 1)] {
         let introducer = Introducer::Slot(leases[lease].slot());
-        assert_eq!(word(node.admit_by(introducer, new(origin)).await), "first");
+        assert_eq!(outcome_id(node.admit_by(introducer, new(origin)).await), "first");
     }
     node.restart().await;
     let again: Vec<SlotLease> = (0..3).map(|_| connect(&node).unwrap()).collect();
     let slots: Vec<u16> = again.iter().map(|lease| lease.slot().get()).collect();
     assert_eq!(slots, [2, 1, 0], "all are free, and charged as they were");
     drop(leases);
-    assert_eq!(connect(&node).unwrap_err(), NoFreeSlot { slots: 3 }, "leases of a dead life free nothing");
+    assert_eq!(connect(&node).unwrap_err(), NoFreeSlot { slots: 3 }, "old leases free no new slot");
 }
 
 #[tokio::test]
-async fn a_slot_is_as_clean_as_the_unspent_part_of_its_floor() {
+async fn slot_choice_counts_only_unspent_streams_within_the_floor() {
     let node = Node::start_with(small()).await;
     let connect = || node.streams.connected(Did([1; 20])).unwrap();
     let (brief_ms, long_ms) = (1_000, 600_000);
     let streams =
         [(0, long_ms), (0, long_ms), (0, long_ms), (1, long_ms), (1, long_ms), (2, brief_ms), (2, brief_ms)];
     for (origin, (index, lifetime_ms)) in (1..).zip(streams) {
-        assert_eq!(word(node.admit_by(slot(index), lasting(origin, 1, lifetime_ms)).await), "first");
+        assert_eq!(outcome_id(node.admit_by(slot(index), lasting(origin, 1, lifetime_ms)).await), "first");
     }
     let first = connect();
-    assert_eq!(first.slot().get(), 0, "above its floor no slot is dirtier than at it");
+    assert_eq!(first.slot().get(), 0, "streams above the floor do not count");
     node.at(NOW.plus_ms(100_000));
     assert_eq!(connect().slot().get(), 2, "what is spent does not count");
 }
 
 #[tokio::test]
-async fn a_stream_whose_slot_no_longer_exists_holds_a_place_in_the_table_alone() {
+async fn a_stream_whose_slot_no_longer_exists_counts_only_against_the_table() {
     let mut node = Node::start_with(small()).await;
     for origin in 1..=4 {
-        assert_eq!(word(node.admit_by(slot(2), new(origin)).await), "first");
+        assert_eq!(outcome_id(node.admit_by(slot(2), new(origin)).await), "first");
     }
     assert_eq!(node.streams.charges().pooled(), 2);
     node.config.slots = SlotLimits { slots: 2, ..SMALL };
     node.restart().await;
     let charges = node.streams.charges();
     assert_eq!((charges.no_slot(), charges.pooled(), charges.slots()), (4, 0, &[0, 0][..]));
-    assert_eq!(node.verdict(lasting(1, 2, 600_000)).await, "advance", "it goes on");
+    assert_eq!(node.verdict(lasting(1, 2, 600_000)).await, "advance", "it is still served");
     assert_eq!(node.streams.introducer(&stream(1)), Some(slot(2)), "and is not charged to another");
     node.config.slots = SMALL;
     node.restart().await;
@@ -195,7 +202,7 @@ struct Retained {
     introducer: Introducer,
     spent: u64,
     window: Option<Window>,
-    /// What came out of the inbox; nobody takes it.
+    /// Digests of the deliveries from the inbox, which are never taken.
     custody: Vec<[u8; 32]>,
 }
 
@@ -230,10 +237,10 @@ impl Model {
         within_share && self.streams.len() < capacity
     }
 
-    /// An admission at `now`, with the word that it must be answered with.
+    /// Applies an admission at `now`, and returns the expected outcome id.
     fn admit(&mut self, call: &Call, now: u64, capacity: usize) -> &'static str {
         let Call::Admit { origin, sequence, lifetime_ms, introducer } = *call else {
-            unreachable!("time is no call")
+            unreachable!("only admissions reach the model")
         };
         self.streams.retain(|_, stream| now <= stream.spent);
         let spent = NOW.0 + lifetime_ms + 3_000;
@@ -257,7 +264,7 @@ impl Model {
         verdict.id()
     }
 
-    /// The one that uses least of its floor, without what is spent at `now`.
+    /// The free slot that uses least of its floor, not counting streams that are spent at `now`.
     fn cleanest_free_slot(&self, now: u64) -> Option<u16> {
         let unspent = || self.streams.values().filter(|stream| now <= stream.spent);
         let of = |index| unspent().filter(|stream| stream.introducer == slot(index)).count() as u32;
@@ -273,7 +280,7 @@ enum Call {
     Wait(u64),
 }
 
-/// Calls of which some may fail, and what happens once all are answered.
+/// A group of calls that may fail, followed by connection changes and an optional restart.
 #[derive(Clone, Debug)]
 struct Round {
     calls: Vec<Call>,
@@ -316,7 +323,7 @@ fn rounds() -> impl Strategy<Value = Vec<Round>> {
     proptest::collection::vec(round, 1..14)
 }
 
-/// A node beside the model that it must not differ from.
+/// A node and the model that it must match.
 struct Pair {
     node: Node,
     model: Model,
@@ -336,7 +343,8 @@ impl Pair {
         self.connect(round.disconnect, round.connects)?;
         self.compare()?;
         if round.restart {
-            // What a failed batch left on the disk is written anew, or it would be what the next life begins with.
+            // Force a batch that rewrites what a failed one left on disk, which the restart would otherwise
+            // load.
             self.node.reserved(1).await;
             settle().await;
             self.node.restart().await;
@@ -347,7 +355,7 @@ impl Pair {
         Ok(())
     }
 
-    /// What fails the model never sees.
+    /// Runs the calls, and applies to the model those that did not fail with their batch.
     async fn call(&mut self, calls: Vec<Call>, failure: Option<&'static str>) -> Result<(), TestCaseError> {
         let machine = Arc::clone(&self.node.machine);
         machine.hold("flush directory");
@@ -370,7 +378,7 @@ impl Pair {
         }
         machine.let_go();
         for (call, now, admitting) in waiting {
-            let released = word(admitting.await);
+            let released = outcome_id(admitting.await);
             if released != "persistence" {
                 let expected = self.model.admit(&call, now, self.node.config.capacity);
                 prop_assert_eq!(released, expected, "{:?} at {}", call, now);
@@ -416,7 +424,7 @@ impl Pair {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
     #[test]
-    fn accounting_is_that_of_a_model_over_admissions_expiries_failures_and_restarts(rounds in rounds()) {
+    fn slot_accounting_matches_a_model_across_expiries_failures_and_restarts(rounds in rounds()) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let mut pair = Pair::start().await;

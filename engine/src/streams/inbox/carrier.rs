@@ -1,7 +1,7 @@
-//! A carrier: the mail that one node keeps for others.
+//! A carrier, which stores mail for absent nodes.
 //!
-//! Promise: what was taken in stays until its destination fetches it, its time is over, or a newer mail of the same inbox
-//! pushes it out, which is told. A carrier at its budget refuses what is new and lets nothing go for it.
+//! Mail stays until its destination fetches it, it expires, or newer mail for the same inbox displaces it.
+//! Displaced mail is reported. A carrier that has reached its budget refuses new mail and evicts nothing.
 
 use crate::bugs::{Bug, Bugs};
 use crate::identity::Did;
@@ -10,7 +10,7 @@ use crate::units::WallMs;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 
-/// The most mail in one inbox: the newest.
+/// The maximum number of mails in one inbox. Beyond it, the oldest is displaced.
 pub const RELAY_INBOX_MAX_ELEMENTS: usize = 64;
 
 /// How a carrier is set up.
@@ -18,9 +18,9 @@ pub const RELAY_INBOX_MAX_ELEMENTS: usize = 64;
 pub struct CarrierConfig {
     /// How long mail is kept, in milliseconds; at most [`RELAY_INBOX_MAX_MS`](crate::streams::RELAY_INBOX_MAX_MS).
     pub lifetime_ms: u64,
-    /// The most bytes of mail, of all inboxes together.
+    /// The limit on the bytes of mail in all inboxes together.
     pub budget_bytes: u64,
-    /// The known-bad behaviours asked for.
+    /// The enabled injected bugs.
     pub bugs: Bugs,
 }
 
@@ -38,10 +38,10 @@ pub struct HoldRefused {
     pub budget_bytes: u64,
 }
 
-/// Mail that made room for newer mail of its own inbox.
+/// Mail that expired, or was displaced by newer mail for the same inbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PushedOut {
-    /// Whose inbox.
+    /// The owner of the inbox.
     pub destination: Did,
     /// The digest of its transaction.
     pub digest: Digest,
@@ -58,7 +58,7 @@ pub struct Fetched {
     pub until: WallMs,
 }
 
-/// See the module.
+/// The inboxes that one node stores for others, within a byte budget.
 #[derive(Clone, Debug)]
 pub struct Carrier {
     config: CarrierConfig,
@@ -77,16 +77,16 @@ impl Carrier {
         self.inboxes.len()
     }
 
-    /// A carrier that keeps nothing yet.
+    /// Creates an empty carrier.
     pub const fn new(config: CarrierConfig) -> Self {
         Self { config, inboxes: BTreeMap::new(), used_bytes: 0 }
     }
 
-    /// Keeps `mail` for `destination` from `now` on; says what it pushed out of that inbox. Mail that is kept already stays
-    /// as it is.
+    /// Stores `mail` for `destination`, with a lifetime starting at `now`, and returns any mail that it
+    /// displaced. Storing the same mail again has no effect.
     ///
     /// # Errors
-    /// [`HoldRefused`]; then nothing has changed.
+    /// [`HoldRefused`]. Nothing was changed.
     pub fn hold(
         &mut self,
         destination: Did,
@@ -97,7 +97,8 @@ impl Carrier {
         self.hold_until(destination, digest, mail, now.plus_ms(self.config.lifetime_ms))
     }
 
-    /// Keeps `mail` that another carrier has kept, and not longer than that would have: [`Self::keeps_until`].
+    /// Like [`Self::hold`], with an explicit expiry. A copy from another carrier uses that carrier's
+    /// [`Self::keeps_until`], so that copying does not extend its lifetime.
     ///
     /// # Errors
     /// As [`Self::hold`].
@@ -127,7 +128,7 @@ impl Carrier {
         Ok(oldest.into_iter().map(|oldest| PushedOut { destination, digest: oldest.digest }).collect())
     }
 
-    /// What is kept for `destination`, the oldest first.
+    /// The mail stored for `destination`, oldest first.
     pub fn read(&self, destination: Did) -> impl Iterator<Item = Fetched> + '_ {
         self.inboxes.get(&destination).into_iter().flatten().cloned()
     }
@@ -137,17 +138,18 @@ impl Carrier {
         self.keeps_until(destination, digest).is_some()
     }
 
-    /// The last instant at which it keeps this mail, by its own clock; `None` where it does not.
+    /// The last instant at which this mail is kept, by the carrier's clock; `None` if it is not stored.
     pub fn keeps_until(&self, destination: Did, digest: &Digest) -> Option<WallMs> {
         let mut inbox = self.inboxes.get(&destination)?.iter();
         inbox.find(|element| element.digest == *digest).map(|element| element.until)
     }
 
-    /// The destination has fetched this mail, or never can: it is kept no longer. `false` where it was not kept.
+    /// Deletes mail that the destination has fetched or can never accept. Returns `false` if it was not
+    /// stored.
     pub fn remove(&mut self, destination: Did, digest: &Digest) -> bool {
         let Some(inbox) = self.inboxes.get_mut(&destination) else { return false };
         let Some(place) = inbox.iter().position(|element| element.digest == *digest) else { return false };
-        let element = inbox.remove(place).expect("the place is inside");
+        let element = inbox.remove(place).expect("the position was just found");
         self.used_bytes -= element.mail.len() as u64;
         if inbox.is_empty() {
             self.inboxes.remove(&destination);
@@ -155,7 +157,7 @@ impl Carrier {
         true
     }
 
-    /// Everything for `destination` is lost, as nothing but an accident does it. Says what that was.
+    /// Simulates the loss of `destination`'s inbox, and returns the digests of the lost mail.
     pub fn lose(&mut self, destination: Did) -> Vec<Digest> {
         let lost = self.inboxes.remove(&destination).unwrap_or_default();
         self.used_bytes -= lost.iter().map(|element| element.mail.len() as u64).sum::<u64>();
@@ -167,7 +169,7 @@ impl Carrier {
         self.inboxes.values().flatten().map(|mail| mail.until).min()
     }
 
-    /// Drops what is kept no longer at `now`; says what that was.
+    /// Deletes and returns the mail that has expired at `now`.
     pub fn expire(&mut self, now: WallMs) -> Vec<PushedOut> {
         let mut expired = Vec::new();
         for (destination, inbox) in &self.inboxes {
@@ -180,13 +182,14 @@ impl Carrier {
         expired
     }
 
-    /// How much mail it keeps.
+    /// The number of stored mails.
     #[cfg(test)]
     pub(in crate::streams) fn len(&self) -> usize {
         self.inboxes.values().map(VecDeque::len).sum()
     }
 
-    /// Makes room by letting the oldest mail of any inbox go, without a word: what no correct carrier does.
+    /// With [`Bug::RelayInboxEvicts`], makes room by deleting the oldest mail of any inbox without reporting
+    /// it. Returns whether it made room.
     fn evict_silently(&mut self, required_bytes: u64) -> bool {
         if !self.config.bugs.has(Bug::RelayInboxEvicts) || required_bytes > self.config.budget_bytes {
             return false;
@@ -195,7 +198,7 @@ impl Carrier {
             let oldest = self.inboxes.iter().filter_map(|(destination, inbox)| {
                 inbox.front().map(|element| (element.until, *destination, element.digest))
             });
-            let (_, destination, digest) = oldest.min().expect("what is used is kept");
+            let (_, destination, digest) = oldest.min().expect("used bytes belong to stored mail");
             self.remove(destination, &digest);
         }
         true

@@ -1,3 +1,5 @@
+//! Tests of a carrier's ordering, expiry and limits.
+
 use super::*;
 
 const CONFIG: CarrierConfig = CarrierConfig { lifetime_ms: 100, budget_bytes: 1_000, bugs: Bugs::NONE };
@@ -22,7 +24,7 @@ fn mail_is_kept_in_order_until_it_is_fetched() {
     for number in 1..=3 {
         assert_eq!(carrier.hold(ALICE, digest(number), &mail(10), WallMs(0)), Ok(vec![]));
     }
-    assert_eq!(carrier.hold(ALICE, digest(2), &mail(10), WallMs(0)), Ok(vec![]), "once is enough");
+    assert_eq!(carrier.hold(ALICE, digest(2), &mail(10), WallMs(0)), Ok(vec![]), "a duplicate is ignored");
     assert_eq!((kept(&carrier, ALICE), kept(&carrier, BOB)), (vec![1, 2, 3], vec![]));
     assert_eq!((carrier.used_bytes(), carrier.len()), (30, 3));
     assert!(carrier.remove(ALICE, &digest(2)) && !carrier.remove(ALICE, &digest(2)));
@@ -41,7 +43,7 @@ fn mail_is_kept_for_its_lifetime_and_not_longer() {
 }
 
 #[test]
-fn the_65th_mail_of_an_inbox_pushes_the_oldest_out_and_says_so() {
+fn the_65th_mail_of_an_inbox_displaces_and_reports_the_oldest() {
     let mut carrier = Carrier::new(CONFIG);
     for number in 0..64 {
         assert_eq!(carrier.hold(ALICE, digest(number), &mail(10), WallMs(0)), Ok(vec![]));
@@ -57,7 +59,7 @@ fn the_65th_mail_of_an_inbox_pushes_the_oldest_out_and_says_so() {
 }
 
 #[test]
-fn a_carrier_at_its_budget_refuses_what_is_new_and_keeps_what_it_has() {
+fn a_carrier_at_its_budget_refuses_new_mail_and_evicts_nothing() {
     let mut carrier = Carrier::new(CONFIG);
     carrier.hold(ALICE, digest(1), &mail(600), WallMs(0)).unwrap();
     let refused = HoldRefused { used_bytes: 600, required_bytes: 401, budget_bytes: 1_000 };
@@ -70,7 +72,7 @@ fn a_carrier_at_its_budget_refuses_what_is_new_and_keeps_what_it_has() {
 
 #[cfg(feature = "bugs")]
 #[test]
-fn a_carrier_that_evicts_lets_the_oldest_mail_go_without_a_word() {
+fn relay_inbox_evicts_silently_drops_the_oldest_mail() {
     let bugs = Bugs::NONE.with(Bug::RelayInboxEvicts);
     let mut carrier = Carrier::new(CarrierConfig { bugs, ..CONFIG });
     carrier.hold(ALICE, digest(1), &mail(600), WallMs(0)).unwrap();
@@ -79,7 +81,7 @@ fn a_carrier_that_evicts_lets_the_oldest_mail_go_without_a_word() {
 }
 
 #[test]
-fn mail_that_is_handed_on_is_kept_no_longer_than_by_its_first_carrier() {
+fn a_copy_on_another_carrier_keeps_the_original_expiry() {
     let (mut first, mut next) = (Carrier::new(CONFIG), Carrier::new(CONFIG));
     first.hold(ALICE, digest(1), &mail(10), WallMs(5)).unwrap();
     let until = first.keeps_until(ALICE, &digest(1));

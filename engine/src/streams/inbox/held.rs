@@ -1,7 +1,7 @@
-//! Held mail: a payload, and the word of who holds it since when.
+//! Held mail: a payload, with its holder's signature over the time at which it was taken in.
 //!
-//! Promise: the holder's signature binds the whole payload and the instant; mail is delivered only where both proofs of its
-//! payload, and the holder's, count as of that instant.
+//! The holder's signature covers the whole payload and that time. Mail is delivered only if the holder's
+//! proof and both proofs of the payload were valid at that time.
 
 use crate::host::Work;
 use crate::identity::Did;
@@ -16,21 +16,21 @@ use crate::streams::wire::{Reader, put_number, put_slice};
 use crate::units::{WallMs, count};
 use bytes::Bytes;
 
-/// How the encoding of held mail begins.
+/// The prefix of encoded held mail.
 pub const HELD_MAIL_MARKER: &[u8; 19] = b"GROUNDHOG-HELD-MAIL";
 
-/// The longest encoding of a payload that is held, in bytes.
+/// The maximum length of a held payload's encoding, in bytes.
 const PAYLOAD_MAX_BYTES: usize = 60_001_024;
 
-/// One mail as a carrier has it. Cheap to clone.
+/// One mail as a carrier stores it. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct HeldMail {
     encoded: Bytes,
     /// The mail as its last hop signed it.
     pub payload: Payload,
-    /// Since when it is held, by the holder's clock.
+    /// When the holder took it in, by the holder's clock.
     pub held: WallMs,
-    /// The holder's.
+    /// The holder's signature and delegation.
     pub seal: Seal,
 }
 
@@ -39,29 +39,29 @@ crate::named! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum WitnessError {
-        /// It is no message of an application.
+        /// It is not an application message.
         #[error("the mail carries {kind:?}, but only application messages can be held")]
         NotMail { kind: MessageKind } = "not-mail",
         /// It is for another node.
         #[error("the mail is for {destination}")]
         NotDestination { destination: Did } = "not-destination",
-        /// It is held from a later instant on than clocks may differ. It may be delivered later.
+        /// Its hold time is further in the future than the clock tolerance allows. It may be delivered later.
         #[error("the mail's hold time {held} is more than {CLOCK_TOLERANCE_MS} ms after {now}")]
         HeldAhead { held: WallMs, now: WallMs } = "held-ahead",
-        /// The holder's delegation did not count when it began to hold it.
+        /// The holder's delegation was invalid at the hold time.
         #[error("the holder: {0}")]
         Delegation(DelegationError) = "holder-delegation",
-        /// The signature is not the holder's over it.
+        /// The holder's signature is invalid.
         #[error("the signature of the holder does not match this mail and time")]
         BadSignature = "holder-signature",
-        /// A proof of the payload did not count when it began to be held.
+        /// A proof of the payload was invalid at the hold time.
         #[error(transparent)]
         Payload(VerifyError) => VerifyError::id,
     }
 }
 
 impl WitnessError {
-    /// Whether it never can be delivered: a carrier need not keep it.
+    /// Whether the mail can never be delivered, so that carriers may delete it.
     #[cfg(test)]
     pub(in crate::streams) const fn is_final(&self) -> bool {
         !matches!(self, WitnessError::HeldAhead { .. })
@@ -69,7 +69,7 @@ impl WitnessError {
 }
 
 impl HeldMail {
-    /// The mail that `holder` holds from `held` on.
+    /// Signs `payload` as mail that `holder` took in at time `held`.
     pub fn sign(
         payload: Payload,
         held: WallMs,
@@ -87,7 +87,7 @@ impl HeldMail {
         Self { encoded: Bytes::from(out), payload, held, seal }
     }
 
-    /// Reads held mail; it is not verified by that.
+    /// Decodes held mail without verifying it.
     ///
     /// # Errors
     /// [`DecodeError`].
@@ -101,14 +101,14 @@ impl HeldMail {
         Ok(Self { encoded: bytes, payload, held, seal })
     }
 
-    /// What a carrier keeps.
+    /// The encoding that a carrier stores.
     pub const fn encoded(&self) -> &Bytes {
         &self.encoded
     }
 
-    /// Checks mail for `destination` at its clock `now`: what it is, that it is held since no later than clocks may differ,
-    /// and the three proofs as of the instant at which it began to be held. What verifies goes to an admission by
-    /// [`Introducer::Inbox`](crate::streams::record::Introducer::Inbox).
+    /// Verifies mail at its `destination`, whose clock reads `now`. Checks its kind and destination, that its
+    /// hold time is not ahead by more than the clock tolerance, and all three proofs as of the hold time.
+    /// Admit the result with [`Introducer::Inbox`](crate::streams::record::Introducer::Inbox).
     ///
     /// # Errors
     /// [`WitnessError`].
@@ -133,7 +133,7 @@ impl HeldMail {
         verifier.verify(self.payload, held).map_err(WitnessError::Payload)
     }
 
-    /// What signing, or decoding, it costs.
+    /// The cost of signing it (`signatures` is 1) or decoding it (0).
     pub fn work(&self, signatures: u32) -> Work {
         let bytes = count(self.encoded.len());
         Work { signatures, verifications: 0, hashed_bytes: bytes, coded_bytes: bytes }

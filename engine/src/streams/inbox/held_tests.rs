@@ -1,3 +1,5 @@
+//! Tests of encoding and verifying held mail.
+
 use super::*;
 use crate::bugs::Bugs;
 use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, receiver, sign, signer, signer_until, transaction};
@@ -17,7 +19,7 @@ fn witness(mail: HeldMail, now: WallMs) -> Result<Verified, WitnessError> {
 }
 
 #[test]
-fn mail_reads_back_as_it_was_signed_and_nothing_else_reads_as_mail() {
+fn held_mail_round_trips_and_other_bytes_do_not_decode() {
     let mail = held_by(&signer(7, 8), NOW);
     let read = HeldMail::decode(mail.encoded().clone()).unwrap();
     assert_eq!((read.held, read.seal), (mail.held, mail.seal));
@@ -30,23 +32,23 @@ fn mail_reads_back_as_it_was_signed_and_nothing_else_reads_as_mail() {
 }
 
 #[test]
-fn mail_is_judged_as_of_the_instant_at_which_it_began_to_be_held() {
+fn mail_is_verified_as_of_its_hold_time() {
     let day = 86_400_000;
     let late = WallMs(LAST_LIVE.0 + 7 * day);
     assert!(witness(held_by(&signer(7, 8), LAST_LIVE), late).is_ok(), "it was live when it was held");
     let expired = witness(held_by(&signer(7, 8), LAST_LIVE.plus_ms(1)), late).unwrap_err();
     assert_eq!((expired.id(), expired.is_final()), ("expired", true));
     let brief = signer_until(7, 8, LAST_LIVE, NETWORK, CRYPTO);
-    assert!(witness(held_by(&brief, LAST_LIVE), late).is_ok(), "the holder's delegation counted then");
+    assert!(witness(held_by(&brief, LAST_LIVE), late).is_ok(), "the holder's delegation was valid then");
     let payload = Payload::sign(transaction(&signer(1, 2), 5, 0), &brief, NETWORK, CRYPTO);
     let mail = HeldMail::sign(payload, LAST_LIVE, &signer(7, 8), NETWORK, CRYPTO);
-    assert!(witness(mail, late).is_ok(), "and so did the last hop's");
+    assert!(witness(mail, late).is_ok(), "so was the last hop's");
     let over = signer_until(7, 8, WallMs(LAST_LIVE.0 - 1), NETWORK, CRYPTO);
     assert_eq!(witness(held_by(&over, LAST_LIVE), late).unwrap_err().id(), "holder-delegation");
 }
 
 #[test]
-fn mail_that_is_held_ahead_of_the_clock_waits_and_is_not_given_up() {
+fn mail_with_a_future_hold_time_is_deferred_not_discarded() {
     let mail = held_by(&signer(7, 8), NOW);
     let now = WallMs(NOW.0 - CLOCK_TOLERANCE_MS);
     assert!(witness(mail.clone(), now).is_ok());
@@ -55,7 +57,7 @@ fn mail_that_is_held_ahead_of_the_clock_waits_and_is_not_given_up() {
 }
 
 #[test]
-fn nobody_can_change_the_instant_the_payload_or_the_holder() {
+fn changing_the_hold_time_payload_or_holder_breaks_the_signature() {
     let mail = held_by(&signer(7, 8), NOW);
     let other = held_by(&signer(9, 10), NOW);
     let earlier = HeldMail { held: WallMs(NOW.0 - 1), ..mail.clone() };
@@ -67,7 +69,7 @@ fn nobody_can_change_the_instant_the_payload_or_the_holder() {
 }
 
 #[test]
-fn only_messages_of_applications_for_this_node_are_mail() {
+fn only_application_messages_for_this_node_are_accepted_as_mail() {
     let hold = |transaction| {
         let payload = Payload::sign(transaction, &signer(1, 2), NETWORK, CRYPTO);
         witness(HeldMail::sign(payload, NOW, &signer(7, 8), NETWORK, CRYPTO), NOW).unwrap_err().id()

@@ -1,7 +1,7 @@
-//! The relay inbox: mail that others hold for a node that is away.
+//! The relay inbox: mail that other nodes hold for an absent node.
 //!
-//! Promise: held mail is judged as of the instant at which its holder took it, by the holder's own signature over that
-//! instant; a carrier keeps what it took until it is fetched, spent or named as pushed out, and refuses what it has no room
+//! Held mail is verified as of the time at which its holder took it in, which the holder signs. A carrier
+//! keeps mail until it is fetched, expires or is reported as displaced, and refuses mail that it has no room
 //! for.
 
 mod carrier;
@@ -12,10 +12,10 @@ pub use held::{HeldMail, WitnessError};
 
 use crate::bugs::{Bug, Bugs};
 
-/// How many carriers hold each mail: the owner of the node's place on the ring and its successors.
+/// The number of carriers for each mail: the owner of the destination's ring position, and its successors.
 pub const RELAY_INBOX_COPIES: usize = 3;
 
-/// [`RELAY_INBOX_COPIES`], as a node with these injected bugs has it.
+/// [`RELAY_INBOX_COPIES`], unless an injected bug changes it.
 pub const fn copies(bugs: Bugs) -> usize {
     if bugs.has(Bug::SingleCopyRelayInbox) { 1 } else { RELAY_INBOX_COPIES }
 }

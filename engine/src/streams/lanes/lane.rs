@@ -5,7 +5,7 @@ use crate::streams::key::Class;
 use smallvec::SmallVec;
 use std::collections::VecDeque;
 
-/// The widest window that [`Lane`] can keep: one bit a transfer.
+/// The widest window that [`Lane`] supports, because its bitmap has one bit per transfer.
 pub(super) const WINDOW_MAX: u64 = u64::BITS as u64;
 
 #[derive(Debug)]
@@ -73,7 +73,7 @@ impl<T> Lane<T> {
 
     /// The next frame, to be sent over `channel`.
     pub(super) fn pop(&mut self, channel: u8) -> Outgoing<T> {
-        assert!(self.is_runnable(), "only a runnable lane is asked");
+        assert!(self.is_runnable(), "pop requires a runnable lane");
         let is_first = self.current.len() == 0;
         if is_first {
             self.current = self.waiting.pop_front().expect("a runnable lane has a transfer").into_iter();

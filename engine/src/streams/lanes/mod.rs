@@ -1,8 +1,9 @@
-//! The outbound scheduler of one connection: four lanes, one a class.
+//! The outbound scheduler of one connection, with one lane per traffic class.
 //!
-//! Promise: the frames of a lane leave in push order and its transfers one after the other; transfer k of a lane starts only
-//! once k-8 and all before it are delivered; control goes first, but at most four frames in a row while another lane could
-//! go. No clock, no host: whoever owns the connection asks for the next frame.
+//! A lane sends its frames in push order, one transfer after another. With the default window, transfer k
+//! starts only once transfer k-8 and all earlier ones are delivered. Control frames have priority, but at
+//! most four are sent in a row while another lane is runnable. The scheduler needs no clock or host: the
+//! connection's owner polls it for the next frame.
 
 mod lane;
 
@@ -11,8 +12,9 @@ use crate::bugs::{Bug, Bugs};
 use lane::Lane;
 use smallvec::SmallVec;
 
-/// Transfers of one lane in flight: from the first frame handed to the channel until the receiver's transport has the
-/// whole transfer. Below the 32 slots of the replay window.
+/// The maximum number of transfers in flight per lane. A transfer is in flight from when its first frame is
+/// handed to the channel until the receiver's transport has all of it. This is less than the 32 slots of the
+/// replay window.
 pub const LANE_WINDOW: u64 = 8;
 
 /// The widest window of [`Outbound::with_window`]. Its receive credit equals the replay window.
@@ -23,16 +25,16 @@ pub const fn credit_frames(window: u64) -> u32 {
     (window * RECEIVE_CREDIT_FRAMES as u64 / LANE_WINDOW) as u32
 }
 
-/// Control frames in a row while a lower class is runnable.
+/// The maximum number of consecutive control frames while a lower class is runnable.
 pub const CONTROL_BURST: u8 = 4;
 
-/// Frames of one lane that a receiver takes before it has handled any.
+/// The number of unhandled frames that a receiver accepts per lane.
 pub const RECEIVE_CREDIT_FRAMES: u32 = 16;
 
-/// The widest pool of channels of a connection.
+/// The maximum number of channels in a connection's pool.
 pub const POOL_MAX_CHANNELS: u8 = 4;
 
-/// The longest frame in bytes; whoever cuts a message into frames keeps to it.
+/// The maximum frame length in bytes. The code that splits messages into frames must respect it.
 pub const FRAME_MAX_BYTES: usize = 64 * 1024;
 
 const _: () =
@@ -43,16 +45,16 @@ const _: () =
 pub struct TransferId {
     /// The lane.
     pub class: Class,
-    /// Counted from zero in push order, a lane for itself.
+    /// The transfer's index in its lane, in push order from zero.
     pub number: u64,
 }
 
-/// A frame that may leave now.
+/// A frame that may be sent now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outgoing<T> {
     /// What the caller pushed.
     pub frame: T,
-    /// The channel of the pool that it leaves by.
+    /// The channel to send it on.
     pub channel: u8,
     /// Its transfer.
     pub transfer: TransferId,
@@ -62,31 +64,31 @@ pub struct Outgoing<T> {
     pub is_last: bool,
 }
 
-/// What a connection's scheduler is set up with.
+/// The configuration of a connection's scheduler.
 #[derive(Clone, Copy, Debug)]
 pub struct LanesConfig {
     /// Channels of the connection, 1 to [`POOL_MAX_CHANNELS`].
     pub pool_channels: u8,
     /// Frames that may wait in one lane.
     pub queue_max_frames: u32,
-    /// The known-bad behaviours asked for.
+    /// The enabled injected bugs.
     pub bugs: Bugs,
 }
 
-/// Why a scheduler did not do what was asked.
+/// Why a scheduler call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum LaneError {
-    /// The lane's queue has no room for the whole transfer; none of it was taken.
+    /// The lane's queue has no room for the whole transfer. None of it was queued.
     #[error("the {class} lane holds {queued} frames of {limit} and cannot take {frames} more")]
     QueueFull { class: Class, queued: u32, limit: u32, frames: usize },
     /// A transfer has at least one frame.
     #[error("a transfer of the {class} lane has no frame")]
     Empty { class: Class },
-    /// The transfer was not wholly sent, or is delivered already.
+    /// The transfer has not been fully sent, or was already delivered.
     #[error("transfer {number} of the {class} lane is not in flight")]
     NotInFlight { class: Class, number: u64 },
-    /// The receiver gave back more credit than it was asked for.
+    /// The receiver returned more credit than is outstanding.
     #[error("{frames} frames of credit are more than the {class} lane has outstanding")]
     CreditOverrun { class: Class, frames: u32 },
 }
@@ -97,7 +99,7 @@ pub struct Outbound<T> {
     lanes: [Lane<T>; 4],
     pool_channels: u8,
     control_in_a_row: u8,
-    /// The lower classes, in the order in which they are asked.
+    /// The non-control classes, in their current round-robin order.
     lower: [Class; 3],
     /// Frames sent, for the injected bug that spreads a class over the pool.
     sent: u64,
@@ -108,8 +110,8 @@ impl<T> Outbound<T> {
     /// An empty scheduler with full credit.
     ///
     /// # Panics
-    /// When the pool is not of 1 to [`POOL_MAX_CHANNELS`] channels, or a queue takes no frame: both come from the
-    /// node's own configuration.
+    /// If `pool_channels` is not from 1 to [`POOL_MAX_CHANNELS`], or `queue_max_frames` is zero. Both come
+    /// from the node's own configuration.
     pub fn new(config: LanesConfig) -> Self {
         Self::with_window(config, LANE_WINDOW)
     }
@@ -139,10 +141,10 @@ impl<T> Outbound<T> {
         }
     }
 
-    /// Queues a transfer of one frame or more behind everything that its lane holds.
+    /// Appends a transfer of one or more frames to its lane.
     ///
     /// # Errors
-    /// [`LaneError::QueueFull`] or [`LaneError::Empty`]; nothing was queued then.
+    /// [`LaneError::QueueFull`] or [`LaneError::Empty`]. Nothing was queued.
     pub fn push(
         &mut self,
         class: Class,
@@ -151,7 +153,7 @@ impl<T> Outbound<T> {
         self.lanes[class.index()].push(frames.into())
     }
 
-    /// The frame to send now, if any may leave.
+    /// The next frame to send, if any lane is runnable.
     pub fn next_frame(&mut self) -> Option<Outgoing<T>> {
         let class = self.next_class()?;
         let lane = if self.bugs.has(Bug::ClassSpreadOverChannels) { self.sent } else { class.index() as u64 };
@@ -166,7 +168,7 @@ impl<T> Outbound<T> {
         match self.lower.iter().position(is_runnable) {
             Some(place) if !control || self.control_in_a_row >= CONTROL_BURST => {
                 self.control_in_a_row = 0;
-                // It is asked last from now on, and first who comes after it.
+                // Round robin: the chosen class moves to the back, and its successor to the front.
                 self.lower.rotate_left(place + 1);
                 self.lower.last().copied()
             }
@@ -178,34 +180,35 @@ impl<T> Outbound<T> {
         }
     }
 
-    /// The receiver's transport has a whole transfer.
+    /// Records that the receiver's transport has received a whole transfer.
     ///
     /// # Errors
-    /// [`LaneError::NotInFlight`] when it was not wholly sent or is delivered already; nothing changed then.
+    /// [`LaneError::NotInFlight`] if it has not been fully sent or was already delivered. Nothing was
+    /// changed.
     pub fn delivered(&mut self, transfer: TransferId) -> Result<(), LaneError> {
         self.lanes[transfer.class.index()].delivered(transfer.number)
     }
 
-    /// The receiver has handled `frames` frames of a lane.
+    /// Returns credit for `frames` frames that the receiver has handled.
     ///
     /// # Errors
-    /// [`LaneError::CreditOverrun`] when that is more than is outstanding; nothing changed then.
+    /// [`LaneError::CreditOverrun`] if that is more than is outstanding. Nothing was changed.
     pub fn credit(&mut self, class: Class, frames: u32) -> Result<(), LaneError> {
         self.lanes[class.index()].credit(frames)
     }
 
-    /// Transfers of a lane that began to leave and are not delivered.
+    /// The number of a lane's transfers that have started and are not yet delivered.
     #[cfg(test)]
     pub(super) fn in_flight(&self, class: Class) -> u32 {
         self.lanes[class.index()].in_flight()
     }
 
-    /// Frames that wait in a lane.
+    /// The number of frames queued in a lane.
     pub fn queued_frames(&self, class: Class) -> u32 {
         self.lanes[class.index()].queued_frames()
     }
 
-    /// Ends the connection: every transfer that was pushed and is not delivered, lane by lane in push order.
+    /// Closes the connection and returns the undelivered transfers, lane by lane in push order.
     #[cfg(test)]
     pub(super) fn close(self) -> Vec<TransferId> {
         self.lanes.iter().flat_map(Lane::undelivered).collect()

@@ -1,4 +1,4 @@
-//! The scheduler's promises over every order of pushes, sends, deliveries and credits.
+//! Tests of the scheduler's guarantees under any order of pushes, sends, deliveries and credits.
 
 use super::*;
 use proptest::prelude::*;
@@ -8,13 +8,13 @@ fn config() -> LanesConfig {
     LanesConfig { pool_channels: 4, queue_max_frames: 1_000, bugs: Bugs::NONE }
 }
 
-fn single(lanes: &mut Outbound<u32>, class: Class, count: u32) {
+fn push_single_frames(lanes: &mut Outbound<u32>, class: Class, count: u32) {
     for frame in 0..count {
         lanes.push(class, smallvec![frame]).unwrap();
     }
 }
 
-fn classes(lanes: &mut Outbound<u32>, count: usize) -> Vec<Class> {
+fn served_classes(lanes: &mut Outbound<u32>, count: usize) -> Vec<Class> {
     let mut served = Vec::new();
     while served.len() < count {
         let Some(out) = lanes.next_frame() else { break };
@@ -28,29 +28,29 @@ fn classes(lanes: &mut Outbound<u32>, count: usize) -> Vec<Class> {
 }
 
 #[test]
-fn control_goes_first_but_four_in_a_row_and_then_the_others_in_turn() {
+fn control_sends_four_frames_in_a_row_and_the_other_classes_take_turns() {
     use Class::{Application as A, Control as C, E2e as E, Storage as S};
     let mut lanes = Outbound::new(config());
     for class in Class::ALL {
-        single(&mut lanes, class, 20);
+        push_single_frames(&mut lanes, class, 20);
     }
     let expected = [C, C, C, C, S, C, C, C, C, E, C, C, C, C, A, C, C, C, C, S, C, C, C, C, E, A, S, E];
-    assert_eq!(classes(&mut lanes, expected.len()), expected);
+    assert_eq!(served_classes(&mut lanes, expected.len()), expected);
 }
 
 #[test]
 fn control_alone_is_not_held_back_and_a_latecomer_goes_next() {
     let mut lanes = Outbound::new(config());
-    single(&mut lanes, Class::Control, 20);
-    assert_eq!(classes(&mut lanes, 10), [Class::Control; 10]);
-    single(&mut lanes, Class::E2e, 1);
-    assert_eq!(classes(&mut lanes, 2), [Class::E2e, Class::Control]);
+    push_single_frames(&mut lanes, Class::Control, 20);
+    assert_eq!(served_classes(&mut lanes, 10), [Class::Control; 10]);
+    push_single_frames(&mut lanes, Class::E2e, 1);
+    assert_eq!(served_classes(&mut lanes, 2), [Class::E2e, Class::Control]);
 }
 
 #[test]
 fn the_ninth_transfer_waits_for_the_first_whatever_else_is_delivered() {
     let mut lanes = Outbound::new(config());
-    single(&mut lanes, Class::Storage, 12);
+    push_single_frames(&mut lanes, Class::Storage, 12);
     let sent: Vec<_> = std::iter::from_fn(|| lanes.next_frame()).map(|out| out.transfer).collect();
     assert_eq!(sent.len(), 8);
     for transfer in &sent[1..] {
@@ -64,7 +64,7 @@ fn the_ninth_transfer_waits_for_the_first_whatever_else_is_delivered() {
 }
 
 #[test]
-fn a_transfer_of_many_frames_is_not_cut_by_its_lane_but_by_others() {
+fn frames_of_a_transfer_interleave_only_with_other_lanes() {
     let mut lanes = Outbound::new(config());
     lanes.push(Class::Storage, smallvec![0, 1, 2]).unwrap();
     lanes.push(Class::Storage, smallvec![3]).unwrap();
@@ -76,10 +76,10 @@ fn a_transfer_of_many_frames_is_not_cut_by_its_lane_but_by_others() {
 }
 
 #[test]
-fn a_lane_without_credit_rests_and_delays_no_other() {
+fn a_lane_without_credit_stalls_without_delaying_others() {
     let mut lanes = Outbound::new(config());
     lanes.push(Class::Application, (0..40).collect::<Vec<_>>()).unwrap();
-    single(&mut lanes, Class::Storage, 3);
+    push_single_frames(&mut lanes, Class::Storage, 3);
     let mut served = Vec::new();
     while let Some(out) = lanes.next_frame() {
         served.push(out.transfer.class);
@@ -97,7 +97,7 @@ fn a_class_stays_on_its_channel() {
     for pool_channels in 1..=POOL_MAX_CHANNELS {
         let mut lanes = Outbound::new(LanesConfig { pool_channels, ..config() });
         for class in Class::ALL {
-            single(&mut lanes, class, 8);
+            push_single_frames(&mut lanes, class, 8);
         }
         while let Some(out) = lanes.next_frame() {
             let expected = out.transfer.class.index() % usize::from(pool_channels);
@@ -119,9 +119,9 @@ fn a_full_queue_takes_none_of_a_transfer() {
 }
 
 #[test]
-fn closing_names_everything_that_is_not_delivered() {
+fn close_returns_all_undelivered_transfers() {
     let mut lanes = Outbound::new(config());
-    single(&mut lanes, Class::Control, 3);
+    push_single_frames(&mut lanes, Class::Control, 3);
     lanes.push(Class::Application, smallvec![1, 2]).unwrap();
     let sent: Vec<_> = (0..4).map(|_| lanes.next_frame().unwrap()).collect();
     lanes.delivered(sent[1].transfer).unwrap();
@@ -134,9 +134,9 @@ fn closing_names_everything_that_is_not_delivered() {
 
 #[cfg(feature = "bugs")]
 #[test]
-fn the_buggy_lanes_are_what_they_say() {
+fn the_injected_lane_bugs_have_their_described_effects() {
     let mut wide = Outbound::new(LanesConfig { bugs: Bugs::NONE.with(Bug::LaneWindow64), ..config() });
-    single(&mut wide, Class::E2e, 100);
+    push_single_frames(&mut wide, Class::E2e, 100);
     let mut sent = 0;
     while let Some(out) = wide.next_frame() {
         sent += 1;
@@ -145,13 +145,13 @@ fn the_buggy_lanes_are_what_they_say() {
     assert_eq!(sent, 64);
     let mut spread =
         Outbound::new(LanesConfig { bugs: Bugs::NONE.with(Bug::ClassSpreadOverChannels), ..config() });
-    single(&mut spread, Class::E2e, 8);
+    push_single_frames(&mut spread, Class::E2e, 8);
     let channels: Vec<_> = std::iter::from_fn(|| spread.next_frame()).map(|out| out.channel).collect();
     assert_eq!(channels, [0, 1, 2, 3, 0, 1, 2, 3]);
 }
 
 #[derive(Clone, Debug)]
-enum Act {
+enum Action {
     Push(Class, u8),
     Send,
     /// Delivers one of the transfers in flight, in any order.
@@ -160,20 +160,20 @@ enum Act {
     Credit(Class),
 }
 
-fn acts() -> impl Strategy<Value = Vec<Act>> {
+fn actions() -> impl Strategy<Value = Vec<Action>> {
     let class = || proptest::sample::select(&Class::ALL[..]);
-    let act = prop_oneof![
-        3 => (class(), 1u8..5).prop_map(|(class, frames)| Act::Push(class, frames)),
-        6 => Just(Act::Send),
-        3 => any::<usize>().prop_map(Act::Deliver),
-        4 => class().prop_map(Act::Credit),
+    let action = prop_oneof![
+        3 => (class(), 1u8..5).prop_map(|(class, frames)| Action::Push(class, frames)),
+        6 => Just(Action::Send),
+        3 => any::<usize>().prop_map(Action::Deliver),
+        4 => class().prop_map(Action::Credit),
     ];
-    proptest::collection::vec(act, 1..400)
+    proptest::collection::vec(action, 1..400)
 }
 
-/// What an onlooker knows of one lane.
+/// A model of one lane.
 #[derive(Clone, Debug, Default)]
-struct Seen {
+struct LaneModel {
     pushed: Vec<u8>,
     /// The transfer and the frame in it that must come next.
     expected: (u64, u8),
@@ -181,7 +181,7 @@ struct Seen {
     outstanding: u32,
 }
 
-impl Seen {
+impl LaneModel {
     fn may_start(&self) -> bool {
         let (transfer, frame) = self.expected;
         let before = usize::try_from(transfer.saturating_sub(LANE_WINDOW - 1)).unwrap();
@@ -196,31 +196,31 @@ impl Seen {
 
 proptest! {
     #[test]
-    fn order_window_contiguity_credit_and_turns_hold(acts in acts()) {
+    fn order_window_contiguity_credit_and_turns_hold(actions in actions()) {
         let mut lanes = Outbound::new(config());
-        let mut seen: [Seen; 4] = Default::default();
+        let mut models: [LaneModel; 4] = Default::default();
         let mut in_flight: Vec<TransferId> = Vec::new();
         let mut control_in_a_row = 0;
         let mut passed_over = [0u32; 4];
-        for act in acts {
-            match act {
-                Act::Push(class, frames) => {
-                    let lane = &mut seen[class.index()];
+        for action in actions {
+            match action {
+                Action::Push(class, frames) => {
+                    let lane = &mut models[class.index()];
                     let number = lane.pushed.len() as u64;
                     let content: SmallVec<[(u64, u8); 1]> = (0..frames).map(|frame| (number, frame)).collect();
                     prop_assert_eq!(lanes.push(class, content), Ok(TransferId { class, number }));
                     lane.pushed.push(frames);
                     lane.delivered.push(false);
                 }
-                Act::Send => {
-                    let runnable: Vec<bool> = seen.iter().map(Seen::is_runnable).collect();
+                Action::Send => {
+                    let runnable: Vec<bool> = models.iter().map(LaneModel::is_runnable).collect();
                     let Some(out) = lanes.next_frame() else {
                         prop_assert!(!runnable.contains(&true), "a runnable lane was not served");
                         continue;
                     };
                     let class = out.transfer.class;
-                    prop_assert!(runnable[class.index()], "window, credit or contiguity was broken");
-                    let lane = &mut seen[class.index()];
+                    prop_assert!(runnable[class.index()], "window, credit or contiguity was violated");
+                    let lane = &mut models[class.index()];
                     prop_assert_eq!(out.frame, lane.expected);
                     prop_assert_eq!(out.transfer.number, lane.expected.0);
                     prop_assert_eq!(out.is_first, lane.expected.1 == 0);
@@ -242,23 +242,23 @@ proptest! {
                         prop_assert!(*count <= bound, "{} was passed over {} times", other, count);
                     }
                 }
-                Act::Deliver(which) if !in_flight.is_empty() => {
+                Action::Deliver(which) if !in_flight.is_empty() => {
                     let transfer = in_flight.swap_remove(which % in_flight.len());
                     prop_assert_eq!(lanes.delivered(transfer), Ok(()));
-                    seen[transfer.class.index()].delivered[usize::try_from(transfer.number).unwrap()] = true;
+                    models[transfer.class.index()].delivered[usize::try_from(transfer.number).unwrap()] = true;
                 }
-                Act::Credit(class) if seen[class.index()].outstanding > 0 => {
+                Action::Credit(class) if models[class.index()].outstanding > 0 => {
                     prop_assert_eq!(lanes.credit(class, 1), Ok(()));
-                    seen[class.index()].outstanding -= 1;
+                    models[class.index()].outstanding -= 1;
                 }
-                Act::Deliver(_) | Act::Credit(_) => {}
+                Action::Deliver(_) | Action::Credit(_) => {}
             }
             for class in Class::ALL {
                 prop_assert!(u64::from(lanes.in_flight(class)) <= LANE_WINDOW);
             }
         }
         let undelivered = lanes.close().len();
-        let expected: usize = seen.iter().map(|lane| lane.delivered.iter().filter(|one| !**one).count()).sum();
+        let expected: usize = models.iter().map(|lane| lane.delivered.iter().filter(|one| !**one).count()).sum();
         prop_assert_eq!(undelivered, expected);
     }
 }

@@ -1,10 +1,10 @@
-//! Link-local transactions: those whose replay protection is their application's.
+//! Link-local transactions, for which the application provides the replay protection.
 //!
-//! Promise: whether a transaction is link-local follows from its envelope and its connection alone, and no application is
-//! asked. A connection has one volatile window, which is never written and ends with the connection. Whatever is not
-//! link-local, a relayed copy included, keeps its stream's durable window; so one transaction may pass once through each,
-//! and a namespace that delegates its replay must act on a payload at most once by a key of its own. [`ReferenceNamespace`]
-//! does.
+//! Whether a transaction is link-local depends only on the transaction and its connection; the application is
+//! not consulted. Each connection has one volatile window, which is never written and ends with the
+//! connection. All other transactions, including relayed copies, use their stream's durable window. A
+//! transaction can therefore pass once through each window, so a namespace that takes over replay protection
+//! must deduplicate payloads by its own key, as [`ReferenceNamespace`] does.
 
 mod incarnation;
 mod reference_namespace;
@@ -24,12 +24,12 @@ use crate::locked;
 use crate::units::Sequence;
 use std::sync::{Arc, Mutex};
 
-/// What a namespace takes upon itself.
+/// The checks that a namespace takes over from the engine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Delegates {
-    /// To act on each payload at most once, over connections, generations, envelopes and restarts.
+    /// It acts on each payload at most once, across connections, generations, envelopes and restarts.
     pub replay: bool,
-    /// To limit how many messages it takes.
+    /// It limits its own message rate.
     pub message_limit: bool,
 }
 
@@ -37,7 +37,7 @@ pub struct Delegates {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum NamespaceError {
-    /// The name does not fit.
+    /// The name is empty or too long.
     #[error("a namespace name must have 1 to 255 bytes, but {name:?} has {}", name.len())]
     Name { name: String },
     /// It was declared before.
@@ -45,8 +45,8 @@ pub enum NamespaceError {
     Twice { name: String },
 }
 
-/// A part of application traffic, told by how its data begins: kind, length of the name, name. The length makes sure that
-/// no namespace begins like another.
+/// A subset of application traffic, identified by a data prefix: the message kind, the name's length and the
+/// name. The length ensures that no prefix is a prefix of another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Namespace {
     prefix: Vec<u8>,
@@ -54,7 +54,7 @@ pub struct Namespace {
 }
 
 impl Namespace {
-    /// A namespace of this name.
+    /// Creates a namespace.
     ///
     /// # Errors
     /// [`NamespaceError::Name`].
@@ -71,18 +71,18 @@ impl Namespace {
         String::from_utf8_lossy(&self.prefix[2..]).into_owned()
     }
 
-    /// How the data of its transactions begins.
+    /// The prefix of its transactions' data.
     pub fn prefix(&self) -> &[u8] {
         &self.prefix
     }
 }
 
-/// The namespaces that were declared before anything arrived.
+/// A node's namespaces, which must be declared before it receives anything.
 #[derive(Clone, Debug, Default)]
 pub struct Namespaces(Vec<Namespace>);
 
 impl Namespaces {
-    /// One namespace more.
+    /// Adds a namespace.
     ///
     /// # Errors
     /// [`NamespaceError::Twice`].
@@ -94,8 +94,9 @@ impl Namespaces {
         Ok(())
     }
 
-    /// How a transaction of `stream` with this data is admitted when it came over `link`; `None` for what came over no
-    /// authenticated connection: out of a relay inbox, say, or over one that is gone.
+    /// Decides how to admit a transaction of `stream` with this `data`. `link` is the authenticated
+    /// connection that delivered it, or `None` if that has closed or there was none, as for mail from the
+    /// relay inbox.
     pub fn treatment<'a>(
         &self,
         stream: &StreamKey,
@@ -108,7 +109,7 @@ impl Namespaces {
             return Treatment { link_local, limit: MessageLimit::Enforced };
         }
         let any_link = bugs.has(Bug::VolatileWindowForRelayedCopies);
-        // A namespace's prefix begins with a kind of class application, and so speaks for the class too.
+        // A namespace's prefix starts with an application message kind, so a match also checks the class.
         let declared = || self.0.iter().find(|namespace| data.starts_with(&namespace.prefix));
         let own = link.filter(|link| link.peer == stream.origin || any_link);
         let delegates = own.and_then(|_| declared()).map(|one| one.delegates).unwrap_or_default();
@@ -123,14 +124,15 @@ impl Namespaces {
 /// How one transaction is admitted.
 #[derive(Clone, Copy, Debug)]
 pub struct Treatment<'a> {
-    /// The connection whose volatile window judges it; `None` where its stream's durable window does.
+    /// The connection whose volatile window checks it; `None` to use its stream's durable window.
     pub link_local: Option<&'a Link>,
     /// Whether it needs a message token.
     pub limit: MessageLimit,
 }
 
-/// One generation of an authenticated connection, with its volatile window. Its origin, destination and class are fixed, so
-/// it has at most one. The window ends with this value, which must not outlive the connection.
+/// One generation of an authenticated connection, with its volatile window. One window is enough, because
+/// origin, destination and class are fixed. The window lives as long as this value, which must not outlive
+/// the connection.
 #[derive(Debug)]
 pub struct Link {
     peer: Did,
@@ -138,18 +140,19 @@ pub struct Link {
 }
 
 impl Link {
-    /// A connection whose handshake has shown that `peer` is at the other end.
+    /// Creates the link for a connection whose handshake has authenticated `peer`.
     pub fn authenticated(peer: Did) -> Self {
         Self { peer, window: Arc::default() }
     }
 
-    /// Who is at the other end.
+    /// The authenticated peer.
     #[cfg(test)]
     pub(in crate::streams) const fn peer(&self) -> Did {
         self.peer
     }
 
-    /// Judges one link-local transaction, and accepts it where the verdict dispatches; then the second value takes it back.
+    /// Checks a link-local transaction against the window. If the verdict dispatches it, records it and also
+    /// returns an undo.
     pub fn observe(&self, sequence: Sequence, digest: &Digest) -> (Verdict, Option<LinkUndo>) {
         let (verdict, undo) = observe(&mut locked(&self.window), sequence, digest);
         let accepted = verdict.kind().dispatches();
@@ -163,21 +166,20 @@ impl Link {
     }
 }
 
-/// Shared with what takes an acceptance back, which may come after the connection has ended and then changes nothing that
-/// anybody sees.
+/// Shared with [`LinkUndo`], which may run after the connection has closed and then has no visible effect.
 type LinkWindow = Arc<Mutex<Option<Window>>>;
 
-/// Takes one acceptance by a link's window back; those after it must be taken back first.
+/// Undoes one acceptance by a link's window. Later acceptances must be undone first.
 #[must_use = "the acceptance must be rolled back if its transaction is refused"]
 #[derive(Debug)]
 pub struct LinkUndo {
     window: LinkWindow,
-    /// `None` where the window began with it.
+    /// `None` if this acceptance created the window.
     undo: Option<WindowUndo>,
 }
 
 impl LinkUndo {
-    /// The window is as it was.
+    /// Restores the window's previous state.
     pub fn undo(self) {
         let mut window = locked(&self.window);
         match self.undo {

@@ -1,12 +1,14 @@
-//! What a namespace owes that delegates its replay, done once, for the testbed and as an example.
+//! An example namespace with its own replay protection, which the simulator also uses.
 //!
-//! Promise: over every connection, generation, envelope and restart it acts on a payload at most once.
+//! It acts on a payload at most once, across connections, generations, envelopes and restarts.
 //!
-//! It keeps no file. A payload names the *epoch* that it is meant for, and each life of the application takes an epoch that
-//! no life had before: what was sent to an earlier life is refused without having been remembered. Within an epoch a
-//! payload is known by its origin, the life of its sender, and its number there. Per origin that is the highest life and a
-//! window of [`REMEMBERED_NUMBERS`] numbers; what lies below is refused, and so is an origin beyond [`ORIGINS_MAX`].
-//! Nothing is ever forgotten within an epoch, so the price of a small memory is refusals, never a second act.
+//! It stores nothing on disk. Each incarnation of the receiving application has a new *epoch*, and a payload
+//! names the epoch that it is for, so payloads for earlier incarnations are refused without any stored state.
+//!
+//! Within an epoch, a payload is identified by its origin, its sender's incarnation and its number in that
+//! incarnation. For each origin, the receiver keeps the highest incarnation and a window of
+//! [`REMEMBERED_NUMBERS`] numbers. It refuses anything older, and any origin beyond [`ORIGINS_MAX`]. Nothing
+//! is evicted within an epoch, so the memory limits can cause refusals but never a duplicate.
 
 use super::{Delegates, Namespace, NamespaceError};
 use crate::identity::Did;
@@ -14,14 +16,14 @@ use bytes::Bytes;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-/// Numbers of an origin that may arrive out of order.
+/// The size of each origin's window, within which numbers may arrive out of order.
 pub const REMEMBERED_NUMBERS: u64 = 64;
 
-/// Origins that one epoch acts for.
+/// The maximum number of origins per epoch.
 pub const ORIGINS_MAX: usize = 1_024;
 
-/// One life of a receiving application. Brought by the caller, who must never use one twice: drawn at random, or counted
-/// durably.
+/// Identifies one incarnation of a receiving application. The caller must never reuse an epoch, so generate
+/// it randomly or from a durable counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch(pub [u8; 16]);
 
@@ -30,46 +32,46 @@ crate::named! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum NotActed {
-        /// It is not of this namespace, or ends too soon.
+        /// It belongs to another namespace, or is truncated.
         #[error("the data is not a payload of this namespace")]
         Malformed = "malformed-payload",
-        /// It is meant for another life of this application.
+        /// It is for another incarnation of this application.
         #[error("the payload is meant for another epoch")]
         OtherEpoch = "other-epoch",
-        /// Its sender has begun a later life since.
+        /// A later incarnation of its sender has already been seen.
         #[error("the payload is from incarnation {life} of its sender, but incarnation {newest} has already started")]
         EarlierLife { life: u64, newest: u64 } = "earlier-life",
         /// Its number was acted on.
         #[error("number {number} was already acted on")]
         AlreadyActed { number: u64 } = "already-acted",
-        /// Its number lies below those that are remembered, and may have been acted on.
+        /// Its number is below the window, so it may already have been acted on.
         #[error("number {number} is too old: {lowest} is the lowest that is remembered")]
         TooOld { number: u64, lowest: u64 } = "payload-too-old",
-        /// As many origins as this epoch acts for are known, and this is another.
+        /// Its origin is new, and this epoch already has the maximum number of origins.
         #[error("this epoch already serves {ORIGINS_MAX} origins, and this is a new one")]
         TooManyOrigins = "too-many-origins",
     }
 }
 
-/// What was acted on of one origin.
+/// The numbers acted on for one origin's latest incarnation.
 #[derive(Clone, Copy, Debug)]
-struct Acted {
+struct OriginWindow {
     life: u64,
     highest: u64,
-    /// Bit `n` is set where number `highest - n` was acted on.
+    /// Bit `n` is set if number `highest - n` was acted on.
     below: u64,
 }
 
-/// The receiving side of the namespace, in one life of its application.
+/// The receiving side of the namespace, for one incarnation of its application.
 #[derive(Debug)]
 pub struct ReferenceNamespace {
     namespace: Namespace,
     epoch: Epoch,
-    origins: IndexMap<Did, Acted, FxBuildHasher>,
+    origins: IndexMap<Did, OriginWindow, FxBuildHasher>,
 }
 
 impl ReferenceNamespace {
-    /// The namespace in a life that has `epoch`, which no life had before.
+    /// Opens the namespace with an `epoch` that has never been used.
     ///
     /// # Errors
     /// [`NamespaceError::Name`].
@@ -83,13 +85,13 @@ impl ReferenceNamespace {
         &self.namespace
     }
 
-    /// What its senders must know.
+    /// The epoch that senders must put in their payloads.
     #[cfg(test)]
     pub(super) const fn epoch(&self) -> Epoch {
         self.epoch
     }
 
-    /// The content of a dispatched transaction's data, once and never again.
+    /// Returns the content of a dispatched transaction's data, at most once per payload.
     ///
     /// # Errors
     /// [`NotActed`].
@@ -99,7 +101,7 @@ impl ReferenceNamespace {
         if epoch != self.epoch {
             return Err(NotActed::OtherEpoch);
         }
-        let fresh = Acted { life, highest: number, below: 1 };
+        let fresh = OriginWindow { life, highest: number, below: 1 };
         let full = self.origins.len() == ORIGINS_MAX;
         match self.origins.get_mut(&origin) {
             None if full => return Err(NotActed::TooManyOrigins),
@@ -116,7 +118,7 @@ impl ReferenceNamespace {
     }
 }
 
-impl Acted {
+impl OriginWindow {
     fn act(&mut self, number: u64) -> Result<(), NotActed> {
         if number > self.highest {
             let gap = number - self.highest;
@@ -137,6 +139,7 @@ impl Acted {
     }
 }
 
+/// Parses a payload into its epoch, sender incarnation, number and content.
 fn read(data: &Bytes, prefix: &[u8]) -> Option<(Epoch, u64, u64, Bytes)> {
     let rest = data.strip_prefix(prefix)?;
     let (epoch, rest) = rest.split_first_chunk::<16>()?;
@@ -146,7 +149,7 @@ fn read(data: &Bytes, prefix: &[u8]) -> Option<(Epoch, u64, u64, Bytes)> {
     Some((Epoch(*epoch), u64::from_be_bytes(*life), u64::from_be_bytes(*number), content))
 }
 
-/// The sending side, in one life of its application.
+/// The sending side of the namespace, for one incarnation of its application.
 #[derive(Debug)]
 pub struct ReferenceSender {
     namespace: Namespace,
@@ -155,7 +158,7 @@ pub struct ReferenceSender {
 }
 
 impl ReferenceSender {
-    /// A sender in its life `life`, which must be higher than in every life before.
+    /// Opens a sender. `life` is its incarnation, which must be higher than all earlier ones.
     ///
     /// # Errors
     /// [`NamespaceError::Name`].
@@ -164,8 +167,8 @@ impl ReferenceSender {
         Ok(Self { namespace, life, next: 0 })
     }
 
-    /// A transaction's data, for the life of the receiver that has `epoch`. A copy of it is the same payload, in whatever
-    /// envelope.
+    /// Builds a transaction's data for the receiver incarnation that has `epoch`. Copies of the result count
+    /// as the same payload, even in different transactions.
     pub fn payload(&mut self, epoch: Epoch, content: &[u8]) -> Vec<u8> {
         let mut data = self.namespace.prefix().to_vec();
         data.extend_from_slice(&epoch.0);

@@ -1,3 +1,5 @@
+//! Tests of namespaces, link windows and the reference namespace.
+
 use super::*;
 use crate::streams::key::{Class, NetworkId};
 use bytes::Bytes;
@@ -26,7 +28,7 @@ fn data(kind: MessageKind, name: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_transaction_is_link_local_when_all_three_conditions_hold_and_not_otherwise() {
+fn link_local_needs_the_origins_link_and_a_declared_namespace() {
     use MessageKind::{Custom, StreamFrame};
     let (own, other) = (Link::authenticated(PEER), Link::authenticated(OTHER));
     let cases = [
@@ -60,7 +62,7 @@ fn a_namespace_has_a_name_and_is_declared_once() {
 }
 
 #[test]
-fn a_links_window_judges_as_any_window_does_and_ends_with_the_link() {
+fn a_link_window_gives_the_usual_verdicts_and_ends_with_the_link() {
     let link = Link::authenticated(PEER);
     let observe = |link: &Link, sequence| link.observe(Sequence(sequence), &[7; 32]).0.kind().id();
     assert!(!link.has_window());
@@ -75,7 +77,7 @@ fn a_links_window_judges_as_any_window_does_and_ends_with_the_link() {
 }
 
 #[test]
-fn an_acceptance_that_outlives_its_link_is_taken_back_without_harm() {
+fn an_acceptance_can_be_undone_after_its_link_is_dropped() {
     let link = Link::authenticated(PEER);
     let (_, first) = link.observe(Sequence(1), &[1; 32]);
     let (_, second) = link.observe(Sequence(2), &[2; 32]);
@@ -86,7 +88,7 @@ fn an_acceptance_that_outlives_its_link_is_taken_back_without_harm() {
 
 proptest! {
     #[test]
-    fn taking_acceptances_back_in_reverse_order_restores_the_window(
+    fn undoing_acceptances_in_reverse_order_restores_the_window(
         kept in proptest::collection::vec((0u64..90, 0u8..2), 0..20),
         undone in proptest::collection::vec((0u64..90, 0u8..2), 1..20),
     ) {
@@ -102,51 +104,51 @@ proptest! {
     }
 }
 
-/// What happens to payloads on their way: an adversary may deliver any of them again, at any time and in any envelope.
+/// A step of the test. An adversary may redeliver any payload at any time and in any transaction.
 #[derive(Clone, Debug)]
-enum Act {
+enum Action {
     Send,
     Deliver(prop::sample::Index),
     RestartReceiver,
     RestartSender,
 }
 
-fn acts() -> impl Strategy<Value = Vec<Act>> {
+fn actions() -> impl Strategy<Value = Vec<Action>> {
     let act = prop_oneof![
-        4 => Just(Act::Send),
-        8 => any::<prop::sample::Index>().prop_map(Act::Deliver),
-        1 => Just(Act::RestartReceiver),
-        1 => Just(Act::RestartSender),
+        4 => Just(Action::Send),
+        8 => any::<prop::sample::Index>().prop_map(Action::Deliver),
+        1 => Just(Action::RestartReceiver),
+        1 => Just(Action::RestartSender),
     ];
     proptest::collection::vec(act, 1..400)
 }
 
 proptest! {
     #[test]
-    fn a_payload_is_acted_on_at_most_once_over_generations_envelopes_and_restarts(acts in acts()) {
+    fn a_payload_is_acted_on_at_most_once_over_generations_envelopes_and_restarts(actions in actions()) {
         let epoch = |life: u64| Epoch(u128::from(life).to_be_bytes());
-        let (mut receiver_life, mut sender_life) = (0, 0);
+        let (mut receiver_incarnation, mut sender_incarnation) = (0, 0);
         let mut receiver = ReferenceNamespace::open("onion", epoch(0)).unwrap();
         let mut sender = ReferenceSender::open("onion", 0).unwrap();
         let mut sent: Vec<Bytes> = Vec::new();
         let mut acted: BTreeMap<Bytes, u32> = BTreeMap::new();
-        for act in acts {
+        for act in actions {
             match act {
-                Act::Send => sent.push(sender.payload(receiver.epoch(), b"content").into()),
-                Act::Deliver(index) if !sent.is_empty() => {
+                Action::Send => sent.push(sender.payload(receiver.epoch(), b"content").into()),
+                Action::Deliver(index) if !sent.is_empty() => {
                     let payload = index.get(&sent);
                     if receiver.act(PEER, payload).is_ok() {
                         *acted.entry(payload.clone()).or_default() += 1;
                     }
                 }
-                Act::Deliver(_) => {}
-                Act::RestartReceiver => {
-                    receiver_life += 1;
-                    receiver = ReferenceNamespace::open("onion", epoch(receiver_life)).unwrap();
+                Action::Deliver(_) => {}
+                Action::RestartReceiver => {
+                    receiver_incarnation += 1;
+                    receiver = ReferenceNamespace::open("onion", epoch(receiver_incarnation)).unwrap();
                 }
-                Act::RestartSender => {
-                    sender_life += 1;
-                    sender = ReferenceSender::open("onion", sender_life).unwrap();
+                Action::RestartSender => {
+                    sender_incarnation += 1;
+                    sender = ReferenceSender::open("onion", sender_incarnation).unwrap();
                 }
             }
         }
@@ -156,7 +158,7 @@ proptest! {
 }
 
 #[test]
-fn what_arrives_in_order_is_acted_on_and_refusals_say_why() {
+fn payloads_in_order_are_acted_on_and_refusals_have_specific_errors() {
     let mut receiver = ReferenceNamespace::open("onion", Epoch([5; 16])).unwrap();
     let mut sender = ReferenceSender::open("onion", 3).unwrap();
     let payloads: Vec<Bytes> = (0..70u8).map(|n| sender.payload(Epoch([5; 16]), &[n]).into()).collect();
@@ -168,7 +170,7 @@ fn what_arrives_in_order_is_acted_on_and_refusals_say_why() {
     let mut earlier = ReferenceSender::open("onion", 2).unwrap();
     let payload = earlier.payload(Epoch([5; 16]), b"").into();
     assert_eq!(receiver.act(PEER, &payload), Err(NotActed::EarlierLife { life: 2, newest: 3 }));
-    assert_eq!(receiver.act(OTHER, &payload), Ok(Bytes::new()), "another origin counts for itself");
+    assert_eq!(receiver.act(OTHER, &payload), Ok(Bytes::new()), "each origin has its own window");
     let payload = sender.payload(Epoch([6; 16]), b"").into();
     assert_eq!(receiver.act(PEER, &payload), Err(NotActed::OtherEpoch));
     for cut in [0, 3, payload.len() - 1] {
@@ -177,7 +179,7 @@ fn what_arrives_in_order_is_acted_on_and_refusals_say_why() {
 }
 
 #[test]
-fn an_epoch_acts_for_a_bounded_number_of_origins_and_forgets_none() {
+fn an_epoch_limits_its_origins_and_evicts_none() {
     let epoch = Epoch([5; 16]);
     let mut receiver = ReferenceNamespace::open("onion", epoch).unwrap();
     let payload: Bytes = ReferenceSender::open("onion", 0).unwrap().payload(epoch, b"").into();
@@ -189,7 +191,7 @@ fn an_epoch_acts_for_a_bounded_number_of_origins_and_forgets_none() {
     for n in 0..reference_namespace::ORIGINS_MAX {
         assert!(receiver.act(origin(n), &payload).is_ok());
     }
-    let stranger = origin(reference_namespace::ORIGINS_MAX);
-    assert_eq!(receiver.act(stranger, &payload), Err(NotActed::TooManyOrigins));
+    let extra_origin = origin(reference_namespace::ORIGINS_MAX);
+    assert_eq!(receiver.act(extra_origin, &payload), Err(NotActed::TooManyOrigins));
     assert_eq!(receiver.act(origin(0), &payload), Err(NotActed::AlreadyActed { number: 0 }));
 }

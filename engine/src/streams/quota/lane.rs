@@ -1,7 +1,7 @@
-//! The buckets of each lane: bounded tables that forget a bucket only where forgetting changes nothing.
+//! The token buckets of each lane, in bounded tables.
 //!
-//! Promise: a bucket gives up its place only once it is full, when it is what a new one would be; of those the one that
-//! was touched longest ago, and then the lowest key. Every change can be taken back exactly.
+//! Only a full bucket is evicted, because it is identical to a new one. Among the full buckets, the least
+//! recently refilled goes first, and ties go to the lowest key. Every change can be undone exactly.
 
 use super::{DELEGATED_MIN_CHARGE_BYTES, LaneQuota, MessageLimit, QuotaConfig, QuotaError, encode_record};
 use crate::streams::key::StreamKey;
@@ -9,28 +9,28 @@ use crate::units::MonotonicNs;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
-/// Parts of a token.
+/// Fixed-point units per token.
 const PARTS: u128 = 1_000_000_000;
 
-/// What a bucket holds, in parts of a token: a rate of one a second gains one part in a nanosecond, and nothing is ever
-/// rounded. No token comes early, none is lost, and looking at a bucket more often changes nothing.
+/// A bucket's level, in billionths of a token. A rate of one token per second adds exactly one unit per
+/// nanosecond, so nothing is rounded and the level does not depend on how often it is refilled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Tokens(u128);
 
 impl Tokens {
-    /// So many whole tokens.
+    /// Converts from whole tokens.
     const fn of(tokens: u64) -> Self {
         Self(tokens as u128 * PARTS)
     }
 
-    /// The bucket `elapsed_ns` later, if it gains `per_s` until it is `full`.
+    /// The level after refilling for `elapsed_ns` at `per_s` tokens per second, capped at `full`.
     fn refilled(self, elapsed_ns: u64, per_s: u64, full: Self) -> Self {
-        // Two factors of 64 bits fit; their sum with what is there may not.
+        // The product of two 64-bit numbers fits, but adding the current level may overflow.
         let gained = u128::from(elapsed_ns) * u128::from(per_s);
         Self(self.0.saturating_add(gained)).min(full)
     }
 
-    /// The bucket after `tokens` were taken out of it, if it holds so many.
+    /// The level after removing `tokens`, or `None` if there are too few.
     fn take(self, tokens: u64) -> Option<Self> {
         self.0.checked_sub(Self::of(tokens).0).map(Self)
     }
@@ -41,7 +41,7 @@ impl Tokens {
     }
 }
 
-/// The two buckets of one key, as they were at one instant.
+/// The message and byte buckets of one key, as of `last_refill`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Buckets {
     last_refill: MonotonicNs,
@@ -65,7 +65,7 @@ impl LaneQuota {
         Ok(Buckets { last_refill: now, messages, bytes })
     }
 
-    /// Whether both buckets are full at `now`; never where the clock went backwards.
+    /// Whether both buckets are full at `now`. False if the clock went backwards.
     fn are_full(&self, buckets: &Buckets, now: MonotonicNs) -> bool {
         self.refilled(buckets, now).is_ok_and(|refilled| refilled == self.full(now))
     }
@@ -77,7 +77,7 @@ pub(super) struct Lane {
     pub(super) buckets: IndexMap<StreamKey, Buckets, FxBuildHasher>,
 }
 
-/// Takes one call of [`OriginQuota::reserve`] back.
+/// Undoes one call of [`OriginQuota::reserve`].
 #[must_use = "the reservation must be rolled back if its message is not admitted"]
 #[derive(Debug)]
 pub struct QuotaUndo {
@@ -86,20 +86,21 @@ pub struct QuotaUndo {
     evicted: Option<Box<(StreamKey, Buckets)>>,
 }
 
-/// The buckets of every stream that was lately admitted, lane by lane.
+/// The buckets of recently admitted streams, in one table per lane.
 #[derive(Debug)]
 pub struct OriginQuota(pub(super) [Lane; 4]);
 
 impl OriginQuota {
-    /// No stream has sent anything yet.
+    /// Creates empty tables.
     pub fn new(config: &QuotaConfig) -> Self {
         Self(config.lanes.map(|limits| Lane { limits, buckets: IndexMap::default() }))
     }
 
-    /// Charges one message of `data_bytes` to its stream, at `now`. `now` must be read where admissions are serialised, so
-    /// that the instants of a record follow the order in which admissions hold it.
+    /// Charges one message of `data_bytes` to its stream. `now` must be read under the lock that serialises
+    /// admissions, so that a bucket never sees time go backwards.
     ///
-    /// The second value takes back what was changed, be it a charge or, of a rejection, a refill; undo in reverse order.
+    /// The second value undoes the change: the charge, or the refill if the message was rejected. Undo in
+    /// reverse order.
     ///
     /// # Errors
     /// [`QuotaError`]: nothing was consumed.
@@ -138,7 +139,8 @@ impl OriginQuota {
         (charged.map(drop), Some(QuotaUndo { key: *stream, previous, evicted }))
     }
 
-    /// Takes one reservation back, with what made room for it; those made after it must be taken back first.
+    /// Undoes one reservation, including any eviction that it caused. Later reservations must be undone
+    /// first.
     pub fn undo(&mut self, undo: QuotaUndo) {
         let buckets = &mut self.0[undo.key.class.index()].buckets;
         match undo.previous {
@@ -154,7 +156,7 @@ impl OriginQuota {
         self.0[lane.index()].buckets.len()
     }
 
-    /// Every record as [`encode_record`] writes it, for a digest; their order means nothing.
+    /// Every record, encoded with [`encode_record`] for the state digest, in no particular order.
     pub fn encoded(&self) -> impl Iterator<Item = Vec<u8>> {
         self.0.iter().flat_map(|lane| &lane.buckets).map(|(key, buckets)| {
             encode_record(key, buckets.last_refill, buckets.messages.0, buckets.bytes.0)
@@ -163,8 +165,8 @@ impl OriginQuota {
 }
 
 impl Lane {
-    /// Of the keys whose buckets are full at `now`, the one refilled longest ago. Only a new stream that meets a full table pays
-    /// for this search.
+    /// The least recently refilled key whose buckets are full at `now`. This linear search runs only when a
+    /// new stream finds the table full.
     fn victim(&self, now: MonotonicNs) -> Option<StreamKey> {
         let full = self.buckets.iter().filter(|(_, buckets)| self.limits.are_full(buckets, now));
         full.min_by_key(|(key, buckets)| (buckets.last_refill, **key)).map(|(key, _)| *key)
@@ -172,7 +174,7 @@ impl Lane {
 }
 
 impl Buckets {
-    /// The buckets after one message; the message test comes first.
+    /// The buckets after charging one message. The message limit is checked before the byte limit.
     fn charged(self, stream: &StreamKey, data_bytes: u64, limit: MessageLimit) -> Result<Self, QuotaError> {
         let stream = *stream;
         let (messages, cost_bytes) = match limit {
@@ -195,7 +197,7 @@ mod tests {
     const FULL: Tokens = Tokens::of(32);
 
     #[test]
-    fn no_token_comes_a_nanosecond_early() {
+    fn a_token_is_not_available_a_nanosecond_early() {
         let empty = Tokens(0);
         let one_after = 125_000_000;
         assert_eq!(empty.refilled(one_after - 1, PER_S, FULL).take(1), None);
@@ -204,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn the_widest_numbers_neither_wrap_nor_panic() {
+    fn maximum_values_do_not_overflow() {
         let widest = Tokens::of(u64::MAX);
         assert_eq!(widest.refilled(u64::MAX, u64::MAX, widest), widest);
         assert_eq!(widest.take(u64::MAX), Some(Tokens(0)));
@@ -213,7 +215,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_bucket_that_is_looked_at_more_often_holds_the_same(
+        fn refilling_in_two_steps_equals_refilling_once(
             tokens in 0..=32_000_000_000u128,
             (first, second) in (0..5_000_000_000u64, 0..5_000_000_000u64),
         ) {

@@ -1,8 +1,8 @@
-//! The rate at which one origin may put transactions into this node: two token buckets for each stream, in memory alone.
+//! Rate limits per origin: two in-memory token buckets for each stream.
 //!
-//! Promise: what an origin is admitted in any span of time is at most its burst and what its rate gains in that span. A
-//! rejection consumes nothing, a reservation can be taken back exactly, and the tables are bounded. A restart forgets it
-//! all: the quota protects this node's time, not its memory of what it has seen.
+//! In any period, an origin is admitted at most its burst plus its rate times the period. A rejection
+//! consumes nothing, a reservation can be undone exactly, and the tables are bounded. A restart resets the
+//! quota, because it limits load and plays no part in replay protection.
 
 mod lane;
 #[cfg(test)]
@@ -14,22 +14,22 @@ use super::key::{Class, StreamKey};
 use super::wire::put_number;
 use crate::units::MonotonicNs;
 
-/// What one message costs at least where the message limit is delegated, in bytes: at the default rates 256
-/// delegated messages a second pass.
+/// The minimum byte charge for a message whose message limit is delegated. At the default rates, this allows
+/// 256 such messages per second.
 pub const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 
 /// The limits of one lane. All of them are at least 1 in a [`QuotaConfig`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LaneQuota {
-    /// Messages that a stream gains in a second.
+    /// Refill rate of the message bucket.
     pub messages_per_s: u64,
-    /// Messages that a stream that was silent may send at once.
+    /// Capacity of the message bucket.
     pub message_burst: u64,
-    /// Bytes of data that a stream gains in a second.
+    /// Refill rate of the byte bucket.
     pub bytes_per_s: u64,
-    /// Bytes of data that a stream that was silent may send at once. What is longer never passes.
+    /// Capacity of the byte bucket. A longer message is never admitted.
     pub byte_burst: u64,
-    /// How many streams have buckets of their own.
+    /// The maximum number of streams that have buckets.
     pub records: usize,
 }
 
@@ -44,7 +44,7 @@ impl LaneQuota {
     };
 }
 
-/// A limit of zero: nothing would ever pass, which is a mistake and no policy.
+/// A limit is zero, which would refuse every message and is treated as a mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the quota of lane {lane} has {limit} = 0, so nothing would ever pass: set it to at least 1")]
 pub struct ZeroLimit {
@@ -90,8 +90,9 @@ impl QuotaConfig {
 pub enum MessageLimit {
     /// It needs one and consumes it.
     Enforced,
-    /// Its namespace keeps a limit of its own: the message bucket is neither asked nor charged, the byte bucket pays at
-    /// least [`DELEGATED_MIN_CHARGE_BYTES`], and the limit of the table holds.
+    /// Its namespace limits its own message rate, so the message bucket is neither checked nor charged. The
+    /// byte bucket is charged at least [`DELEGATED_MIN_CHARGE_BYTES`], and the table's capacity still
+    /// applies.
     Delegated,
 }
 
@@ -106,30 +107,30 @@ crate::named! {
         /// The byte bucket holds less than the message costs.
         #[error("{stream} has {available_bytes} bytes of quota left, but the message costs {cost_bytes}")]
         ByteRateExhausted { stream: StreamKey, cost_bytes: u64, available_bytes: u64 } = "byte-rate-exhausted",
-        /// Every place of the lane's table is taken, by streams that are still to be remembered.
+        /// The lane's table is full, and none of its buckets can be evicted.
         #[error("all {capacity} quota records of lane {lane} are in use")]
         TableCapacityExhausted { lane: Class, capacity: usize } = "quota-table-capacity-exhausted",
-        /// The clock went backwards since the record was last refilled: nothing can be computed, so nothing passes.
+        /// The clock went backwards since the last refill, so the level cannot be computed.
         #[error("the monotonic clock went from {} ns back to {} ns", last_refill.0, now.0)]
         ClockRegressed { last_refill: MonotonicNs, now: MonotonicNs } = "quota-clock-regressed",
     }
 }
 
-/// What was refused, by lane in the order of [`Class::ALL`].
+/// Refusals by cause, each indexed by lane in the order of [`Class::ALL`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaCounters {
     /// Messages for which there was no message token.
     pub message_rate_exhausted: [u64; 4],
     /// Messages for which there were too few bytes.
     pub byte_rate_exhausted: [u64; 4],
-    /// Messages of new streams for which the table had no place.
+    /// Messages of new streams for which the table had no room.
     pub table_capacity_exhausted: [u64; 4],
     /// Messages at which the clock had gone backwards.
     pub arithmetic_failure: [u64; 4],
 }
 
 impl QuotaCounters {
-    /// What counts this refusal.
+    /// The counter for this refusal.
     pub const fn of(&mut self, lane: Class, error: &QuotaError) -> &mut u64 {
         let counter = match error {
             QuotaError::MessageRateExhausted { .. } => &mut self.message_rate_exhausted,
@@ -159,18 +160,18 @@ impl QuotaCounters {
 /// One call of [`OriginQuota::reserve`] that changed the quota, or was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuotaCharge {
-    /// When.
+    /// The time of the call.
     pub at: MonotonicNs,
     /// The length of the transaction's data.
     pub data_bytes: u64,
     /// Whether a message token was needed.
     pub limit: MessageLimit,
-    /// Why it was refused, as [`QuotaError::id`] says it; `None` where it was charged.
+    /// The [`QuotaError::id`] of the refusal; `None` if the message was charged.
     pub refused: Option<&'static str>,
 }
 
-/// One quota record as the state digest takes it: its key, the instant of its last refill, and what its buckets held then,
-/// in thousand-millionths of a token. It is never stored.
+/// Encodes a quota record for the state digest: its key, the time of its last refill, and its bucket levels
+/// at that time in billionths of a token. The result is never stored.
 pub fn encode_record(key: &StreamKey, last_refill: MonotonicNs, messages: u128, bytes: u128) -> Vec<u8> {
     let mut out = Vec::with_capacity(128);
     // No record of a stream begins with this byte.

@@ -1,3 +1,5 @@
+//! Tests of the token buckets, including a comparison with a simple model.
+
 use super::*;
 use crate::identity::Did;
 use crate::streams::key::NetworkId;
@@ -26,7 +28,7 @@ fn charge(quota: &mut OriginQuota, origin: u64, bytes: u64, now: MonotonicNs) ->
 }
 
 #[test]
-fn a_stream_that_was_silent_sends_a_burst_and_then_its_rate() {
+fn an_idle_stream_may_send_a_burst_and_is_then_limited_to_its_rate() {
     let mut quota = OriginQuota::new(&QuotaConfig::SEED);
     let admitted = (0..100).filter(|_| charge(&mut quota, 1, 10, at(5_000)) == "admitted").count();
     assert_eq!(admitted, 32);
@@ -47,7 +49,7 @@ fn lanes_have_buckets_of_their_own() {
 }
 
 #[test]
-fn bytes_are_counted_too_and_the_message_test_comes_first() {
+fn bytes_are_limited_too_and_the_message_limit_is_checked_first() {
     let limits = LaneQuota { message_burst: 2, byte_burst: 100, bytes_per_s: 10, ..LaneQuota::SEED };
     let mut quota = OriginQuota::new(&config(limits));
     assert_eq!(charge(&mut quota, 1, 101, at(1_000)), "byte-rate-exhausted");
@@ -67,14 +69,14 @@ fn bytes_are_counted_too_and_the_message_test_comes_first() {
 }
 
 #[test]
-fn a_message_that_is_as_long_as_any_fits_a_full_bucket() {
+fn a_message_of_the_maximum_size_fits_a_full_bucket() {
     let mut quota = OriginQuota::new(&QuotaConfig::SEED);
     assert_eq!(charge(&mut quota, 1, 60_000_000, at(0)), "admitted");
     assert_eq!(charge(&mut quota, 1, 60_000_000, at(0)), "byte-rate-exhausted");
 }
 
 #[test]
-fn a_delegated_message_skips_the_message_bucket_alone() {
+fn a_delegated_message_skips_only_the_message_bucket() {
     let limits = LaneQuota {
         message_burst: 1,
         byte_burst: 3 * DELEGATED_MIN_CHARGE_BYTES,
@@ -85,7 +87,7 @@ fn a_delegated_message_skips_the_message_bucket_alone() {
     let key = stream(1, Class::Application);
     for expected in [true, true, true, false] {
         let (result, _) = quota.reserve(&key, 1, MessageLimit::Delegated, at(1_000));
-        assert_eq!(result.is_ok(), expected, "each pays the least charge");
+        assert_eq!(result.is_ok(), expected, "each pays the minimum charge");
     }
     let mut quota = OriginQuota::new(&config(limits));
     assert!(quota.reserve(&key, 1_000, MessageLimit::Delegated, at(1_000)).0.is_ok());
@@ -107,7 +109,7 @@ fn a_clock_that_goes_backwards_lets_nothing_pass_and_changes_nothing() {
 }
 
 #[test]
-fn a_limit_of_zero_is_no_configuration() {
+fn a_limit_of_zero_is_rejected() {
     let zero = |limit: &'static str| ZeroLimit { lane: Class::E2e, limit };
     let cases = [
         (LaneQuota { messages_per_s: 0, ..LaneQuota::SEED }, zero("messages_per_s")),
@@ -124,7 +126,7 @@ fn a_limit_of_zero_is_no_configuration() {
 }
 
 #[test]
-fn a_full_table_gives_the_place_of_the_stream_that_is_full_and_was_touched_longest_ago() {
+fn a_full_table_evicts_the_least_recently_refilled_full_bucket() {
     let limits = LaneQuota { records: 3, ..LaneQuota::SEED };
     let mut quota = OriginQuota::new(&config(limits));
     assert_eq!(charge(&mut quota, 1, 60_000_000, at(0)), "admitted");
@@ -138,18 +140,18 @@ fn a_full_table_gives_the_place_of_the_stream_that_is_full_and_was_touched_longe
         origins
     };
     assert_eq!(charge(&mut quota, 4, 0, at(1_125)), "admitted");
-    assert_eq!(held(&quota), [1, 3, 4], "1 is older and still fills; of 2 and 3 the lower key goes");
+    assert_eq!(held(&quota), [1, 3, 4], "1 is older and not full; 2 has a lower key than 3");
     assert_eq!(charge(&mut quota, 5, 0, at(16_000)), "admitted");
     assert_eq!(held(&quota), [3, 4, 5], "now 1 is the oldest that is full");
 }
 
 #[test]
-fn a_table_that_a_stranger_filled_takes_a_newcomer_within_the_longest_outage() {
+fn a_flooded_table_admits_a_new_origin_within_one_refill_time() {
     let mut quota = OriginQuota::new(&QuotaConfig::SEED);
     for origin in 0..1_024 {
         assert_eq!(charge(&mut quota, origin, 60_000_000, at(1_000)), "admitted");
     }
-    // So long an empty bucket of bytes takes to fill, which is slower than one of messages.
+    // The time that an empty byte bucket takes to refill, which is longer than for the message bucket.
     let outage_ns = 16 * SECOND_NS;
     assert_eq!(charge(&mut quota, 5_000, 1, at(1_000)), "quota-table-capacity-exhausted");
     assert_eq!(charge(&mut quota, 5_000, 1, MonotonicNs(SECOND_NS + outage_ns)), "admitted");
@@ -179,7 +181,7 @@ fn refusals_are_counted_by_lane_and_reason() {
     assert_eq!((counters, counters.total()), (expected, 5));
 }
 
-/// The same rules without any cleverness: rationals over one denominator, and a search for the victim.
+/// A simple model of the quota, with exact fixed-point levels and a linear search for eviction.
 #[derive(Clone, Debug)]
 struct Naive {
     limits: LaneQuota,
@@ -215,7 +217,7 @@ impl Naive {
             MessageLimit::Enforced => (1_000_000_000, u128::from(bytes) * 1_000_000_000),
             MessageLimit::Delegated => (0, u128::from(bytes.max(DELEGATED_MIN_CHARGE_BYTES)) * 1_000_000_000),
         };
-        let (word, kept) = if held.0 < message_cost {
+        let (outcome, kept) = if held.0 < message_cost {
             ("message-rate-exhausted", held)
         } else if held.1 < byte_cost {
             ("byte-rate-exhausted", held)
@@ -223,8 +225,8 @@ impl Naive {
             ("admitted", (held.0 - message_cost, held.1 - byte_cost))
         };
         if known.is_none() {
-            if word != "admitted" {
-                return word;
+            if outcome != "admitted" {
+                return outcome;
             }
             if self.records.len() == self.limits.records {
                 let is_full = |record: &(u64, u128, u128)| self.as_of(*record, now) == Some(self.full());
@@ -236,7 +238,7 @@ impl Naive {
             }
         }
         self.records.insert(*key, (now, kept.0, kept.1));
-        word
+        outcome
     }
 
     fn encoded(&self) -> Vec<Vec<u8>> {
@@ -253,51 +255,51 @@ fn sorted(mut records: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
 }
 
 #[derive(Clone, Debug)]
-struct Act {
+struct Action {
     origin: u64,
     bytes: u64,
     delegated: bool,
     /// Milliseconds that pass before it; now and then the clock goes back.
     pass_ms: i64,
-    /// How many of the last reservations are taken back after it.
+    /// The number of most recent reservations to undo afterwards.
     undo: usize,
 }
 
-fn acts() -> impl Strategy<Value = Vec<Act>> {
+fn actions() -> impl Strategy<Value = Vec<Action>> {
     let pass_ms = prop_oneof![6 => 0i64..300, 2 => 300i64..4_000, 1 => -200i64..0];
     let undo = prop_oneof![5 => Just(0usize), 1 => 1usize..5];
-    let act = (0u64..8, 0u64..29_000, proptest::bool::weighted(0.2), pass_ms, undo);
-    let act = act.prop_map(|(origin, bytes, delegated, pass_ms, undo)| Act {
+    let action = (0u64..8, 0u64..29_000, proptest::bool::weighted(0.2), pass_ms, undo);
+    let action = action.prop_map(|(origin, bytes, delegated, pass_ms, undo)| Action {
         origin,
         bytes,
         delegated,
         pass_ms,
         undo,
     });
-    proptest::collection::vec(act, 1..150)
+    proptest::collection::vec(action, 1..150)
 }
 
 proptest! {
     #[test]
-    fn every_verdict_every_bucket_and_every_undo_are_those_of_the_naive_rules(acts in acts()) {
+    fn verdicts_buckets_and_undos_match_the_model(actions in actions()) {
         let limits = LaneQuota { messages_per_s: 3, message_burst: 4, bytes_per_s: 16_000, byte_burst: 32_000, records: 3 };
         let mut quota = OriginQuota::new(&config(limits));
         let mut naive = Naive { limits, records: BTreeMap::new() };
         let mut undos = Vec::new();
         let mut now = 10 * SECOND_NS;
-        for act in acts {
-            now = now.saturating_add_signed(act.pass_ms * 1_000_000);
-            let limit = if act.delegated { MessageLimit::Delegated } else { MessageLimit::Enforced };
-            let key = stream(act.origin, Class::Storage);
+        for action in actions {
+            now = now.saturating_add_signed(action.pass_ms * 1_000_000);
+            let limit = if action.delegated { MessageLimit::Delegated } else { MessageLimit::Enforced };
+            let key = stream(action.origin, Class::Storage);
             let before = naive.clone();
-            let expected = naive.reserve(&key, act.bytes, limit, now);
-            let (result, undo) = quota.reserve(&key, act.bytes, limit, MonotonicNs(now));
+            let expected = naive.reserve(&key, action.bytes, limit, now);
+            let (result, undo) = quota.reserve(&key, action.bytes, limit, MonotonicNs(now));
             prop_assert_eq!(result.map_or_else(|error| error.id(), |()| "admitted"), expected);
             match undo {
                 Some(undo) => undos.push((undo, before)),
                 None => prop_assert_eq!(naive.encoded(), before.encoded(), "nothing changed"),
             }
-            for _ in 0..act.undo {
+            for _ in 0..action.undo {
                 let Some((undo, before)) = undos.pop() else { break };
                 quota.undo(undo);
                 naive = before;

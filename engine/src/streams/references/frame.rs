@@ -1,7 +1,7 @@
-//! A payload as it travels over a link, with references in place of its delegations.
+//! The link encoding of a payload, in which references may replace its delegations.
 //!
-//! Promise: what the receiver makes of a frame is the payload that was sent, byte for byte, so that no digest and no
-//! signature depends on how a delegation travelled.
+//! The receiver rebuilds the original payload byte for byte, so digests and signatures do not depend on how a
+//! delegation was sent.
 
 use super::{Answer, DelegationDigest, Miss, ReceivedReferences, SentReferences, Slot};
 use crate::identity::delegation::Delegation;
@@ -16,17 +16,17 @@ use crate::units::MonotonicNs;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-/// Everything of a transaction before its delegation, at its longest.
+/// The maximum length of the part of a transaction that precedes its delegation.
 const HEAD_MAX_BYTES: usize = DATA_MAX_BYTES + 128;
 
-/// Why a frame gives no payload. It is dropped.
+/// Why a frame cannot be turned into a payload, and is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum FrameError {
-    /// Its bytes are none of a frame.
+    /// The frame is malformed.
     #[error(transparent)]
     Undecodable(#[from] DecodeError),
-    /// It refers to a delegation that is not kept.
+    /// It refers to a delegation that is not in the table.
     #[error("{}: {miss}", proof.id())]
     ReferenceMiss { proof: Proof, miss: Miss },
 }
@@ -52,8 +52,8 @@ impl SentReferences {
 }
 
 impl ReceivedReferences {
-    /// The payload of a frame that arrives at `now`, with or without references; and what the sender is to be told, whether
-    /// or not there is a payload.
+    /// Rebuilds the payload of a frame that arrives at `now`, with or without references. Also returns the
+    /// answers for the sender, which must be sent even if there is no payload.
     pub fn receive(
         &mut self,
         frame: Bytes,
@@ -70,7 +70,7 @@ impl ReceivedReferences {
 
     fn assemble(
         &mut self,
-        parts: &Parts,
+        parts: &FrameParts,
         now: MonotonicNs,
         answers: &mut SmallVec<[Answer; 2]>,
     ) -> Result<Payload, FrameError> {
@@ -80,7 +80,7 @@ impl ReceivedReferences {
             answers.extend(answer);
             Ok::<Delegation, FrameError>(delegation)
         };
-        // Both are looked at, so that a miss of one does not keep the other from being learned.
+        // Resolve both before failing, so that an inline delegation is learned even if the other one misses.
         let origin = resolve(Proof::Transaction, &parts.origin);
         let hop = resolve(Proof::Payload, &parts.hop);
         let (origin, hop) = (origin?, hop?);
@@ -94,7 +94,8 @@ impl ReceivedReferences {
     }
 }
 
-struct Parts {
+/// The fields of a link frame.
+struct FrameParts {
     origin: Slot,
     hop: Slot,
     head: Bytes,
@@ -102,9 +103,9 @@ struct Parts {
     signatures: [Signature; 2],
 }
 
-fn read(frame: &Bytes) -> Result<Parts, DecodeError> {
+fn read(frame: &Bytes) -> Result<FrameParts, DecodeError> {
     let mut reader = Reader::new(frame, LINK_FRAME_MARKER.len());
-    let parts = Parts {
+    let parts = FrameParts {
         origin: read_slot(&mut reader)?,
         hop: read_slot(&mut reader)?,
         head: reader.slice("transaction", HEAD_MAX_BYTES)?,

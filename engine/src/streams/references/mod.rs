@@ -1,22 +1,24 @@
-//! Delegation references: on a link a delegation travels once, and then as its digest.
+//! Delegation references: a delegation is sent inline over a link once, and afterwards as its digest.
 //!
-//! Promise: a reference of an honest sender resolves whenever its frame was under way for less than two delivery bounds,
-//! in whatever order frames, and the answers to them, arrive or are lost. A reference that misses drops its frame, which is
-//! never delivered late, so the frames of a lane reach admission in the order in which they arrived.
+//! An honest sender's reference always resolves if its frame is in flight for less than two delivery bounds,
+//! however frames and answers are reordered or lost. If a reference misses, its frame is dropped and never
+//! delivered late, so a lane's frames reach admission in arrival order.
 //!
-//! How: an inline delegation carries the sender's own clock as a *stamp*, and the receiver, once the delegation is in its
-//! table, gives the stamp back. The stamp begins a *lease*: so long after it, and no longer, the sender may put the digest
-//! in the delegation's place. The receiver keeps a delegation for a lease and two delivery bounds after its last use. A
-//! use that began the lease came no earlier than its stamp; a reference leaves no later than a lease after the stamp, and is
-//! under way for less than two delivery bounds; so it finds the delegation. Where the table is full of delegations that are
-//! still to be kept, the receiver *disclaims* the new one, and the sender goes on sending it inline.
+//! An inline delegation carries a *stamp* from the sender's clock. The receiver stores the delegation and
+//! echoes the stamp. That grants a *lease*: for a fixed time after the stamp, the sender may send the digest
+//! instead. The receiver keeps a delegation for one lease plus two delivery bounds after its last use.
 //!
-//! A table belongs to one direction of one generation of a connection, and ends with it. Frames are to be resolved on
-//! arrival, before they wait in their lane: one that waits there after that has what it needs, however long it waits.
+//! This is long enough, because the use that granted the lease came no earlier than the stamp, a reference is
+//! sent at most one lease after the stamp, and it arrives within two delivery bounds. If the table is full
+//! and no entry may be evicted yet, the receiver *disclaims* the new delegation, and the sender keeps sending
+//! it inline.
 //!
-//! Contexts without a link carry both delegations inline and know no references: out-of-band handshakes, payloads that
-//! are cut into chunks, payloads in a relay inbox, frames of a peer other than the handshake's. They use
-//! [`Payload::encoded`](super::payload::Payload::encoded).
+//! A table belongs to one direction of one connection generation, and ends with it. Resolve frames on
+//! arrival, before they are queued in their lane, so that queueing time cannot make a reference miss.
+//!
+//! Without a link, both delegations are always inline, as in
+//! [`Payload::encoded`](super::payload::Payload::encoded). This applies to out-of-band handshakes, chunked
+//! payloads, mail in a relay inbox, and frames from a peer other than the authenticated one.
 
 mod frame;
 mod received;
@@ -36,24 +38,24 @@ use crate::identity::signing::sha256;
 use crate::units::MonotonicNs;
 use std::fmt;
 
-/// Delegations that a sender refers to, a link and direction.
+/// The capacity of a sender's table, per link and direction.
 pub const SENT_MAX: usize = 64;
 
-/// Delegations that a receiver keeps, a link and direction.
+/// The capacity of a receiver's table, per link and direction.
 pub const RECEIVED_MAX: usize = 128;
 
-/// The longest that the transport takes over the delivery of a frame, in milliseconds.
+/// The maximum time that the transport takes to deliver a frame, in milliseconds.
 pub const DELIVERY_BOUND_MS: u64 = 25_000;
 
 /// How long after its stamp a delegation may be referred to, in nanoseconds of the sender's clock.
 pub const LEASE_NS: u64 = DELIVERY_BOUND_MS * 1_000_000;
 
-/// How long after its last use a delegation is kept at least, in nanoseconds of the receiver's clock: the lease that the
-/// use may have begun, and two delivery bounds after it.
+/// The minimum time that a delegation is kept after its last use, in nanoseconds of the receiver's clock: the
+/// lease that this use may have granted, plus two delivery bounds.
 pub const RETENTION_NS: u64 = LEASE_NS + 2 * DELIVERY_BOUND_MS * 1_000_000;
 
-/// The last 20 bytes of SHA-256 of an encoded delegation. A receiver files a delegation under the digest of what arrived,
-/// so that a reference resolves to the very delegation or to nothing.
+/// The last 20 bytes of the SHA-256 of an encoded delegation. The receiver computes it from the delegation
+/// that it received, so a reference resolves to exactly that delegation or misses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DelegationDigest(pub [u8; 20]);
 
@@ -73,22 +75,22 @@ impl fmt::Display for DelegationDigest {
     }
 }
 
-/// What stands in a frame where a delegation belongs.
+/// A frame's field for one delegation. It is unrelated to connection slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Slot {
-    /// The delegation. `stamp` is the sender's clock when it was sent; the receiver only gives it back.
+    /// The delegation itself. `stamp` is the send time by the sender's clock, which the receiver only echoes.
     Inline { delegation: Delegation, stamp: MonotonicNs },
-    /// The digest of one that the receiver keeps.
+    /// The digest of a delegation in the receiver's table.
     Reference(DelegationDigest),
 }
 
-/// What a receiver says to an inline delegation, over the same connection.
+/// A receiver's reply to an inline delegation, sent over the same connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Answer {
-    /// It is kept. `stamp` is the one that came with it.
+    /// The delegation is stored. `stamp` is the one that came with it.
     Known { digest: DelegationDigest, stamp: MonotonicNs },
-    /// It is not, for there is no room.
+    /// The delegation is not stored, because the table is full.
     Disclaimed { digest: DelegationDigest },
 }

@@ -1,4 +1,4 @@
-//! What a receiver keeps.
+//! The receiver's table of delegations.
 
 use super::{Answer, DelegationDigest, RETENTION_NS, Slot};
 use crate::bugs::{Bug, Bugs};
@@ -13,26 +13,26 @@ struct Received {
     last_use: MonotonicNs,
 }
 
-/// A reference to what is not kept. Its frame is dropped; nothing waits for it.
+/// A reference to a delegation that is not in the table. Its frame is dropped, not held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("delegation {digest} is not known on this connection: the frame is dropped")]
 pub struct Miss {
-    /// What was referred to.
+    /// The digest of the missing delegation.
     pub digest: DelegationDigest,
 }
 
-/// How delegations arrived.
+/// Counters of a receiver's table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReceiverCounters {
-    /// As digests of what was kept.
+    /// References that were resolved.
     pub resolved: u64,
-    /// As digests of what was not: each dropped its frame.
+    /// References that missed, which drops their frame.
     pub missed: u64,
-    /// Inline, and new to the table.
+    /// Inline delegations added to the table.
     pub learned: u64,
-    /// Kept no longer, to make room.
+    /// Delegations evicted to make room.
     pub evicted: u64,
-    /// Inline, and there was no room.
+    /// Inline delegations for which there was no room.
     pub disclaimed: u64,
 }
 
@@ -53,23 +53,23 @@ impl Default for ReceivedReferences {
 }
 
 impl ReceivedReferences {
-    /// A receiver that keeps so many delegations at most.
+    /// Creates a table for up to `capacity` delegations.
     pub fn new(capacity: usize, bugs: Bugs) -> Self {
         let retention_ns = if bugs.has(Bug::ReferenceTableLru) { 0 } else { RETENTION_NS };
         Self { table: IndexMap::default(), capacity, retention_ns, counters: ReceiverCounters::default() }
     }
 
-    /// A receiver that gives a place away so long after its last use.
+    /// Creates a table whose entries may be evicted `retention_ns` after their last use.
     #[cfg(test)]
     pub(super) fn with_retention(retention_ns: u64) -> Self {
         Self { retention_ns, ..Self::default() }
     }
 
-    /// The delegation that a slot of a frame stands for, when the frame arrives at `now`; and for an inline one what the
-    /// sender is to be told.
+    /// Resolves a slot of a frame that arrives at `now`. For an inline delegation, also returns the answer
+    /// for the sender.
     ///
     /// # Errors
-    /// [`Miss`]: the frame is to be dropped.
+    /// [`Miss`]. The caller must drop the frame.
     pub fn resolve(&mut self, slot: &Slot, now: MonotonicNs) -> Result<(Delegation, Option<Answer>), Miss> {
         match slot {
             Slot::Inline { delegation, stamp } => {
@@ -92,15 +92,15 @@ impl ReceivedReferences {
         }
     }
 
-    /// Whether the delegation is kept from now on.
+    /// Stores or refreshes a delegation. Returns `false` if there is no room.
     fn keep(&mut self, digest: DelegationDigest, delegation: &Delegation, now: MonotonicNs) -> bool {
         if let Some(received) = self.table.get_mut(&digest) {
             received.last_use = received.last_use.max(now);
             return true;
         }
         if self.table.len() == self.capacity {
-            // The delegation used longest ago makes room, if no reference to it can be under way for less than two delivery
-            // bounds.
+            // Evict the least recently used delegation, but only after its retention time, when no timely
+            // reference to it can still be in flight.
             let oldest = self.table.iter().map(|(digest, received)| (received.last_use, *digest)).min();
             let is_over = |last_use: MonotonicNs| now.0.saturating_sub(last_use.0) > self.retention_ns;
             let Some((_, oldest)) = oldest.filter(|(last_use, _)| is_over(*last_use)) else {
@@ -115,7 +115,7 @@ impl ReceivedReferences {
         true
     }
 
-    /// What was counted since the connection began.
+    /// The counters since the connection opened.
     pub const fn counters(&self) -> &ReceiverCounters {
         &self.counters
     }

@@ -1,4 +1,4 @@
-//! What a sender may refer to.
+//! The sender's table of delegations that it may send by reference.
 
 use super::{Answer, DelegationDigest, LEASE_NS, Slot};
 use crate::identity::delegation::Delegation;
@@ -10,23 +10,23 @@ use rustc_hash::FxBuildHasher;
 struct Sent {
     digest: DelegationDigest,
     last_sent: MonotonicNs,
-    /// The latest stamp that came back.
+    /// The latest stamp that the receiver echoed.
     lease_from: Option<MonotonicNs>,
 }
 
-/// How delegations were sent.
+/// Counters of a sender's table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SenderCounters {
-    /// As digests.
+    /// Delegations sent as references.
     pub referenced: u64,
-    /// Inline.
+    /// Delegations sent inline.
     pub inlined: u64,
-    /// Answers that a delegation is not kept.
+    /// [`Answer::Disclaimed`] answers received.
     pub disclaimed: u64,
 }
 
-/// The sender's side of one direction of one connection. Of more delegations than it has places for the one sent longest
-/// ago is forgotten, and travels inline when it is sent again.
+/// The sender's side of one direction of one connection. If the table is full, the least recently sent
+/// delegation is evicted, and is sent inline the next time.
 #[derive(Debug)]
 pub struct SentReferences {
     table: IndexMap<Delegation, Sent, FxBuildHasher>,
@@ -42,12 +42,12 @@ impl Default for SentReferences {
 }
 
 impl SentReferences {
-    /// A sender that refers to so many delegations at most.
+    /// Creates a table for up to `capacity` delegations.
     pub fn new(capacity: usize) -> Self {
         Self { table: IndexMap::default(), capacity, counters: SenderCounters::default() }
     }
 
-    /// What to put where `delegation` belongs in a frame that is sent at `now`.
+    /// Chooses between a reference and the inline form for `delegation` in a frame sent at `now`.
     pub fn slot(&mut self, delegation: &Delegation, now: MonotonicNs) -> Slot {
         let sent = match self.table.get_mut(delegation) {
             Some(sent) => sent,
@@ -63,6 +63,7 @@ impl SentReferences {
         Slot::Inline { delegation: *delegation, stamp: now }
     }
 
+    /// Adds an entry without a lease, evicting the least recently sent one if the table is full.
     fn begin(&mut self, delegation: &Delegation, now: MonotonicNs) -> &mut Sent {
         if self.table.len() == self.capacity {
             let oldest =
@@ -74,7 +75,8 @@ impl SentReferences {
         self.table.entry(*delegation).or_insert(Sent { digest, last_sent: now, lease_from: None })
     }
 
-    /// What the receiver said at some time before `now`. A stamp that this sender cannot have sent is no answer of its.
+    /// Applies an answer from the receiver. A stamp later than `now` cannot be from this sender, and is
+    /// ignored.
     pub fn answered(&mut self, answer: &Answer, now: MonotonicNs) {
         let (Answer::Known { digest, .. } | Answer::Disclaimed { digest }) = answer;
         let Some(sent) = self.table.values_mut().find(|sent| sent.digest == *digest) else { return };
@@ -90,7 +92,7 @@ impl SentReferences {
         }
     }
 
-    /// What was counted since the connection began.
+    /// The counters since the connection opened.
     pub const fn counters(&self) -> &SenderCounters {
         &self.counters
     }

@@ -1,3 +1,5 @@
+//! Tests of delegation references: leases, retention, eviction and link frames.
+
 use super::*;
 use crate::identity::signing::{PublicKey, Signature};
 use crate::streams::fixtures::{CRYPTO, NETWORK, signer, transaction};
@@ -15,7 +17,7 @@ fn at(ms: u64) -> MonotonicNs {
     MonotonicNs(ms * 1_000_000)
 }
 
-/// Delegations that differ and that nobody verifies.
+/// A distinct delegation for each `n`. Its signature is not valid.
 fn delegation(n: u64) -> Delegation {
     let mut bytes = [0; 64];
     bytes[..8].copy_from_slice(&n.to_be_bytes());
@@ -28,7 +30,7 @@ fn delegation(n: u64) -> Delegation {
     }
 }
 
-/// Sends inline over a link without delay until the sender may refer to it.
+/// Sends delegation `n` over a link without delay, and passes the answer back to the sender.
 fn agree(
     sender: &mut SentReferences,
     receiver: &mut ReceivedReferences,
@@ -48,7 +50,7 @@ fn is_reference(slot: &Slot) -> bool {
 }
 
 #[test]
-fn a_delegation_travels_inline_until_its_stamp_came_back_and_again_when_the_lease_is_over() {
+fn a_delegation_is_sent_by_reference_only_during_its_lease() {
     let (mut sender, mut receiver) = (SentReferences::default(), ReceivedReferences::default());
     let slot = sender.slot(&delegation(1), at(1_000));
     assert_eq!(slot, Slot::Inline { delegation: delegation(1), stamp: at(1_000) });
@@ -65,7 +67,7 @@ fn a_delegation_travels_inline_until_its_stamp_came_back_and_again_when_the_leas
 }
 
 #[test]
-fn a_frame_gives_the_payload_that_was_sent_byte_for_byte() {
+fn a_frame_rebuilds_its_payload_byte_for_byte() {
     let (origin, hop) = (signer(1, 2), signer(3, 4));
     let payload = Payload::sign(transaction(&origin, 7, 0), &hop, NETWORK, CRYPTO);
     let (mut sender, mut receiver) = (SentReferences::default(), ReceivedReferences::default());
@@ -93,7 +95,7 @@ fn a_frame_gives_the_payload_that_was_sent_byte_for_byte() {
 }
 
 #[test]
-fn a_miss_drops_the_frame_is_counted_and_does_not_keep_the_other_delegation_from_being_learned() {
+fn a_miss_drops_the_frame_but_the_other_delegation_is_learned() {
     let payload = Payload::sign(transaction(&signer(1, 2), 7, 0), &signer(3, 4), NETWORK, CRYPTO);
     let origin = payload.transaction.seal.delegation;
     let mut sender = SentReferences::default();
@@ -112,7 +114,7 @@ fn a_miss_drops_the_frame_is_counted_and_does_not_keep_the_other_delegation_from
 }
 
 #[test]
-fn a_sender_forgets_the_delegation_sent_longest_ago() {
+fn a_sender_evicts_the_least_recently_sent_delegation() {
     let (mut sender, mut receiver) = (SentReferences::default(), ReceivedReferences::default());
     for n in 0..SENT_MAX as u64 {
         agree(&mut sender, &mut receiver, n, n);
@@ -125,7 +127,7 @@ fn a_sender_forgets_the_delegation_sent_longest_ago() {
 }
 
 #[test]
-fn a_receiver_that_is_full_disclaims_until_the_oldest_is_no_longer_to_be_kept() {
+fn a_full_receiver_disclaims_until_its_oldest_entry_passes_retention() {
     let (mut sender, mut receiver) = (SentReferences::default(), ReceivedReferences::default());
     for n in 0..RECEIVED_MAX as u64 {
         assert!(matches!(agree(&mut sender, &mut receiver, n, n), Some(Answer::Known { .. })));
@@ -148,7 +150,7 @@ fn a_receiver_that_is_full_disclaims_until_the_oldest_is_no_longer_to_be_kept() 
 }
 
 #[test]
-fn an_answer_that_this_sender_cannot_have_caused_changes_nothing() {
+fn an_answer_with_a_future_stamp_or_unknown_digest_is_ignored() {
     let mut sender = SentReferences::default();
     sender.slot(&delegation(1), at(5));
     let digest = DelegationDigest::of(&delegation(1));
@@ -158,7 +160,7 @@ fn an_answer_that_this_sender_cannot_have_caused_changes_nothing() {
     assert_eq!(sender.entries(), 1);
 }
 
-/// One frame with one delegation, and what becomes of it and of the answer to it.
+/// One frame with one delegation, and the delay and loss of the frame and of its answer.
 #[derive(Clone, Copy, Debug)]
 struct Sending {
     pause_ms: u64,
@@ -175,7 +177,7 @@ enum Event {
     Answer(Answer),
 }
 
-/// A link on which frames and answers overtake each other and are lost.
+/// Runs the sendings over a link that reorders and loses frames and answers.
 fn drive(sendings: &[Sending], receiver: &mut ReceivedReferences) -> SentReferences {
     let mut sender = SentReferences::default();
     let (mut events, mut numbers, mut now_ms) = (BTreeMap::new(), 0u64.., 0);
@@ -207,7 +209,7 @@ fn drive(sendings: &[Sending], receiver: &mut ReceivedReferences) -> SentReferen
 
 fn sendings() -> impl Strategy<Value = Vec<Sending>> {
     let pause_ms = prop_oneof![30 => 0u64..300, 1 => 0u64..90_000];
-    // Either end of the scale now and then.
+    // Include both very short and nearly maximal transit times.
     let transit_ms =
         prop_oneof![2 => 0u64..200, 1 => 0..TWO_DELIVERY_BOUNDS_MS, 1 => 49_000..TWO_DELIVERY_BOUNDS_MS];
     let answer_ms = prop_oneof![3 => 0u64..200, 1 => 0u64..100_000];
@@ -229,14 +231,15 @@ fn sendings() -> impl Strategy<Value = Vec<Sending>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
     #[test]
-    fn a_reference_that_is_under_way_for_less_than_two_delivery_bounds_never_misses(sendings in sendings()) {
+    fn a_reference_in_flight_for_less_than_two_delivery_bounds_never_misses(sendings in sendings()) {
         let mut receiver = ReceivedReferences::default();
         drive(&sendings, &mut receiver);
         prop_assert_eq!(receiver.counters().missed, 0);
     }
 }
 
-/// A busy link: one delegation is used all the time, on a channel as slow as may be; others pass by on a fast one.
+/// A busy link: one delegation is used constantly on the slowest allowed channel, while many others pass on a
+/// fast one.
 fn busy_link() -> Vec<Sending> {
     let quick =
         Sending { pause_ms: 0, delegation: 0, transit_ms: 1, lost: false, answer_ms: 1, answer_lost: false };
@@ -258,26 +261,27 @@ fn a_busy_link_refers_disclaims_and_evicts_and_does_not_miss() {
     assert_eq!(sender.counters().disclaimed, disclaimed);
 }
 
-/// The same link with a receiver that gives away the place used longest ago, whenever that was.
+/// The same link, with a receiver that evicts the least recently used entry without respecting the retention
+/// time.
 #[test]
 fn a_receiver_that_evicts_by_age_alone_misses_on_that_link() {
     let mut receiver = ReceivedReferences::with_retention(0);
     drive(&busy_link(), &mut receiver);
     assert!(receiver.counters().missed > 0);
-    // Two delivery bounds alone, without the lease that may have begun, is not enough either.
+    // A retention of two delivery bounds, without the lease, is not enough either.
     let mut receiver = ReceivedReferences::with_retention(TWO_DELIVERY_BOUNDS_MS * 1_000_000);
     drive(&busy_link(), &mut receiver);
     assert!(receiver.counters().missed > 0);
 }
 
 #[test]
-fn a_reference_resolved_on_arrival_may_wait_in_its_lane_and_one_resolved_after_that_misses() {
+fn resolving_on_arrival_succeeds_where_resolving_after_queueing_misses() {
     let (mut sender, mut receiver) = (SentReferences::default(), ReceivedReferences::default());
     agree(&mut sender, &mut receiver, 0, 0);
     let slot = sender.slot(&delegation(0), at(1_000));
     assert!(is_reference(&slot));
     let (on_arrival, _) = receiver.resolve(&slot, at(2_000)).unwrap();
-    assert_eq!(on_arrival, delegation(0), "and so it stays, however long the frame waits now");
+    assert_eq!(on_arrival, delegation(0), "it is resolved before the frame is queued");
     for n in 1..=RECEIVED_MAX as u64 {
         agree(&mut sender, &mut receiver, n, 200_000);
     }
@@ -285,7 +289,7 @@ fn a_reference_resolved_on_arrival_may_wait_in_its_lane_and_one_resolved_after_t
     assert_eq!(receiver.resolve(&slot, at(200_001)), Err(Miss { digest }));
 }
 
-/// Why a frame that misses is dropped: its lane has gone on without it.
+/// Shows why a frame that misses is dropped instead of held: its lane moves on without it.
 #[test]
 fn a_frame_that_was_held_and_released_late_would_be_stale() {
     let mut window = Window::first(Sequence(0), [0; 32]);
@@ -297,7 +301,7 @@ fn a_frame_that_was_held_and_released_late_would_be_stale() {
 }
 
 #[test]
-fn tables_have_as_many_places_as_they_were_given_and_a_full_one_disclaims() {
+fn tables_respect_their_configured_capacity() {
     use crate::bugs::Bugs;
     let (mut sender, mut receiver) = (SentReferences::new(2), ReceivedReferences::new(1, Bugs::NONE));
     let known = |answer: Option<Answer>| matches!(answer, Some(Answer::Known { .. }));

@@ -1,26 +1,26 @@
-//! Which introducer has how many streams, and whether it may have one more.
+//! Counts the streams of each introducer, and checks whether it may have another.
 //!
-//! Promise: counted up and down one stream at a time, whatever the number of streams and slots; equal streams give equal
-//! charges, in whatever order they came and went.
+//! Each update takes constant time. The counts depend only on the current set of streams, not on the order of
+//! updates.
 
 use super::limits::{CapacityLimit, SlotLimits};
 use crate::streams::record::Introducer;
 
-/// Streams by introducer. A stream whose slot does not exist, since the node keeps fewer successors than it did, is
-/// charged to no slot and holds a place in the table alone.
+/// Stream counts by introducer. A restored stream's slot may no longer exist if the node now has fewer
+/// successors. Such a stream is charged to no slot, and counts only against the table's capacity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Charges {
     limits: SlotLimits,
-    /// Streams of each slot, and behind them those of the others: see [`Self::place`].
+    /// The count of each slot, followed by those of the other introducers; see [`Self::place`].
     streams: Vec<u32>,
-    /// Slots with more streams than their floor, and whoever has no slot if it has any.
+    /// The number of slots above their floor. Slotless senders count as one if they have any streams.
     over_floor: u32,
     /// Streams above these floors.
     pooled: u32,
 }
 
 impl Charges {
-    /// Nothing is charged yet.
+    /// Creates charges with all counts at zero.
     pub fn new(limits: SlotLimits) -> Self {
         Self { limits, streams: vec![0; usize::from(limits.slots) + 4], over_floor: 0, pooled: 0 }
     }
@@ -35,6 +35,7 @@ impl Charges {
         self.streams[self.place(introducer)]
     }
 
+    /// The introducer's index in `streams`.
     fn place(&self, introducer: Introducer) -> usize {
         let no_slot = usize::from(self.limits.slots);
         match introducer {
@@ -62,10 +63,10 @@ impl Charges {
         self.over_floor
     }
 
-    /// Whether the introducer's share has room for one more stream; else the limit that it has met.
+    /// Checks whether the introducer's share has room for one more stream.
     ///
     /// # Errors
-    /// [`CapacityLimit`], never that of the table.
+    /// The [`CapacityLimit`] that was reached. It is never the table's limit.
     pub fn room_for(&self, introducer: Introducer) -> Result<(), CapacityLimit> {
         let SlotLimits { inbox, self_share, pool, .. } = self.limits;
         let charged = self.of(introducer);
@@ -77,14 +78,14 @@ impl Charges {
                 None => Err(CapacityLimit::Floor { floor: 0 }),
                 Some(floor) if charged < floor => Ok(()),
                 Some(floor) if pool == 0 => Err(CapacityLimit::Floor { floor }),
-                // Who meets both is told of the full pool.
+                // If both the pool and the fair claim are exhausted, report the pool.
                 Some(_) if self.pooled >= pool => Err(CapacityLimit::Pool { pool }),
                 Some(_) => self.within_claim(introducer),
             },
         }
     }
 
-    /// Whether an introducer that has its floor is below its fair claim on the pool.
+    /// Checks that an introducer that has filled its floor is below its fair claim on the pool.
     pub(in crate::streams) fn within_claim(&self, introducer: Introducer) -> Result<(), CapacityLimit> {
         let (charged, floor) = (self.of(introducer), self.floor_of(introducer).unwrap_or(0));
         let over_floor = self.over_floor + u32::from(charged == floor);
@@ -103,11 +104,11 @@ impl Charges {
         }
     }
 
-    /// Takes a stream's charge back.
+    /// Removes a stream's charge.
     pub(in crate::streams) fn remove(&mut self, introducer: Introducer) {
         let (place, floor) = (self.place(introducer), self.floor_of(introducer));
         let before = self.streams[place];
-        assert!(before > 0, "a charge that is taken back was made");
+        assert!(before > 0, "only an existing charge can be removed");
         self.streams[place] = before - 1;
         if let Some(floor) = floor.filter(|floor| before > *floor) {
             self.pooled -= 1;
@@ -115,7 +116,8 @@ impl Charges {
         }
     }
 
-    /// The streams that an introducer has without drawing on the pool; `None` for who never draws on it.
+    /// The number of streams that an introducer may have without using the pool; `None` if it never uses the
+    /// pool.
     fn floor_of(&self, introducer: Introducer) -> Option<u32> {
         match introducer {
             Introducer::Slot(slot) => (slot.get() < self.limits.slots).then_some(self.limits.floor),

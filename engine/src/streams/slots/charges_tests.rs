@@ -8,11 +8,12 @@ fn slot(index: u16) -> Introducer {
     Introducer::Slot(SlotIndex::new(index))
 }
 
-fn seeds() -> SlotLimits {
+fn production_limits() -> SlotLimits {
     SlotLimits::for_successors(DEFAULT_SUCCESSORS)
 }
 
-/// Charges as much as the introducer may have; says how much that was, and by which limit it ended.
+/// Charges streams until the introducer is refused. Returns how many were added, and the limit that was
+/// reached.
 fn fill(charges: &mut Charges, introducer: Introducer) -> (u32, CapacityLimit) {
     let before = charges.of(introducer);
     loop {
@@ -25,7 +26,7 @@ fn fill(charges: &mut Charges, introducer: Introducer) -> (u32, CapacityLimit) {
 
 #[test]
 fn one_slot_may_have_its_floor_and_the_whole_pool() {
-    let mut charges = Charges::new(seeds());
+    let mut charges = Charges::new(production_limits());
     let pool = CapacityLimit::Pool { pool: 3_328 };
     assert_eq!(fill(&mut charges, slot(5)), (32 + 3_328, pool));
     assert_eq!((charges.pooled(), charges.over_floor()), (3_328, 1));
@@ -34,7 +35,7 @@ fn one_slot_may_have_its_floor_and_the_whole_pool() {
 
 #[test]
 fn a_slot_that_crosses_its_floor_counts_among_those_that_share() {
-    let mut charges = Charges::new(seeds());
+    let mut charges = Charges::new(production_limits());
     (0..32 + 1_664).for_each(|_| charges.add(slot(0)));
     assert_eq!(charges.room_for(slot(0)), Ok(()), "alone above its floor");
     assert_eq!(fill(&mut charges, slot(1)).0, 32 + 1_664);
@@ -46,8 +47,8 @@ fn a_slot_that_crosses_its_floor_counts_among_those_that_share() {
 }
 
 #[test]
-fn a_claim_that_shrinks_takes_nothing_away_and_gives_nothing_more() {
-    let mut charges = Charges::new(seeds());
+fn a_shrinking_claim_keeps_existing_streams_and_refuses_new_ones() {
+    let mut charges = Charges::new(production_limits());
     (0..32 + 3_000).for_each(|_| charges.add(slot(0)));
     let claim = CapacityLimit::Claim { claim: 1_664, over_floor: 2 };
     let pool = CapacityLimit::Pool { pool: 3_328 };
@@ -62,9 +63,9 @@ fn a_claim_that_shrinks_takes_nothing_away_and_gives_nothing_more() {
 }
 
 #[test]
-fn the_pool_is_never_passed_though_claims_are_rounded_up() {
+fn the_pool_is_never_exceeded_although_claims_are_rounded_up() {
     for (over_floor, claim) in [(100, 34), (328, 11)] {
-        let mut charges = Charges::new(seeds());
+        let mut charges = Charges::new(production_limits());
         // In turn, so that all cross their floors before any has its claim.
         for _ in 0..32 + claim {
             for index in 0..over_floor {
@@ -88,19 +89,19 @@ fn the_pool_is_never_passed_though_claims_are_rounded_up() {
 
 #[test]
 fn a_whole_table_of_shares_is_15_616_streams() {
-    let mut charges = Charges::new(seeds());
+    let mut charges = Charges::new(production_limits());
     let total: u32 = (0..328)
         .map(slot)
         .chain([Introducer::Inbox, Introducer::Own])
         .map(|introducer| fill(&mut charges, introducer).0)
         .sum();
     assert_eq!(total, 15_616);
-    assert_eq!(u64::from(total), seeds().most_streams());
+    assert_eq!(u64::from(total), production_limits().most_streams());
 }
 
 #[test]
 fn inbox_and_self_have_shares_of_their_own() {
-    let mut charges = Charges::new(seeds());
+    let mut charges = Charges::new(production_limits());
     assert_eq!(fill(&mut charges, Introducer::Inbox), (768, CapacityLimit::Inbox { share: 768 }));
     assert_eq!(charges.room_for(Introducer::Own), Ok(()), "a flood of mail never refuses signalling");
     assert_eq!(fill(&mut charges, Introducer::Own), (1_024, CapacityLimit::SelfShare { share: 1_024 }));
@@ -110,7 +111,7 @@ fn inbox_and_self_have_shares_of_their_own() {
 
 #[test]
 fn a_slot_that_does_not_exist_keeps_its_charges_and_gets_no_more() {
-    let mut charges = Charges::new(seeds());
+    let mut charges = Charges::new(production_limits());
     (0..100).for_each(|_| charges.add(slot(328)));
     charges.add(slot(340));
     assert_eq!((charges.no_slot(), charges.pooled(), charges.over_floor()), (101, 0, 0));
@@ -121,11 +122,11 @@ fn a_slot_that_does_not_exist_keeps_its_charges_and_gets_no_more() {
 }
 
 #[test]
-fn who_has_no_slot_has_no_floor_and_its_fair_claim_on_the_pool() {
-    let mut charges = Charges::new(seeds());
+fn a_slotless_sender_has_no_floor_but_a_fair_claim_on_the_pool() {
+    let mut charges = Charges::new(production_limits());
     assert_eq!(fill(&mut charges, Introducer::Slotless), (3_328, CapacityLimit::Pool { pool: 3_328 }));
     assert_eq!(fill(&mut charges, slot(0)).0, 32, "floors are not touched");
-    let mut charges = Charges::new(seeds());
+    let mut charges = Charges::new(production_limits());
     (0..32 + 2_000).for_each(|_| charges.add(slot(0)));
     (0..1_000).for_each(|_| charges.add(Introducer::Slotless));
     let claim = CapacityLimit::Claim { claim: 1_664, over_floor: 2 };
@@ -134,9 +135,9 @@ fn who_has_no_slot_has_no_floor_and_its_fair_claim_on_the_pool() {
 
 #[test]
 fn without_a_pool_the_floor_is_the_limit() {
-    let mut charges = Charges::new(SlotLimits { pool: 0, ..seeds() });
+    let mut charges = Charges::new(SlotLimits { pool: 0, ..production_limits() });
     assert_eq!(fill(&mut charges, slot(0)), (32, CapacityLimit::Floor { floor: 32 }));
-    let mut charges = Charges::new(SlotLimits { floor: 0, pool: 3, ..seeds() });
+    let mut charges = Charges::new(SlotLimits { floor: 0, pool: 3, ..production_limits() });
     assert_eq!(fill(&mut charges, slot(0)), (3, CapacityLimit::Pool { pool: 3 }));
 }
 
@@ -169,7 +170,7 @@ fn may_have(streams: &[Introducer], introducer: Introducer) -> bool {
 
 proptest! {
     #[test]
-    fn charges_follow_a_recount_over_any_comings_and_goings(
+    fn charges_match_a_recount_after_any_additions_and_removals(
         steps in proptest::collection::vec((introducers(), 0usize..3), 1..120),
     ) {
         let mut charges = Charges::new(SMALL);
@@ -184,7 +185,7 @@ proptest! {
                 0 => if let Some(at) = streams.iter().position(|stream| *stream == introducer) {
                     charges.remove(streams.swap_remove(at));
                 },
-                // A restart under lowered limits restores what no admission would take in.
+                // Other actions add a stream even without room, as a restart under lower limits does.
                 1 if room.is_err() => {}
                 _ => {
                     charges.add(introducer);

@@ -1,17 +1,17 @@
-//! How many slots a node has, and the limits that new streams are held against.
+//! The number of slots, and the limits on new streams.
 //!
-//! Promise: pure arithmetic; a refusal names the limit that it met.
+//! This is pure arithmetic. A refusal names the limit that was reached.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Successors that a node keeps where nothing else is asked for.
+/// The default number of ring successors that a node keeps.
 pub const DEFAULT_SUCCESSORS: u8 = 3;
 
 /// Bits of a ring identifier: a node has a finger for each.
 const RING_BITS: u16 = 160;
 
-/// One connection slot of a node, from 0. Given by [`super::SlotLease`] alone: nobody else says which slot a peer has.
+/// The index of a connection slot, from 0. Only a [`super::SlotLease`] assigns one to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SlotIndex(u16);
@@ -39,7 +39,7 @@ impl fmt::Display for SlotIndex {
 pub struct SlotLimits {
     /// Connection slots.
     pub slots: u16,
-    /// Streams that each slot may have whatever the others have.
+    /// Streams guaranteed to each slot.
     pub floor: u32,
     /// Streams that all slots together may have above their floors.
     pub pool: u32,
@@ -50,23 +50,24 @@ pub struct SlotLimits {
 }
 
 impl SlotLimits {
-    /// The production limits for a node that keeps so many successors: 2 (160 + s + 1) slots.
+    /// The production limits for a node with this many successors, which has 2 × (160 + `successors` + 1)
+    /// slots.
     pub const fn for_successors(successors: u8) -> Self {
         let slots = 2 * (RING_BITS + successors as u16 + 1);
         Self { slots, floor: 32, pool: 3_328, inbox: 768, self_share: 1_024 }
     }
 
-    /// The most streams that these limits admit together.
+    /// The maximum total number of streams under these limits.
     pub const fn most_streams(&self) -> u64 {
         let floors = self.slots as u64 * self.floor as u64;
         floors + self.pool as u64 + self.inbox as u64 + self.self_share as u64
     }
 
-    /// How much of the pool one of `over_floor` slots above their floors may have: its even share, rounded up.
-    /// The rounded shares may total more than the pool, which is a limit of its own.
+    /// Each slot's limit on pool use when `over_floor` slots are above their floors: an even share, rounded
+    /// up. The rounded shares may add up to more than the pool, so the pool's total is checked separately.
     ///
     /// # Panics
-    /// When `over_floor` is zero: who asks is one of them.
+    /// If `over_floor` is zero. It must include the slot that is asking.
     pub const fn fair_claim(&self, over_floor: u32) -> u32 {
         self.pool.div_ceil(over_floor)
     }
@@ -77,23 +78,24 @@ crate::named! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum CapacityLimit {
-        /// The slot has its floor, and there is no pool to go beyond it. A floor of 0: there is no such slot.
+        /// The slot has filled its floor and there is no pool. A floor of 0 means that the slot does not
+        /// exist.
         #[error("its floor of {floor} streams")]
         Floor { floor: u32 } = "floor",
-        /// The slot has its floor and its fair claim on the pool: `claim` streams, where it is one of `over_floor` slots above
-        /// their floors.
+        /// The slot has filled its floor and its fair claim of `claim` streams, as one of `over_floor` slots
+        /// above their floors.
         #[error("its fair share of {claim} streams above the floor, as one of {over_floor} slots")]
         Claim { claim: u32, over_floor: u32 } = "claim",
-        /// The slot has its floor, and the others have all of the pool.
+        /// The slot has filled its floor, and the pool is full.
         #[error("the pool of {pool} streams")]
         Pool { pool: u32 } = "pool",
-        /// The inbox has its share.
+        /// The inbox's share is full.
         #[error("its share of {share} streams")]
         Inbox { share: u32 } = "inbox",
-        /// The node itself has its share.
+        /// The node's own share is full.
         #[error("its share of {share} streams")]
         SelfShare { share: u32 } = "self",
-        /// The table is full, bad records counted in it.
+        /// The table is full. Bad records count towards its capacity.
         #[error("the table's limit of {capacity} streams")]
         Table { capacity: usize } = "table",
     }
@@ -104,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_figures_are_the_seeds() {
+    fn production_limits_have_the_documented_totals() {
         for (successors, slots, most_streams) in
             [(0, 322, 15_424), (3, 328, 15_616), (4, 330, 15_680), (15, 352, 16_384), (16, 354, 16_448)]
         {

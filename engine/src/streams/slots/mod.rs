@@ -1,7 +1,7 @@
-//! Connection slots: whom new streams are charged to, and how many each may have.
+//! Connection slots, which divide the receiver table's capacity among introducers.
 //!
-//! Promise: a stream is charged to its introducer from its first transaction until it is retired, whoever brings the later
-//! ones. A slot with fewer streams than its floor is never refused because of streams that came through others.
+//! A stream is charged to the introducer of its first transaction until it is retired, whoever delivers the
+//! later ones. A slot below its floor is never refused because of other introducers' streams.
 
 mod charges;
 mod limits;

@@ -1,7 +1,7 @@
 //! Which slots have a connection.
 //!
-//! Promise: an admitted connection takes the cleanest free slot, the one that uses least of its floor and of those the lowest,
-//! and frees it when it is retired. At a restart all slots are free, and charged as they were.
+//! A new connection takes the free slot that uses least of its floor, with ties going to the lowest index,
+//! and frees it when it closes. After a restart all slots are free, but keep their charges.
 
 use super::limits::SlotIndex;
 use crate::identity::Did;
@@ -17,7 +17,7 @@ pub struct NoFreeSlot {
     pub slots: u16,
 }
 
-/// The slots of one life, each taken or free.
+/// Which slots are taken in this incarnation.
 #[derive(Clone, Debug)]
 pub struct Occupancy(Arc<Mutex<Vec<bool>>>);
 
@@ -26,7 +26,7 @@ impl Occupancy {
         Self(Arc::new(Mutex::new(vec![false; usize::from(slots)])))
     }
 
-    /// Takes the cleanest free slot; `used` says how many streams of its floor each slot has.
+    /// Takes the least used free slot. `used` returns how much of its floor each slot uses.
     pub fn take(&self, peer: Did, used: impl FnOnce() -> Vec<u32>) -> Result<SlotLease, NoFreeSlot> {
         let mut taken = locked(&self.0);
         let slots = u16::try_from(taken.len()).expect("slots are numbered in 16 bits");
@@ -45,8 +45,8 @@ fn cleanest(free: impl Iterator<Item = (u16, u32)> + Clone) -> Option<u16> {
     unused.or_else(|| free.min_by_key(|(_, used)| *used)).map(|(slot, _)| slot)
 }
 
-/// The slot of one admitted connection. Dropping it retires the connection: the slot is free for another, and what is
-/// charged to it stays charged until it is spent.
+/// A connection's hold on its slot. Dropping it frees the slot, but the slot's streams stay charged until
+/// they are spent.
 #[must_use = "dropping a lease retires its connection"]
 #[derive(Debug)]
 pub struct SlotLease {
@@ -56,20 +56,20 @@ pub struct SlotLease {
 }
 
 impl SlotLease {
-    /// The slot, for [`crate::streams::record::Introducer::Slot`]. What the connection delivered stays this slot's, also
-    /// where it is admitted after the connection was retired.
+    /// The slot, for [`crate::streams::record::Introducer::Slot`]. Transactions from this connection are
+    /// charged to it even if they are admitted after the connection has closed.
     pub const fn slot(&self) -> SlotIndex {
         self.slot
     }
 
-    /// Who is at the other end.
+    /// The authenticated peer.
     #[cfg(test)]
     pub fn peer(&self) -> Did {
         self.link.peer()
     }
 
-    /// The connection, for what arrives on it while it lasts. Nothing may keep it longer than the lease: its volatile window
-    /// ends with it.
+    /// The connection's link. Do not keep it longer than the lease, because its volatile window must end with
+    /// the connection.
     pub const fn link(&self) -> &Arc<Link> {
         &self.link
     }
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_takes_the_cleanest_free_slot_and_of_those_the_lowest() {
+    fn a_connection_takes_the_least_used_free_slot_with_the_lowest_index() {
         let occupancy = Occupancy::new(5);
         let charged = [3, 1, 40, 1, 2];
         let leases: Vec<_> = (0..5).map(|_| take(&occupancy, &charged).unwrap()).collect();
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_retired_connection_frees_its_slot_and_no_other() {
+    fn dropping_a_lease_frees_only_its_slot() {
         let occupancy = Occupancy::new(2);
         let (first, second) = (take(&occupancy, &[0, 0]).unwrap(), take(&occupancy, &[9, 0]).unwrap());
         assert_eq!((first.slot().get(), second.slot().get()), (0, 1));

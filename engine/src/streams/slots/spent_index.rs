@@ -1,8 +1,8 @@
-//! Streams by the instant at which they are spent: over all, and of each introducer.
+//! An index of streams by spent time, overall and per introducer.
 //!
-//! Promise: the next spent stream of an introducer, and of all, is found in time that grows with the logarithm of their
-//! number. A stream that is spent later than it stands here costs nothing until its place is first in line: it is then put
-//! where it belongs. So an admission, which moves a stream's instant nearly always, does not pay for the streams beside it.
+//! It finds the next spent stream in logarithmic time. Nearly every admission extends its stream's spent
+//! time, so the index is updated lazily: a stream stays at its earlier *indexed time* until it reaches the
+//! front, and only then moves. An admission therefore does not have to update the index.
 
 use crate::streams::key::StreamKey;
 use crate::streams::record::Introducer;
@@ -10,15 +10,16 @@ use crate::units::WallMs;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 
-/// Streams by the instant at which they stand.
+/// Streams ordered by indexed time.
 type Streams = BTreeSet<(WallMs, StreamKey)>;
 
-/// See the module.
+/// Receiver streams by introducer and indexed time. A stream's indexed time is never later than its spent
+/// time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SpentIndex {
-    /// Of each introducer that has streams, its streams by spent instant.
+    /// The streams of each introducer that has any.
     by_introducer: FxHashMap<Introducer, Streams>,
-    /// Each introducer that has streams, by the instant of its first.
+    /// Those introducers, ordered by their earliest indexed time.
     first: BTreeSet<(WallMs, Introducer)>,
 }
 
@@ -29,11 +30,11 @@ impl SpentIndex {
 
     pub fn remove(&mut self, introducer: Introducer, spent: WallMs, stream: StreamKey) {
         self.changed(introducer, |streams| {
-            assert!(streams.remove(&(spent, stream)), "a stream that leaves is here");
+            assert!(streams.remove(&(spent, stream)), "a removed stream is in the index");
         });
     }
 
-    /// A stream stands at another instant than before.
+    /// Moves a stream from indexed time `before` to `now`.
     pub fn change(&mut self, introducer: Introducer, (before, now): (WallMs, WallMs), stream: StreamKey) {
         if before != now {
             self.remove(introducer, before, stream);
@@ -41,8 +42,10 @@ impl SpentIndex {
         }
     }
 
-    /// The first stream that is spent at `now`: of one introducer, or of all. `place` gives the instant at which a stream is
-    /// spent, which is never before the one at which it stands, and takes note that it stands there from now on.
+    /// The earliest stream that is spent at `now`, of the introducer `of` or of all.
+    ///
+    /// `place` must return a stream's actual spent time, which is never before its indexed time, and must
+    /// record that as its new indexed time.
     pub fn first_spent(
         &mut self,
         of: Option<Introducer>,
@@ -50,14 +53,14 @@ impl SpentIndex {
         mut place: impl FnMut(&StreamKey) -> WallMs,
     ) -> Option<StreamKey> {
         loop {
-            // Where the first of all was put in its place, another introducer's may be first.
+            // After a stream has moved, another introducer may have the earliest one.
             let introducer = of.or_else(|| self.first.first().map(|(_, introducer)| *introducer))?;
             let (stands, stream) = *self.by_introducer.get(&introducer)?.first()?;
             if now <= stands {
                 return None;
             }
             let spent = place(&stream);
-            assert!(spent >= stands, "a stream stands no later than it is spent");
+            assert!(spent >= stands, "the indexed time is not after the spent time");
             if spent == stands {
                 return Some(stream);
             }
@@ -65,7 +68,8 @@ impl SpentIndex {
         }
     }
 
-    /// How many streams of each introducer are spent at `now`, by what `spent` says of each.
+    /// Counts each introducer's streams that are spent at `now`. `spent` returns a stream's actual spent
+    /// time.
     pub fn spent(
         &self,
         now: WallMs,
@@ -78,7 +82,7 @@ impl SpentIndex {
         })
     }
 
-    /// Changes the streams of an introducer, and takes note of which is the first of them then.
+    /// Applies `change` to an introducer's streams, and updates its entry in `first`.
     fn changed(&mut self, introducer: Introducer, change: impl FnOnce(&mut Streams)) {
         let streams = self.by_introducer.entry(introducer).or_default();
         let first_of = |streams: &Streams| streams.first().map(|(spent, _)| (*spent, introducer));
@@ -90,7 +94,7 @@ impl SpentIndex {
         }
         if before != now {
             let is_known = before.is_none_or(|before| self.first.remove(&before));
-            assert!(is_known, "the first of them is known");
+            assert!(is_known, "the earliest stream of an introducer is in `first`");
             self.first.extend(now);
         }
     }
@@ -123,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_is_spent_after_its_instant_and_not_at_it() {
+    fn a_stream_is_spent_only_after_its_spent_time() {
         let mut index = SpentIndex::default();
         let (at_10, at_20) = (|_: &StreamKey| WallMs(10), |_: &StreamKey| WallMs(20));
         index.insert(introducer(0), WallMs(10), stream(1));
@@ -131,62 +135,66 @@ mod tests {
         assert_eq!(index.first_spent(None, WallMs(11), at_10), Some(stream(1)));
         assert_eq!(index.first_spent(Some(introducer(1)), WallMs(11), at_10), None);
         assert_eq!(index.spent(WallMs(11), at_20).map(|(_, spent)| spent).sum::<usize>(), 0);
-        assert_eq!(index.first_spent(None, WallMs(11), at_20), None, "it is spent later than it stood");
+        assert_eq!(
+            index.first_spent(None, WallMs(11), at_20),
+            None,
+            "its spent time is after its indexed time"
+        );
         index.remove(introducer(0), WallMs(20), stream(1));
         assert_eq!(index, SpentIndex::default(), "nothing is left behind");
     }
 
-    /// What the index is to know: whose a stream is, when it is spent, and where it stands.
+    /// A stream in the model: its introducer, spent time and indexed time.
     #[derive(Clone, Copy)]
-    struct Plain {
+    struct ModelStream {
         by: u8,
         spent: u64,
         stands: u64,
     }
 
-    fn first(plain: &BTreeMap<u8, Plain>, now: u64, of: Option<u8>) -> Option<StreamKey> {
-        let spent = plain.iter().filter(|(_, one)| now > one.spent && of.is_none_or(|of| of == one.by));
-        let by_instant = spent.map(|(number, one)| (one.spent, introducer(one.by), stream(*number)));
+    fn first(model: &BTreeMap<u8, ModelStream>, now: u64, of: Option<u8>) -> Option<StreamKey> {
+        let spent = model.iter().filter(|(_, entry)| now > entry.spent && of.is_none_or(|of| of == entry.by));
+        let by_instant = spent.map(|(number, entry)| (entry.spent, introducer(entry.by), stream(*number)));
         by_instant.min().map(|(_, _, stream)| stream)
     }
 
     proptest! {
         #[test]
-        fn the_first_spent_are_those_of_a_plain_list_whatever_stands_too_early(
+        fn the_index_matches_a_model_despite_lazy_updates(
             steps in proptest::collection::vec((0u8..12, 0u8..4, 0u64..20, 0u8..6), 1..120),
         ) {
             let mut index = SpentIndex::default();
-            let mut plain: BTreeMap<u8, Plain> = BTreeMap::new();
-            for (number, by, spent, what) in steps {
-                match plain.get(&number).copied() {
+            let mut model: BTreeMap<u8, ModelStream> = BTreeMap::new();
+            for (number, by, spent, action) in steps {
+                match model.get(&number).copied() {
                     None => {
                         index.insert(introducer(by), WallMs(spent), stream(number));
-                        plain.insert(number, Plain { by, spent, stands: spent });
+                        model.insert(number, ModelStream { by, spent, stands: spent });
                     }
-                    Some(one) if what == 0 => {
-                        index.remove(introducer(one.by), WallMs(one.stands), stream(number));
-                        plain.remove(&number);
+                    Some(entry) if action == 0 => {
+                        index.remove(introducer(entry.by), WallMs(entry.stands), stream(number));
+                        model.remove(&number);
                     }
-                    Some(one) if spent < one.stands => {
-                        index.change(introducer(one.by), (WallMs(one.stands), WallMs(spent)), stream(number));
-                        plain.insert(number, Plain { spent, stands: spent, ..one });
+                    Some(entry) if spent < entry.stands => {
+                        index.change(introducer(entry.by), (WallMs(entry.stands), WallMs(spent)), stream(number));
+                        model.insert(number, ModelStream { spent, stands: spent, ..entry });
                     }
-                    Some(one) => {
-                        plain.insert(number, Plain { spent, ..one });
+                    Some(entry) => {
+                        model.insert(number, ModelStream { spent, ..entry });
                     }
                 }
-                let now = u64::from(what) * 4;
+                let now = u64::from(action) * 4;
                 let counted: usize = index
-                    .spent(WallMs(now), |stream| WallMs(plain[&stream.origin.0[0]].spent))
+                    .spent(WallMs(now), |stream| WallMs(model[&stream.origin.0[0]].spent))
                     .map(|(_, spent)| spent)
                     .sum();
-                prop_assert_eq!(counted, plain.values().filter(|one| now > one.spent).count());
+                prop_assert_eq!(counted, model.values().filter(|entry| now > entry.spent).count());
                 for of in [None, Some(by)] {
-                    let expected = first(&plain, now, of);
+                    let expected = first(&model, now, of);
                     let place = |stream: &StreamKey| {
-                        let one = plain.get_mut(&stream.origin.0[0]).expect("a stream that stands is there");
-                        one.stands = one.spent;
-                        WallMs(one.spent)
+                        let entry = model.get_mut(&stream.origin.0[0]).expect("an indexed stream is in the model");
+                        entry.stands = entry.spent;
+                        WallMs(entry.spent)
                     };
                     prop_assert_eq!(index.first_spent(of.map(introducer), WallMs(now), place), expected);
                 }

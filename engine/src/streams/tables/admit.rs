@@ -1,9 +1,16 @@
-//! An admission: the verdict of a window, the origin's quota, and whether a new stream may begin.
+//! Admission: the window's verdict, the origin's quota and the limits on new streams.
 //!
-//! The order is: what is spent leaves, a stream with a bad record is refused, a link-local transaction goes to its
-//! link's window, mail that is in custody is dispatched again, a new stream is held against the table and its introducer's
-//! share, new mail against the limit of custody, the window judges, the quota is charged, and the record is staged. So only
-//! what is admitted costs quota.
+//! The steps run in this order, so that only admitted transactions use quota:
+//!
+//! 1. Retire spent streams.
+//! 2. Refuse a stream whose record is bad, and a transaction that is spent.
+//! 3. Pass a link-local transaction to its link's window.
+//! 4. Redeliver mail that is in custody.
+//! 5. Check a new stream against the table's capacity and its introducer's share.
+//! 6. Check new mail against the custody limit.
+//! 7. Get the window's verdict.
+//! 8. Charge the quota.
+//! 9. Stage the record.
 
 use super::*;
 use crate::streams::error::AdmitError;
@@ -18,23 +25,23 @@ pub struct Arriving<'a> {
     pub stream: &'a StreamKey,
     pub sequence: Sequence,
     pub digest: &'a Digest,
-    /// The length of its data, which is what it costs.
+    /// The length of its data, which is charged to the byte quota.
     pub data_bytes: u64,
     /// When it can no longer be delivered.
     pub spent: WallMs,
     pub introducer: Introducer,
     pub treatment: Treatment<'a>,
-    /// The node's wall clock, read inside the boundary: readings rise with the order of admissions, as far as the clock
-    /// does.
+    /// The wall clock, read under the lock so that readings follow admission order unless the clock steps
+    /// back.
     pub now: WallMs,
-    /// The clock of quotas, read inside the boundary, so that no quota record sees it go backwards.
+    /// The quota's clock, read under the lock so that no bucket sees it go backwards.
     pub monotonic: MonotonicNs,
 }
 
 type Admitted = Decided<Verdict, AdmitError>;
 
 impl Arriving<'_> {
-    /// It as a delivery in custody.
+    /// The custody entry for this transaction.
     pub const fn held(&self) -> Held {
         let Self { stream, sequence, digest, spent, .. } = *self;
         Held { stream: *stream, entry: CustodyEntry { sequence, digest: *digest, spent } }
@@ -42,7 +49,7 @@ impl Arriving<'_> {
 }
 
 impl Tables {
-    /// Judges a transaction, and admits it where the verdict dispatches. What is spent is to be swept first.
+    /// Decides a transaction's verdict, and admits it if the verdict dispatches. Call `sweep` first.
     pub fn admit(&mut self, arriving: &Arriving<'_>, staging: &mut Staging<'_, Self>) -> Admitted {
         let Arriving { stream, sequence, spent, now, .. } = *arriving;
         let is_spent = now > spent;
@@ -51,11 +58,11 @@ impl Tables {
         {
             return refused_by(Some(record), refusal);
         }
-        // A stream may have been retired since the transaction was verified: its window is no longer there to know it by.
+        // The stream may have been retired since verification, in which case no window would detect a replay.
         if is_spent {
             self.count(|counters| &mut counters.spent, staging);
             let error = AdmitError::Spent { stream: *stream, sequence, spent, now };
-            return refused(Some(Filed::new(Table::Receiver, stream).key.name), error.id(), error);
+            return refused(Some(RecordId::new(Table::Receiver, stream).key.name), error.id(), error);
         }
         match arriving.treatment.link_local {
             Some(link) => self.admit_link_local(link, arriving, staging),
@@ -64,6 +71,7 @@ impl Tables {
         }
     }
 
+    /// Admission to an existing stream.
     fn admit_next(&mut self, arriving: &Arriving<'_>, staging: &mut Staging<'_, Self>) -> Admitted {
         let receiver = &self.receivers[arriving.stream];
         let (key, spent) = (receiver.filed.key, receiver.spent);
@@ -93,9 +101,9 @@ impl Tables {
             return Decided { charge, ..refused_by(Some(key.name), error.into()) };
         }
         staging.stage(key, Undo::Admitted { stream: key.stream, window, spent });
-        // Its place in the index of spent instants is looked at when it is first in line.
+        // The spent index is updated lazily, when this stream reaches its front.
         receiver.spent = spent.max(arriving.spent);
-        // A stream stays charged to whom its first transaction came through.
+        // A stream stays charged to the introducer of its first transaction.
         if self.config.bugs.has(Bug::ExistingStreamRecharged)
             && let Some(receiver) = self.give_up(arriving.stream)
         {
@@ -105,9 +113,10 @@ impl Tables {
         Decided { charge, staged: Some(staging.batch()), ..judged(Some(key.name), arriving, verdict) }
     }
 
+    /// Admission that creates a stream.
     fn admit_first(&mut self, arriving: &Arriving<'_>, staging: &mut Staging<'_, Self>) -> Admitted {
         let Arriving { stream, sequence, digest, introducer, spent, .. } = *arriving;
-        let filed = Filed::new(Table::Receiver, stream);
+        let filed = RecordId::new(Table::Receiver, stream);
         let key = filed.key;
         if let Err(limit) = self.room_for(introducer, arriving.now) {
             self.count(move |counters| counters.stream_capacity_exceeded.at(limit), staging);
@@ -129,7 +138,7 @@ impl Tables {
         Decided { charge, staged: Some(staging.batch()), ..judged(Some(key.name), arriving, Verdict::First) }
     }
 
-    /// The link's window stands for the stream's: it is not charged to a slot, and nothing is written.
+    /// Uses the link's window instead of the stream's. No slot is charged and nothing is written.
     fn admit_link_local(
         &mut self,
         link: &Link,
@@ -150,7 +159,7 @@ impl Tables {
         Decided { charge, ..judged(None, arriving, verdict) }
     }
 
-    /// Asks the origin's quota. A failed batch gives that back with the rest of it.
+    /// Charges the origin's quota. The charge is undone if the batch fails.
     fn charge(
         &mut self,
         arriving: &Arriving<'_>,
@@ -159,7 +168,7 @@ impl Tables {
         let Some(quota) = &mut self.quota else { return (None, Ok(())) };
         let Arriving { stream, data_bytes, monotonic: at, treatment: Treatment { limit, .. }, .. } =
             *arriving;
-        // An origin has one allowance at this node, whoever it signs for.
+        // An origin has one quota per class at this node, whichever destination it signs for.
         let payer = StreamKey { destination: self.config.account, ..*stream };
         let (result, undo) = quota.reserve(&payer, data_bytes, limit, at);
         if let Err(error) = result {
@@ -176,13 +185,13 @@ impl Tables {
         if !self.has_room(Table::Receiver) {
             return Err(CapacityLimit::Table { capacity: self.config.capacity });
         }
-        // What is spent refuses nobody, although one admission retires only some of it: those that are left go with the next
-        // ones, and the table has shrunk by more than the stream that joins it.
+        // Spent streams must not cause a refusal, although one admission retires only a limited number of
+        // them. Later admissions retire the rest, and this one has already removed more streams than it adds.
         let share = self.share_of(introducer, &self.charges);
         share.or_else(|_| self.share_of(introducer, &self.unspent_charges(now)))
     }
 
-    /// How many streams of its floor each slot has, without those that are spent.
+    /// How much of its floor each slot uses, excluding spent streams.
     pub fn used_floors(&self, now: WallMs) -> Vec<u32> {
         let floor = self.config.slots.floor;
         self.unspent_charges(now).slots().iter().map(|charged| (*charged).min(floor)).collect()

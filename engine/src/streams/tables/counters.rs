@@ -1,8 +1,7 @@
-//! What is counted of the tables' calls and streams, and how much of each limit
-//! of the receiver's table is in use.
+//! Counters of the tables' calls and streams, and the use of the receiver table's limits.
 //!
-//! Promise: what is counted is what callers are told. A failed batch takes back what its transitions were counted as, those
-//! of the batch gathering on top of it included, and is itself counted, once.
+//! The counters match the results that callers receive. A failed batch undoes the counts of its transitions
+//! and of the batch gathering behind it, and counts as one failure.
 
 use super::*;
 use crate::streams::custody::CustodyCounters;
@@ -14,7 +13,7 @@ use crate::units::count;
 /// New streams refused at each limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RefusedByLimit {
-    /// At a slot's floor, where there is no pool.
+    /// At a slot's floor, if there is no pool.
     pub floor: u64,
     /// At a slot's fair claim.
     pub claim: u64,
@@ -30,7 +29,7 @@ pub struct RefusedByLimit {
     pub sender_table: u64,
 }
 
-/// What happened to the tables' streams since the open, counted.
+/// Counts of the tables' outcomes since the open.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Replays refused.
@@ -39,14 +38,14 @@ pub struct Counters {
     pub fork: u64,
     /// Stale transactions refused.
     pub stale: u64,
-    /// Transactions refused because they were spent when they came to their admission.
+    /// Transactions refused because they were already spent at admission.
     pub spent: u64,
-    /// Batches that failed. Of a scan that failed as a whole see
+    /// Batches that failed. For a failed open, see
     /// [`OpenError::counters`](crate::streams::OpenError::counters).
     pub persistence_failure: u64,
-    /// Records that did not restore.
+    /// Records that could not be restored.
     pub unrestorable_record: u64,
-    /// Calls refused because their stream's record did not restore.
+    /// Calls refused because their stream's record could not be restored.
     pub unavailable_stream: u64,
     /// Calls refused because their stream was new and a limit was met.
     pub stream_capacity_exceeded: RefusedByLimit,
@@ -56,12 +55,12 @@ pub struct Counters {
     pub retired: u64,
     /// Transactions refused because their origin was over its quota.
     pub quota: QuotaCounters,
-    /// What became of deliveries out of the relay inbox.
+    /// Outcomes of deliveries from the relay inbox.
     pub custody: CustodyCounters,
 }
 
 impl RefusedByLimit {
-    /// One refusal at this limit of the receiver's table more or less.
+    /// The counter for this limit of the receiver table.
     pub const fn at(&mut self, limit: CapacityLimit) -> &mut u64 {
         match limit {
             CapacityLimit::Floor { .. } => &mut self.floor,
@@ -73,14 +72,14 @@ impl RefusedByLimit {
         }
     }
 
-    /// At whichever limit of the receiver's table.
+    /// The total over all limits of the receiver table.
     pub const fn of_receivers(&self) -> u64 {
         let Self { floor, claim, pool, inbox, self_share, table, sender_table: _ } = *self;
         floor + claim + pool + inbox + self_share + table
     }
 }
 
-/// Streams of the receiver's table against each of its limits, staged ones included.
+/// The use of each limit of the receiver table, including staged streams.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TableUse {
     /// Streams in the table, bad records not counted.
@@ -97,12 +96,12 @@ pub struct TableUse {
     pub custody: u32,
 }
 
-/// Where one thing is counted.
+/// Selects one counter.
 pub type Counted = Box<dyn Fn(&mut Counters) -> &mut u64 + Send>;
 
 impl Tables {
-    /// How much of each limit of the receiver's table is in use, if that changed since this was asked last: admissions that
-    /// change nothing pay nothing.
+    /// The use of the receiver table's limits, or `None` if it has not changed since the last call.
+    /// Admissions that change nothing thus skip the computation.
     pub fn changed_use(&mut self) -> Option<TableUse> {
         let custody_told = std::mem::replace(&mut self.custody_told, self.custody.len());
         if std::mem::take(&mut self.changes) == 0 && custody_told == self.custody_told {
@@ -119,7 +118,7 @@ impl Tables {
         })
     }
 
-    /// Counts what a transition answers, for as long as it does not fail with its batch.
+    /// Increments a counter, and stages an undo in case the transition's batch fails.
     pub(super) fn count(
         &mut self,
         counter: impl Fn(&mut Counters) -> &mut u64 + Send + 'static,
@@ -129,7 +128,7 @@ impl Tables {
         staging.stage_unwritten(Undo::Counted(Box::new(counter)));
     }
 
-    /// A verdict that refuses is counted.
+    /// Counts the verdict if it is a refusal.
     pub(super) fn count_verdict(&mut self, verdict: Verdict, staging: &mut Staging<'_, Self>) {
         match verdict {
             Verdict::Replay => self.count(|counters| &mut counters.replay, staging),

@@ -1,7 +1,8 @@
-//! Relay custody in the tables: what enters it, what finds itself there, and what leaves it.
+//! Custody operations on the tables: adding, redelivering, taking and expiring mail.
 //!
-//! Promise: every change is an effect of a transition and is taken back with its batch. What is spent leaves memory at the
-//! next sweep, and a record with its next write; an absent carrier removes nothing.
+//! Every change belongs to a transition and is undone if its batch fails. A spent entry leaves memory at the
+//! next admission or take, and leaves its record when that is next written. An absent carrier never causes a
+//! removal.
 
 use super::*;
 use crate::streams::custody::CustodyCounters;
@@ -9,11 +10,11 @@ use crate::streams::error::TakeError;
 use crate::streams::record::CUSTODY_MAX_ENTRIES;
 use crate::streams::window::Digest;
 
-/// Where a departure is counted.
+/// Selects the counter for an entry that leaves custody.
 pub(super) type DepartureCounter = fn(&mut CustodyCounters) -> &mut u64;
 
 impl Tables {
-    /// Drops every spent entry from memory; says which. At most as many as were ever in custody.
+    /// Removes every spent entry from memory and returns them. The custody limit bounds their number.
     pub fn expire_custody(&mut self, now: WallMs, staging: &mut Staging<'_, Self>) -> Vec<Held> {
         let expired: Vec<_> = self.custody.iter().take_while(|held| now > held.entry.spent).collect();
         for held in &expired {
@@ -23,7 +24,8 @@ impl Tables {
         expired
     }
 
-    /// The application takes mail: the entry leaves custody, in memory now and in its record with the batch.
+    /// Removes mail that the application takes from custody: from memory now, and from its record with the
+    /// batch.
     pub fn take(
         &mut self,
         stream: &StreamKey,
@@ -46,13 +48,13 @@ impl Tables {
         if let Some(key) = key {
             staging.depend_on(key);
         }
-        let record = key.unwrap_or_else(|| Filed::new(Table::Receiver, stream).key).name;
+        let record = key.unwrap_or_else(|| RecordId::new(Table::Receiver, stream).key).name;
         self.count(|counters| &mut counters.custody.not_in_custody, staging);
         let error = TakeError::NotInCustody { stream: *stream, sequence };
         refused(Some(record), error.id(), error)
     }
 
-    /// Everything leaves custody, since a drain pass read nothing: only an engine with an injected bug does this.
+    /// Empties custody after a drain pass that read nothing. Only an injected bug calls this.
     pub fn drop_unread(&mut self, staging: &mut Staging<'_, Self>) -> Vec<Held> {
         let dropped: Vec<_> = self.custody.iter().collect();
         for held in &dropped {
@@ -62,7 +64,7 @@ impl Tables {
         dropped
     }
 
-    /// Whether a delivery finds itself in custody: it came out of the relay inbox before, and nobody took it.
+    /// Whether this delivery from the relay inbox is already in custody.
     pub(super) fn is_redelivery(&self, receiver: &ReceiverStream, arriving: &Arriving<'_>) -> bool {
         let Arriving { sequence, digest, introducer, .. } = *arriving;
         introducer == Introducer::Inbox
@@ -71,7 +73,8 @@ impl Tables {
                 || receiver.window.accepted(sequence) == Some(digest))
     }
 
-    /// Whether a new delivery finds room. A refusal rests on every entry that takes the room.
+    /// Checks that custody has room for a new delivery. A refusal depends on the record of every entry in
+    /// custody.
     pub(super) fn custody_room(
         &mut self,
         arriving: &Arriving<'_>,
@@ -93,7 +96,7 @@ impl Tables {
         Err(Refusal::RelayCustodyFull { stream, sequence, held, limit, until })
     }
 
-    /// What was admitted into a stream of the table enters custody, if it came out of the relay inbox.
+    /// Puts an admitted transaction into custody if it came from the relay inbox.
     pub(super) fn take_into_custody(
         &mut self,
         key: RecordKey,
@@ -111,11 +114,11 @@ impl Tables {
         staging.stage(key, Undo::TakenIntoCustody { stream: held.stream });
     }
 
-    /// Gives the record that this changes, and what takes it back.
+    /// Removes an entry from custody. Returns the record that changed and the undo entry.
     fn leave_custody(&mut self, left: Held, counter: DepartureCounter) -> (RecordKey, Undo) {
-        let receiver = self.receivers.get_mut(&left.stream).expect("what has custody is in the table");
+        let receiver = self.receivers.get_mut(&left.stream).expect("a stream with custody is in the table");
         let place = receiver.custody.iter().position(|entry| *entry == left.entry);
-        let place = place.expect("what the index has is in its stream");
+        let place = place.expect("an indexed entry is in its stream");
         receiver.custody.remove(place);
         self.custody.remove(left);
         *counter(&mut self.counters.custody) += 1;

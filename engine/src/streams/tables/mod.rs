@@ -1,7 +1,7 @@
-//! The tables of one node: the leases it signs under and the windows it admits into.
+//! A node's tables: the sender's leases and the receiver's windows.
 //!
-//! Promise: a transition changes memory and stages what it changed, or changes nothing; every staged effect can be taken
-//! back exactly. A stream whose record cannot be believed is never served from it.
+//! A transition either changes memory and stages the change, or changes nothing. Every staged effect can be
+//! undone exactly. A bad record is never used to serve its stream.
 
 mod admit;
 mod counters;
@@ -20,7 +20,7 @@ pub use sweep::SWEPT_AT_A_TIME;
 
 use state::Undo;
 
-// What the files of this directory, which are all of `Tables`, have in common.
+// The submodules all implement `Tables`, and share these imports through `use super::*`.
 use super::custody::{CustodyIndex, Held};
 use super::error::Refusal;
 use super::key::{StreamKey, Table};
@@ -42,7 +42,7 @@ use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// One record, as group commit names it.
+/// Identifies a record to group commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RecordKey {
     pub(super) name: RecordName,
@@ -51,19 +51,19 @@ pub(super) struct RecordKey {
 }
 
 impl Hash for RecordKey {
-    /// The name is a hash of all the rest.
+    /// Hashes only the name, which is itself a hash of the other fields.
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.name.hash(state);
     }
 }
 
-/// What a stream's record is filed under. The key is kept, since a stream is written again and again.
-pub(super) struct Filed {
+/// A record's key and storage key. They are cached because a stream is written repeatedly.
+pub(super) struct RecordId {
     key: RecordKey,
     storage_key: Arc<str>,
 }
 
-impl Filed {
+impl RecordId {
     fn new(table: Table, stream: &StreamKey) -> Self {
         let storage_key = record::storage_key(table, stream);
         Self { key: RecordKey { name: record_name(&storage_key), table, stream: *stream }, storage_key }
@@ -71,27 +71,27 @@ impl Filed {
 }
 
 struct SenderStream {
-    filed: Filed,
+    filed: RecordId,
     counter: Counter,
 }
 
 pub(super) struct ReceiverStream {
-    filed: Filed,
+    filed: RecordId,
     window: Window,
     custody: Vec<CustodyEntry>,
     introducer: Introducer,
     spent: WallMs,
-    /// Where it stands in the index of spent instants: never later than it is spent.
+    /// Its indexed time in the spent index, which is never later than `spent`.
     stands: WallMs,
 }
 
-/// What one transition did, for its caller and for whoever watches.
+/// A transition's result for its caller, and the details for its events.
 pub(super) struct Decided<T, E> {
-    /// The stream's record; `None` where the window of a link has judged, and no record was looked at.
+    /// The stream's record; `None` if a link's window decided and no record was used.
     pub(super) record: Option<RecordName>,
     pub(super) decision: Decision,
     pub(super) staged: Option<BatchNumber>,
-    /// What the quota was asked for, unless it was given back.
+    /// The attempt to charge the quota, if there was one.
     pub(super) charge: Option<QuotaCharge>,
     pub(super) result: Result<T, E>,
 }
@@ -103,20 +103,21 @@ pub(super) struct Tables {
     config: StreamsConfig,
     pub(super) tuning: Tuning,
     senders: Streams<SenderStream>,
-    /// Boxed: a table grows in steps, and must not hold room for whole streams that never come.
+    /// Boxed, so that the map's spare capacity does not reserve memory for whole streams.
     receivers: Streams<Box<ReceiverStream>>,
     charges: Charges,
     spent_index: SpentIndex,
     custody: CustodyIndex,
-    /// `None` where nothing limits what an origin sends.
+    /// `None` if there is no quota.
     quota: Option<OriginQuota>,
     unrestorable: BTreeMap<RecordName, Unrestorable>,
-    /// The stream that joined each table last: a table's count is durable when its record is.
+    /// The newest stream of each table. The table's size is durable once that stream's record is.
     newest: [Option<RecordKey>; 2],
     counters: Counters,
-    /// Changes of what is in use that nobody was told of yet. The first telling is of what was restored.
+    /// Changes in table use that have not been reported yet. It starts at 1, so that the restored state is
+    /// reported.
     changes: u64,
-    /// Deliveries in custody as they were told last.
+    /// The number of custody entries at the last report.
     custody_told: usize,
 }
 
@@ -139,8 +140,8 @@ impl Tables {
         }
     }
 
-    /// Why a stream is not served: it is new, and its record is bad. The known-bad engine refuses every stream as soon
-    /// as one record does not restore.
+    /// Refuses a stream that is not in the table because its record is bad. With
+    /// [`Bug::BadRecordFailsTheStore`], any bad record refuses every stream.
     fn unavailable(
         &mut self,
         table: Table,
@@ -148,11 +149,11 @@ impl Tables {
         staging: &mut Staging<'_, Self>,
     ) -> Option<(RecordName, Refusal)> {
         let serves_none = self.config.bugs.has(Bug::BadRecordFailsTheStore);
-        // Naming a record is dear, and the set is nearly always empty.
+        // Computing a record's name is expensive, and the set is nearly always empty.
         if self.unrestorable.is_empty() || !serves_none && self.holds(table, stream) {
             return None;
         }
-        let record = Filed::new(table, stream).key.name;
+        let record = RecordId::new(table, stream).key.name;
         if !serves_none && !self.unrestorable.contains_key(&record) {
             return None;
         }
@@ -167,18 +168,19 @@ impl Tables {
         }
     }
 
-    /// Whether a table has a place more. Each bad record holds a place in both.
+    /// Whether a table has room for another stream. Each bad record counts against both tables.
     fn has_room(&self, table: Table) -> bool {
         self.streams(table) + self.unrestorable.len() < self.config.capacity
     }
 
-    /// A new stream is refused: that rests on the table's count.
+    /// Makes the result depend on the table's size, as the refusal of a new stream does.
     fn depend_on_count(&self, table: Table, staging: &mut Staging<'_, Self>) {
         if let Some(newest) = self.newest[table as usize] {
             staging.depend_on(newest);
         }
     }
 
+    /// Stages the record of a stream that was just added to its table.
     fn joined(&mut self, key: RecordKey, staging: &mut Staging<'_, Self>) {
         let newest = &mut self.newest[key.table as usize];
         let newest_before = newest.replace(key);
@@ -186,7 +188,7 @@ impl Tables {
         assert!(self.streams(key.table) <= self.config.capacity, "a table stays within its limit");
     }
 
-    /// A receiver stream is in the table: it is charged, and will be spent.
+    /// Inserts a receiver stream, and adds it to the charges, the spent index and the custody index.
     fn take_in(&mut self, mut receiver: Box<ReceiverStream>) {
         let (stream, introducer) = (receiver.filed.key.stream, receiver.introducer);
         receiver.stands = receiver.spent;
@@ -198,7 +200,7 @@ impl Tables {
         assert!(before.is_none(), "a stream joins its table once");
     }
 
-    /// The opposite.
+    /// The inverse of [`Self::take_in`].
     fn give_up(&mut self, stream: &StreamKey) -> Option<Box<ReceiverStream>> {
         let receiver = self.receivers.swap_remove(stream)?;
         self.changes += 1;
@@ -248,7 +250,7 @@ impl Tables {
         self.receivers.get(stream).map(|receiver| receiver.spent)
     }
 
-    /// Whom a stream is charged to.
+    /// The introducer that a stream is charged to.
     #[cfg(test)]
     pub(super) fn introducer(&self, stream: &StreamKey) -> Option<Introducer> {
         self.receivers.get(stream).map(|receiver| receiver.introducer)

@@ -1,4 +1,4 @@
-//! A reservation: the next sequences of a stream, under its lease.
+//! Reserves sequence numbers of a sender stream under its lease.
 
 use super::*;
 use crate::streams::Reservation;
@@ -38,7 +38,7 @@ impl Tables {
                 (key, reserved)
             }
             None => {
-                let filed = Filed::new(Table::Sender, stream);
+                let filed = RecordId::new(Table::Sender, stream);
                 let key = filed.key;
                 if !self.has_room(Table::Sender) {
                     self.count(|counters| &mut counters.stream_capacity_exceeded.sender_table, staging);

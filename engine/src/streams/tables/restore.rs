@@ -1,4 +1,4 @@
-//! What the one scan of the store found, taken into the tables.
+//! Restores the tables from the store's scan.
 
 use super::*;
 use crate::store::{BadReason, BadRecord, Record, Scan, StoredRecord};
@@ -9,7 +9,7 @@ crate::named! {
     /// Why a record cannot be restored.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     pub enum Unrestorable {
-        /// The store cannot believe its file.
+        /// The store reports its file as bad.
         #[error(transparent)]
         File(BadReason) => BadReason::id,
         /// Its value is not a record of a stream.
@@ -18,7 +18,7 @@ crate::named! {
         /// It is the record of another stream.
         #[error("misfiled: it is the record of another stream")]
         Misfiled = "misfiled",
-        /// It is what earlier builds kept of all streams together. It is not converted.
+        /// It is an earlier build's snapshot of all streams, which is not converted.
         #[error("a snapshot of all streams from an older build, which is not converted")]
         SharedSnapshot = "shared-snapshot",
     }
@@ -27,11 +27,12 @@ crate::named! {
 /// A record that could not be restored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BadStream {
-    /// The name in whose place it lies.
+    /// The name of its file.
     pub record: RecordName,
     /// What is wrong with it.
     pub why: Unrestorable,
-    /// The table and the stream that its intact start spells; of another name, where it is misfiled.
+    /// The table and stream in its storage key, if that is readable. For a misfiled record, they belong to
+    /// another name.
     pub spells: Option<(Table, StreamKey)>,
 }
 
@@ -42,29 +43,29 @@ impl From<BadRecord> for BadStream {
     }
 }
 
-/// What a whole file of this name holds of a stream.
+/// Decodes a valid file's record, and checks that it belongs under `name`.
 ///
 /// # Errors
-/// Why it does not restore.
+/// Why the record cannot be restored.
 pub fn believed(name: RecordName, record: &Record) -> Result<Stored, Unrestorable> {
     let (stored, _, in_place) = decoded(name, record)?;
     if in_place { Ok(stored) } else { Err(Unrestorable::Misfiled) }
 }
 
-/// What a whole file holds, what that is to be filed under, and whether it is.
-fn decoded(name: RecordName, record: &Record) -> Result<(Stored, Filed, bool), Unrestorable> {
+/// Decodes a record. Also returns the keys that its contents imply, and whether it is stored under them.
+fn decoded(name: RecordName, record: &Record) -> Result<(Stored, RecordId, bool), Unrestorable> {
     if *record.storage_key == *record::SHARED_SNAPSHOT_KEY {
         return Err(Unrestorable::SharedSnapshot);
     }
     let stored = record::decode(&record.value).map_err(Unrestorable::Value)?;
-    let filed = Filed::new(stored.table(), stored.key());
+    let filed = RecordId::new(stored.table(), stored.key());
     let in_place = filed.key.name == name && filed.storage_key == record.storage_key;
     Ok((stored, filed, in_place))
 }
 
 impl Tables {
-    /// Takes in the scan; whom each stream is charged to, and when it is spent, stand in its record. Gives each restored
-    /// record with the batch that wrote it, and each that does not restore.
+    /// Loads the scan, rebuilding the charges and the spent index from the records. Returns the restored
+    /// records with their generations, and the records that could not be restored.
     pub fn restore(&mut self, scan: Scan) -> (Vec<(RecordKey, BatchNumber)>, Vec<BadStream>) {
         let mut bad: Vec<BadStream> = scan.bad.into_iter().map(BadStream::from).collect();
         let mut restored = Vec::with_capacity(scan.records.len());

@@ -1,4 +1,4 @@
-//! The tables as group commit sees them: records to write and to remove, and effects to take back.
+//! The tables' interface to group commit: encoding records, undoing effects and computing the state digest.
 
 use super::counters::Counted;
 use super::custody::DepartureCounter;
@@ -10,40 +10,41 @@ use crate::streams::quota::QuotaUndo;
 use crate::streams::window::WindowUndo;
 use sha2::{Digest as _, Sha256};
 
-/// Takes back one effect on the tables.
+/// Undoes one effect on the tables.
 pub enum Undo {
-    /// A stream began.
+    /// A stream was created.
     Began { key: RecordKey, newest_before: Option<RecordKey> },
-    /// A stream reserved.
+    /// Sequence numbers were reserved.
     Reserved { stream: StreamKey, counter: Counter },
-    /// A stream admitted.
+    /// A transaction was admitted to an existing stream.
     Admitted { stream: StreamKey, window: WindowUndo, spent: WallMs },
-    /// A stream has one delivery more in custody, the last of its list.
+    /// An entry was appended to a stream's custody list.
     TakenIntoCustody { stream: StreamKey },
-    /// A delivery left custody, from this place of its stream's list.
+    /// An entry was removed from index `place` of its stream's custody list.
     LeftCustody { left: Held, place: usize, counter: DepartureCounter },
     /// A stream was retired.
     Retired(Box<ReceiverStream>),
-    /// An origin's quota was asked: it was charged, or of a refusal refilled.
+    /// An origin's quota was charged, or refilled by a refused attempt.
     Quota(QuotaUndo),
-    /// A link's volatile window accepted.
+    /// A link's volatile window accepted a transaction.
     LinkLocal(LinkUndo),
     /// A refusal or a redelivery was counted.
     Counted(Counted),
 }
 
-/// A digest of the tables that does not depend on the order of their records: two tables have one digest if and only if they
-/// would write the same records (up to collisions of SHA-256).
+/// An order-independent digest of the tables. Barring SHA-256 collisions, two states have the same digest if
+/// and only if they would write the same records.
 ///
-/// It is the sum, over all records, of SHA-256 of the record's value: four little-endian words of 64 bits, each added for itself
-/// and wrapping. A record's value is what [`crate::streams::record`] encodes; it names its table and its stream.
+/// It is the sum of the SHA-256 hashes of all record values, taken as four little-endian 64-bit words that
+/// wrap independently. A value is encoded by [`crate::streams::record`], and includes its table and stream.
 ///
-/// A sender stream counts with its lease, not with what it used of it: a lease is what a failed batch must restore.
+/// A sender stream contributes its lease, not how much of it is used, because the lease is what a failed
+/// batch must restore.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StateDigest([u64; 4]);
 
 impl StateDigest {
-    /// A record of this value is in the tables.
+    /// Adds a record's value.
     pub fn add(&mut self, value: &[u8]) {
         let hash = Sha256::digest(value);
         for (word, part) in self.0.iter_mut().zip(hash.chunks_exact(8)) {
@@ -70,7 +71,7 @@ impl State for Tables {
     }
 
     fn encode(&self, key: RecordKey) -> Option<Record> {
-        let record = |filed: &Filed, value| Record { storage_key: Arc::clone(&filed.storage_key), value };
+        let record = |filed: &RecordId, value| Record { storage_key: Arc::clone(&filed.storage_key), value };
         match key.table {
             Table::Sender => {
                 let sender = self.senders.get(&key.stream)?;
@@ -84,7 +85,7 @@ impl State for Tables {
     }
 
     fn undo(&mut self, undo: Undo) {
-        const IN_ORDER: &str = "effects are taken back in reverse order";
+        const IN_ORDER: &str = "effects are undone in reverse order";
         match undo {
             Undo::Began { key, newest_before } => {
                 let was_there = match key.table {
@@ -124,20 +125,20 @@ impl State for Tables {
                 self.take_in(receiver);
             }
             Undo::Quota(undo) => {
-                self.quota.as_mut().expect("a quota that was asked is there").undo(undo);
+                self.quota.as_mut().expect("a quota undo implies a quota").undo(undo);
             }
             Undo::LinkLocal(undo) => undo.undo(),
             Undo::Counted(_) if self.config.bugs.has(Bug::FailedBatchStaysCounted) => {}
-            // The caller is told that the batch failed, and of nothing else.
+            // The caller sees only that the batch failed, so the original outcome must not be counted.
             Undo::Counted(counter) => *counter(&mut self.counters) -= 1,
         }
     }
 
-    /// A link's volatile window is not in the digest: nothing that is kept could tell what it was. Nor is what is counted,
-    /// which begins again at each open.
+    /// The digest excludes links' volatile windows, which no stored state could reproduce, and the counters,
+    /// which restart at each open.
     ///
-    /// Whom streams are charged to, when they are spent and what is in custody stand in their records: charges and indexes
-    /// are in the digest only where they do not follow from them, as they must.
+    /// Introducers, spent times and custody are covered by the records. The charges and indexes derived from
+    /// them affect the digest only if they are inconsistent with the records.
     fn digest(&self) -> [u8; 32] {
         let mut digest = StateDigest::default();
         self.senders.values().for_each(|sender| digest.add(&self.sender_value(sender)));
@@ -169,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_order_of_records_does_not_count() {
+    fn the_digest_is_independent_of_record_order() {
         let of = |values: &[&[u8]]| {
             let mut digest = StateDigest::default();
             values.iter().for_each(|value| digest.add(value));

@@ -1,17 +1,17 @@
-//! What is spent leaves before an admission is judged.
+//! Retires spent streams before each admission.
 //!
-//! Promise: the stream of the transaction at hand leaves first if it is spent, then those of the transaction's introducer,
-//! then the earliest of all, at most [`SWEPT_AT_A_TIME`]. They leave with the admission's own batch, and come back with
-//! their charges where it fails.
+//! A sweep retires at most [`SWEPT_AT_A_TIME`] spent streams: first the arriving transaction's own stream,
+//! then those of its introducer, then the earliest of all. They are removed in the admission's batch, and
+//! restored with their charges if it fails.
 
 use super::*;
 use crate::streams::events::EngineEvent;
 
-/// Streams that one admission retires at most.
+/// The maximum number of streams that one admission retires.
 pub const SWEPT_AT_A_TIME: usize = 64;
 
 impl Tables {
-    /// Retires what is spent when `arriving` comes to its admission; gives what is to be reported of it.
+    /// Retires streams that are spent at `arriving.now`, and returns the events to report.
     pub fn sweep(&mut self, arriving: &Arriving<'_>, staging: &mut Staging<'_, Self>) -> Vec<EngineEvent> {
         let mut retired = Vec::new();
         while retired.len() < SWEPT_AT_A_TIME
@@ -19,7 +19,7 @@ impl Tables {
         {
             let receiver = self.give_up(&stream).expect("a spent stream is in the table");
             self.counters.retired += 1;
-            let ReceiverStream { filed: Filed { key, .. }, introducer, spent, .. } = *receiver;
+            let ReceiverStream { filed: RecordId { key, .. }, introducer, spent, .. } = *receiver;
             staging.stage(key, Undo::Retired(receiver));
             let (transition, record, staged) = (staging.transition(), key.name, staging.batch());
             retired.push(EngineEvent::Retired { transition, stream, record, introducer, spent, staged });
@@ -37,7 +37,7 @@ impl Tables {
         }
         let receivers = &mut self.receivers;
         let mut place = |stream: &StreamKey| {
-            let receiver = receivers.get_mut(stream).expect("a stream that will be spent is in the table");
+            let receiver = receivers.get_mut(stream).expect("an indexed stream is in the table");
             receiver.stands = receiver.spent;
             receiver.spent
         };
