@@ -25,32 +25,33 @@ impl Bug {
     /// because [`Bugs`] cannot distinguish bugs of different lists.
     pub const fn list<const N: usize>(texts: [[&'static str; 2]; N]) -> [Self; N] {
         let mut bugs = [Self { bit: 0, id: "", entry: "", summary: "" }; N];
-        let mut place = 0;
-        while place < N {
-            let [id, summary] = texts[place];
-            bugs[place] = Self::listed(OUTSIDE, place as u8, [id, "", summary]);
-            place += 1;
+        let mut index = 0;
+        while index < N {
+            let [id, summary] = texts[index];
+            bugs[index] = Self::listed(THIRD_PARTY, index as u8, [id, "", summary]);
+            index += 1;
         }
         bugs
     }
 
-    pub(crate) const fn listed(bits: Range<u8>, place: u8, texts: [&'static str; 3]) -> Self {
-        assert!(place < bits.end - bits.start, "this list of injected bugs is full");
+    pub(crate) const fn listed(bits: Range<u8>, index: u8, texts: [&'static str; 3]) -> Self {
+        assert!(index < bits.end - bits.start, "this list of injected bugs is full");
         let [id, entry, summary] = texts;
-        Self { bit: bits.start + place, id, entry, summary }
+        Self { bit: bits.start + index, id, entry, summary }
     }
 }
 
-/// The bits of what protections share.
+/// Bits for the bugs of the code that protections share: the store and group commit.
 pub(crate) const SHARED: Range<u8> = 0..32;
 
-/// The bits of each protection's own list: a run has one protection, so they may mean something else to another.
+/// Bits for a built-in protection's bugs. A run has only one protection, so all of them reuse this range.
 pub(crate) const OWN: Range<u8> = 32..96;
 
-/// The bits of a protection from outside, which may use any of these engines, with their bugs.
-const OUTSIDE: Range<u8> = 96..128;
+/// Bits for a third-party protection's bugs. They are separate because it may use a built-in engine and its
+/// bugs.
+const THIRD_PARTY: Range<u8> = 96..128;
 
-/// A list of injected bugs: `ALL`, and each by its name as a constant of [`Bug`].
+/// Declares a list of injected bugs: an associated constant of [`Bug`] for each, and `ALL`.
 macro_rules! list {
     ($bits:ident $page:literal; $($name:ident $id:literal $summary:literal;)*) => {
         #[repr(u8)]
@@ -64,13 +65,13 @@ macro_rules! list {
                 Self::listed($crate::bugs::$bits, Place::$name as u8, [$id, $page, $summary]);)*
         }
 
-        /// Every injected bug of this list, in its order.
+        /// Every injected bug of this list, in declaration order.
         pub const ALL: &[$crate::bugs::Bug] = &[$($crate::bugs::Bug::$name,)*];
     };
 }
 pub(crate) use list;
 
-/// A set of injected bugs in an engine's configuration: never global, `Copy`, and of size zero without the feature `bugs`.
+/// The injected bugs that an engine's configuration enables. It has size zero without the `bugs` feature.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bugs {
     #[cfg(feature = "bugs")]
@@ -111,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bugs_take_no_space_in_a_real_node() {
+    fn bugs_has_size_zero_without_the_feature() {
         assert_eq!(std::mem::size_of::<Bugs>(), 0);
         assert!(!Bugs::NONE.has(Bug::EarlyRelease));
     }

@@ -72,7 +72,8 @@ pub(crate) use self_assert::self_assert;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Locks, whatever became of who held the lock before: for what no panic can leave half changed, and to let go of it.
+/// Locks `mutex` even if it is poisoned. Use it for data that a panic cannot leave half updated, and for
+/// cleanup.
 pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

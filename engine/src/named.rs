@@ -1,27 +1,27 @@
-//! Enums whose variants have names, each said once, beside its variant.
+//! A macro for enums whose variants have string ids.
 
-/// Gives enums the function `id`: the name that stands behind each variant, in kebab case unless the enum says otherwise. Of a
-/// variant that holds what has names of its own, `=>` says what gives that name.
+/// Declares enums with an `id` method. `Variant = "name"` gives a variant's id, by convention in kebab case.
+/// `Variant(Inner) => function` computes the id from the inner value.
 macro_rules! named {
     ($(
-        $(#[$($about:tt)*])*
+        $(#[$($enum_attribute:tt)*])*
         pub enum $enum:ident {
             $(
-                $(#[$($says:tt)*])*
-                $variant:ident $(($($of:tt)*))? $({$($with:tt)*})? $(= $name:literal)? $(=> $its:path)?,
+                $(#[$($variant_attribute:tt)*])*
+                $variant:ident $(($($tuple_fields:tt)*))? $({$($struct_fields:tt)*})? $(= $name:literal)? $(=> $inner_id:path)?,
             )*
         }
     )*) => {$(
-        $(#[$($about)*])*
+        $(#[$($enum_attribute)*])*
         pub enum $enum {
-            $( $(#[$($says)*])* $variant $(($($of)*))? $({$($with)*})?, )*
+            $( $(#[$($variant_attribute)*])* $variant $(($($tuple_fields)*))? $({$($struct_fields)*})?, )*
         }
 
         impl $enum {
             /// The variant's name in plans and reports.
             pub const fn id(&self) -> &'static str {
                 match self {
-                    $( $(Self::$variant { .. } => $name,)? $(Self::$variant(inner) => $its(inner),)? )*
+                    $( $(Self::$variant { .. } => $name,)? $(Self::$variant(inner) => $inner_id(inner),)? )*
                 }
             }
         }

@@ -1,8 +1,8 @@
-//! A durable counter with a reserved block: numbers are handed out from memory, and the disk knows an end that they never
-//! pass.
+//! A durable counter that reserves numbers in blocks. Numbers are handed out from memory, and only the end of
+//! the block, the lease, is written to disk.
 //!
-//! Promise: no number is handed out twice, whatever is lost between two starts, as long as none is used before the lease
-//! that covers it is durable. A reservation that would pass the last number fails and changes nothing.
+//! No number is handed out twice, even across crashes, provided that the caller uses a number only after the
+//! lease that covers it is durable. A reservation that would overflow fails and changes nothing.
 
 use std::num::NonZeroU64;
 
@@ -19,7 +19,7 @@ pub struct Reserved {
     pub writes: bool,
 }
 
-/// One counter. One that was never used begins with zero.
+/// A leased counter. A new one starts at zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counter {
     last_used: Option<u64>,
@@ -27,7 +27,8 @@ pub struct Counter {
 }
 
 impl Counter {
-    /// A counter after a restart: whatever its durable lease covers may have been used.
+    /// Restores a counter after a restart. It skips the whole durable lease, because any number in it may
+    /// have been used.
     pub const fn resume(lease: u64) -> Self {
         Self { last_used: Some(lease), lease: Some(lease) }
     }
@@ -42,8 +43,9 @@ impl Counter {
         self.last_used
     }
 
-    /// Hands out the next `count` numbers. A lease that does not reach them grows to cover them, and at least `block`
-    /// numbers from the first of them on. `None` where so many are not left; nothing changed then.
+    /// Hands out the next `count` numbers. If they exceed the lease, it grows to cover them and at least
+    /// `block` numbers starting at the first. Returns `None`, and changes nothing, if fewer than `count`
+    /// numbers remain.
     pub fn reserve(&mut self, count: NonZeroU64, block: NonZeroU64) -> Option<Reserved> {
         let first = match self.last_used {
             None => 0,
@@ -113,11 +115,11 @@ mod tests {
                 1,
                 reserved(MAX - 9, MAX - 9, MAX, true),
             ),
-            ("the last number can be had", used(MAX - 1, MAX), 1, reserved(MAX, MAX, MAX, false)),
+            ("the last number is available", used(MAX - 1, MAX), 1, reserved(MAX, MAX, MAX, false)),
             ("but nothing after it", used(MAX, MAX), 1, None),
             ("nor across it", used(MAX - 2, MAX), 3, None),
             ("nor after a restart with a saturated lease", Counter::resume(MAX), 1, None),
-            ("nor all at once but one", used(0, 63), MAX, reserved(1, MAX, MAX, true)),
+            ("all remaining numbers at once", used(0, 63), MAX, reserved(1, MAX, MAX, true)),
         ];
         for (name, before, count, expected) in cases {
             let mut counter = before;

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 
-/// How many there are, in as many bits as events and work have for it.
+/// Converts a count to the `u32` that events and work reports use, saturating at `u32::MAX`.
 pub(crate) fn count(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
@@ -15,7 +15,7 @@ pub(crate) fn count(number: usize) -> u32 {
 pub struct WallMs(pub u64);
 
 impl WallMs {
-    /// This instant moved forward by `duration_ms`, saturating at the end of time.
+    /// This instant plus `duration_ms`, saturating on overflow.
     #[must_use]
     pub const fn plus_ms(self, duration_ms: u64) -> Self {
         Self(self.0.saturating_add(duration_ms))
@@ -39,7 +39,7 @@ impl MonotonicNs {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 
-    /// This instant moved forward by `duration`, saturating at the end of time.
+    /// This instant plus `duration`, saturating on overflow.
     #[must_use]
     pub fn plus(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
