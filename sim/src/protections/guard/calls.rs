@@ -81,7 +81,7 @@ pub(super) struct ObservedGuard {
 }
 
 impl ObservedGuard {
-    /// Also reports the node as ready.
+    /// Wraps an open guard, and reports the node as ready.
     pub fn start(peer: &Peer, guard: Guard) -> Self {
         let current_call = Arc::new(Mutex::new(None));
         let published = Arc::clone(&current_call);
@@ -117,7 +117,7 @@ impl ObservedGuard {
         verdict
     }
 
-    /// Only probes skip the signature.
+    /// Judges a message without verifying a signature. Only probes do this.
     pub async fn judge(&self, message: Message) -> Verdict {
         let Message { from, sequence, stamped, shown } = message;
         let call = Call {
@@ -131,7 +131,8 @@ impl ObservedGuard {
         self.decide(call, self.guard.judge(message)).await
     }
 
-    /// Publishes `call` whenever it runs. The guard's reports do not tell concurrent copies of a message apart.
+    /// Awaits the verdict, and publishes `call` at each poll, because the guard's reports do not distinguish
+    /// concurrent copies of a message.
     async fn decide(&self, call: Call, verdict: impl Future<Output = Verdict>) -> Verdict {
         let mut verdict = pin!(verdict);
         let verdict = poll_fn(|task| {
@@ -151,7 +152,7 @@ impl ObservedGuard {
         result
     }
 
-    /// The model follows the batch, so the result adds nothing.
+    /// Runs a cleanup. Its result is ignored, because the reference model already follows the batch.
     pub async fn clean_up(&self) {
         let mut cleanup = pin!(self.guard.clean_up());
         let is_pending = poll!(&mut cleanup).is_pending();

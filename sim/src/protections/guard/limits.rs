@@ -75,7 +75,7 @@ impl GuardLimits {
         }
     }
 
-    /// The same for the length of a lease.
+    /// Sets the lease length only if the plan changes it.
     pub fn override_lease(self, guard: Guard) -> Guard {
         if self.lease_length == Self::default().lease_length {
             return guard;

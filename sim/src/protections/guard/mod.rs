@@ -53,7 +53,7 @@ crate::section! {
     }
 }
 
-/// What the keys say.
+/// The values of the `[guard]` keys in a plan.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 struct Config {
     copies: u32,
@@ -75,13 +75,13 @@ struct Config {
 }
 
 impl Config {
-    /// Whether a node runs the earlier release in this life.
-    fn is_earlier(&self, node: NodeId, life: Life) -> bool {
+    /// Whether a node runs the legacy release in this incarnation.
+    fn is_legacy(&self, node: NodeId, life: Life) -> bool {
         life.0 < u32::from(node.0) % (self.earlier_lives + 1)
     }
 
     fn record_version(&self, node: NodeId, life: Life) -> u32 {
-        if self.is_earlier(node, life) { LEGACY_VERSION } else { CURRENT_VERSION }
+        if self.is_legacy(node, life) { LEGACY_VERSION } else { CURRENT_VERSION }
     }
 
     fn tampering(&self, message: MessageId, copy: u32) -> Option<Tampering> {
@@ -106,13 +106,13 @@ impl Config {
         self.misconfigured_boot == 1 && life == Life(0)
     }
 
-    /// Whether a node asks others where their numbers come from.
-    fn asks(&self, node: NodeId, life: Life) -> bool {
-        self.asks_for_counter == 1 && !self.is_earlier(node, life)
+    /// Whether a node checks that its peers' counters are durable.
+    fn checks_counters(&self, node: NodeId, life: Life) -> bool {
+        self.asks_for_counter == 1 && !self.is_legacy(node, life)
     }
 }
 
-/// The protection.
+/// The guard as a [`Program`].
 #[derive(Clone, Copy, Debug)]
 pub struct Guard;
 
@@ -130,7 +130,8 @@ impl Program for Guard {
         &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
     const LEASE_KEY: Option<&'static str> = Some(format::LEASE_KEY);
 
-    /// What waits is saved together: a message waits for the record before its own, at its sender and at its receiver.
+    /// Waiting messages share a commit, so each one waits for at most two records at its sender and two at
+    /// its receiver: the one in flight and its own.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         let config: Config = plan.config.said();
         let records = 4 + u64::from(config.probe_floods) * probes::FLOOD_RECORDS;

@@ -26,15 +26,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 groundhog_engine::events! {
-    /// What is on the wire, and when it comes.
+    /// The signing and arrival of messages, as observed outside the engine.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     Observed,
-    /// The kinds of these.
+    /// The kind of an [`Observed`] event.
     ObservedKind;
 
-    /// A node has signed a message: from now on others may know its number. `stamped` is what the node's clock says.
+    /// A node has signed a message, so its sequence may now be known to others. `stamped` is the node's wall
+    /// clock.
     Signed = 46 "sign" { message: MessageId, node: NodeId, life: Life, sequence: Sequence, stamped: WallMs, };
-    /// A packet is at its receiver, whose clock says `now`.
+    /// A packet has arrived at its receiver, whose wall clock reads `now`.
     Arrived = 47 "arrive" { message: MessageId, node: NodeId, life: Life, copy: u32, now: WallMs, };
 }
 
@@ -73,43 +74,43 @@ impl fmt::Display for ClockReading {
 pub(super) const NETWORK: NetworkId = NetworkId(1);
 
 /// The engine's production configuration, with only those changes that the plan asks for.
-fn guard_config(peer: &Peer, own: &Config) -> GuardConfig {
+fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
     let mut config = GuardConfig::new(NETWORK, peer.account_of(peer.id()));
     config.bugs = peer.bugs();
-    if own.limits.serial_flush == 1 {
+    if settings.limits.serial_flush == 1 {
         // The engine has this behaviour only as an injected bug. As a setting, the invariants allow for its delays.
         config.bugs = config.bugs.with(Bug::OneFlushAtATime);
     }
     if peer.crypto() != Crypto::Ed25519 {
         config.crypto = peer.crypto();
     }
-    if own.is_earlier(peer.id(), peer.life()) {
+    if settings.is_legacy(peer.id(), peer.life()) {
         config.semantics = LEGACY_VERSION;
     }
-    own.limits.override_limits(&mut config.limits);
-    if own.is_misconfigured(peer.life()) {
-        config.limits.max_peer_age_ms = own.limits.max_age_ms + own.limits.max_skew_ms;
+    settings.limits.override_limits(&mut config.limits);
+    if settings.is_misconfigured(peer.life()) {
+        config.limits.max_peer_age_ms = settings.limits.max_age_ms + settings.limits.max_skew_ms;
     }
     config
 }
 
 pub(super) async fn live(peer: Peer) {
-    let own: Config = peer.config();
+    let settings: Config = peer.config();
     if peer.life() == Life(0)
-        && let Err(reason) = inherited::write_records(&peer, &own).await
+        && let Err(reason) = inherited::write_records(&peer, &settings).await
     {
         return peer.gives_up(reason);
     }
-    let config = guard_config(&peer, &own);
+    let config = guard_config(&peer, &settings);
     let guard = match Guard::open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await {
-        Ok(guard) => Arc::new(ObservedGuard::start(&peer, own.limits.override_lease(guard))),
+        Ok(guard) => Arc::new(ObservedGuard::start(&peer, settings.limits.override_lease(guard))),
         Err(error) => return peer.gives_up(reason(&error)),
     };
-    if own.is_probed(peer.id()) {
-        peer.start("prober", probes::run(peer.clone(), own, Arc::clone(&guard)));
+    if settings.is_probed(peer.id()) {
+        peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }
-    let in_memory = own.is_earlier(peer.id(), peer.life()).then(AtomicU64::default);
-    let node = Arc::new(Node { config: own, keys: peer.key_pair(), guard, in_memory, peer });
+    let in_memory = settings.is_legacy(peer.id(), peer.life()).then(AtomicU64::default);
+    let node = Arc::new(Node { config: settings, keys: peer.key_pair(), guard, in_memory, peer });
     loop {
         match node.peer.next().await {
             Work::Send(message) => node.peer.start("sender", Arc::clone(&node).send(message)),
@@ -131,7 +132,7 @@ struct Node {
     config: Config,
     keys: KeyPair,
     guard: Arc<ObservedGuard>,
-    /// The last number of the earlier release, which keeps it in memory alone.
+    /// The last sequence issued, if the node runs the legacy release, which keeps its counter only in memory.
     in_memory: Option<AtomicU64>,
 }
 
@@ -163,14 +164,16 @@ impl Node {
     }
 
     async fn receive(self: Arc<Self>, packet: Packet) {
-        let (message, copy, now) = (packet.id(), packet.copy, self.peer.host().wall_now());
+        let message = packet.id();
+        let copy = packet.copy;
+        let now = self.peer.host().wall_now();
         let (node, life) = (self.peer.id(), self.peer.life());
         self.peer.see(&Observed::Arrived { message, node, life, copy, now });
-        let mut envelope = decode(&packet.bytes).expect("nodes send nothing else");
+        let mut envelope = decode(&packet.bytes).expect("nodes send only well-formed packets");
         let signer = Did::parse(&envelope.from).expect("nodes send their own name");
-        let shown = self.config.asks(node, life).then(|| {
-            let is_earlier = self.config.is_earlier(packet.from, packet.from_life);
-            if is_earlier { Shown::Unproven } else { Shown::Durable }
+        let shown = self.config.checks_counters(node, life).then(|| {
+            let is_legacy = self.config.is_legacy(packet.from, packet.from_life);
+            if is_legacy { Shown::Unproven } else { Shown::Durable }
         });
         let mut connection = Connection { peer: self.peer.account_of(packet.from), shown };
         let tampering = self.config.tampering(message, copy);
@@ -194,7 +197,7 @@ impl Node {
     }
 }
 
-/// The text of a DID: `0x` and 40 digits.
+/// The length of a DID as text: `0x` and 40 digits.
 const NAME_BYTES: usize = 42;
 
 fn encode(envelope: &Envelope) -> Bytes {
@@ -203,7 +206,7 @@ fn encode(envelope: &Envelope) -> Bytes {
     [from.as_bytes(), &key.0, &signature.0, numbers.as_flattened(), &[*kind], payload].concat().into()
 }
 
-/// Reads it; `None` where it is no envelope.
+/// Decodes an envelope, or returns `None` if the bytes are malformed.
 fn decode(bytes: &Bytes) -> Option<Envelope> {
     let (from, rest) = bytes.split_at_checked(NAME_BYTES)?;
     let (key, rest) = rest.split_first_chunk()?;

@@ -1,21 +1,21 @@
 //! Checks `guard/acted-once`.
 
-use super::coverage::reach;
-use super::model::{Acceptance, Book, Decision};
-use super::shared_book::SharedBook;
+use super::coverage::count_coverage;
+use super::model::{Acceptance, Decision, History};
+use super::shared_history::SharedHistory;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 
-/// Also counts the coverage points.
+/// Checks that no message is acted on twice, and counts the coverage points.
 #[derive(Debug, Default)]
-pub(super) struct ActedOnce(pub SharedBook);
+pub(super) struct ActedOnce(pub SharedHistory);
 
 impl ActedOnce {
     /// Whether the guard was entitled to forget a message that is fresh only because its wall clock has lost time.
     fn is_fresh_again(&self, decision: &Decision, first: Acceptance, found: &Found<'_>) -> bool {
         let config = self.0.config;
-        let clocks = found.view.clock_span(decision.node, first.came_at, found.at);
-        let elapsed_ns = found.at.0 - first.came_at.0;
+        let clocks = found.view.clock_span(decision.node, first.arrived_at, found.at);
+        let elapsed_ns = found.at.0 - first.arrived_at.0;
         // The guard measures its waits on the monotonic clock.
         let monotonic_ns = clocks.most_elapsed_ns(elapsed_ns);
         let lost_ns = clocks.lost_ms.saturating_mul(1_000_000).saturating_add(monotonic_ns - elapsed_ns);
@@ -27,7 +27,7 @@ impl ActedOnce {
         } else {
             config.limits.max_peer_age_ms * 1_000_000
         };
-        let is_fresh = decision.came_ms <= decision.signed.stamped_ms + config.limits.max_age_ms
+        let is_fresh = decision.arrived_ms <= decision.signed.stamped_ms + config.limits.max_age_ms
             || decision.was_clock_set;
         is_fresh && monotonic_ns >= remembered_ns && lost_ns > remembered_ns - config.limits.quarantine_ns()
     }
@@ -35,7 +35,7 @@ impl ActedOnce {
 
 impl Judge for ActedOnce {
     const ID: &'static str = "guard/acted-once";
-    const EVENT_KINDS: EventMask = Book::EVENT_KINDS;
+    const EVENT_KINDS: EventMask = History::EVENT_KINDS;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node acts on each message from another node at most once, across crashes and restarts, and never on its own messages.";
 
@@ -45,7 +45,7 @@ impl Judge for ActedOnce {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.0.event(event, found) else { return };
-        reach(&decision, found);
+        count_coverage(&decision, found);
         found.checked();
         let Decision { node, life, record, message, signed, refused: None, .. } = decision else { return };
         if signed.by == node {
@@ -61,7 +61,7 @@ impl Judge for ActedOnce {
             found.tolerated("acted-again-after-clock-step");
         } else {
             let did = format!("acted on message {message} again (first t={})", first.at);
-            found.violated(record.subject(found.view, first.came_at).with_clocks(first.came_at), did);
+            found.violated(record.subject(found.view, first.arrived_at).with_clocks(first.arrived_at), did);
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use crate::protections::guard::tampering::Tampering;
 
-/// Only a forged envelope is penalised.
+/// Checks that a peer is penalised only for a forged envelope.
 #[derive(Debug, Default)]
 pub(super) struct BlamesNobody(Config);
 

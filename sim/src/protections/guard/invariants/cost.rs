@@ -19,13 +19,14 @@ struct Allowance {
     directories: u64,
 }
 
-/// `guard/verdict` checks which records a batch writes: one for each lease and each advanced peer, and none for a late message.
+/// Checks the delay before each verdict and the number of flushes per batch. Which records a batch writes is
+/// checked by `guard/verdict`: one for each lease and each advanced peer, and none for a late message.
 #[derive(Default)]
 pub(super) struct CommitCost {
     config: Config,
     /// An upper bound on the processor time for one signature.
     signature_ns: u64,
-    /// By incarnation, from when it is ready.
+    /// The allowance of each incarnation that has become ready.
     allowances: BTreeMap<(NodeId, Life), Allowance>,
 }
 

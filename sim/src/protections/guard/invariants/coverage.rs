@@ -39,7 +39,7 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
 ];
 
 /// Counts the coverage point that a decision reaches, if any.
-pub(super) fn reach(decision: &Decision, found: &mut Found<'_>) {
+pub(super) fn count_coverage(decision: &Decision, found: &mut Found<'_>) {
     let index = match decision.refused {
         Some("floor") if decision.before.is_some() => 0,
         None if !decision.is_first && decision.before.is_none() && decision.disk_failed => 1,

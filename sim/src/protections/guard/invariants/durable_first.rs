@@ -47,7 +47,7 @@ impl Judge for DurableFirst {
         if let Some(Observed::Signed { message, node, life, sequence, stamped }) = event.seen::<Observed>() {
             self.signed.insert(message, (node, sequence.0, stamped, found.at));
             let lease = GuardRecord::lease(node);
-            if !self.config.is_earlier(node, life) && self.is_at_risk(found, lease, life, sequence.0) {
+            if !self.config.is_legacy(node, life) && self.is_at_risk(found, lease, life, sequence.0) {
                 let did = format!("signed #{sequence}, which it could use again after a power failure");
                 found.violated(lease.subject(found.view, SimTime(0)), did);
             }

@@ -12,7 +12,7 @@ mod model;
 mod new_numbers;
 mod records;
 mod reference;
-mod shared_book;
+mod shared_history;
 mod standing;
 #[cfg(test)]
 mod tests;
@@ -29,12 +29,12 @@ use cost::CommitCost;
 use durable_first::DurableFirst;
 use new_numbers::NewNumbers;
 use reference::Verdicts;
-use shared_book::SharedBook;
+use shared_history::SharedHistory;
 use standing::Standings;
 use true_refusal::TrueRefusal;
 use wait_ends::WaitEnds;
 
-/// The injected bugs, each with the invariant that it breaks.
+/// The injected bugs, each with the invariant that detects it.
 pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::RestartGap, TrueRefusal::ID),
     (Bug::AcceptedFromBuffer, DurableFirst::ID),
@@ -72,16 +72,16 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::UnknownRegimeTrusted, Verdicts::ID),
 ];
 
-/// The worst to break first.
+/// The guard's invariants, most severe first.
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
-    let book = SharedBook::default();
+    let history = SharedHistory::default();
     vec![
-        judged(ActedOnce(book.clone())),
-        judged(TrueRefusal(book.clone())),
+        judged(ActedOnce(history.clone())),
+        judged(TrueRefusal(history.clone())),
         judged(NewNumbers::default()),
         judged(DurableFirst::default()),
         judged(BlamesNobody::default()),
-        judged(WaitEnds::new(book)),
+        judged(WaitEnds::new(history)),
         judged(Explained::default()),
         judged(Verdicts::default()),
         judged(Standings::default()),
@@ -89,7 +89,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
     ]
 }
 
-/// What the rules tolerate.
+/// The tolerated deviations.
 pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "acted-again-after-rollback",

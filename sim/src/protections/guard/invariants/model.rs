@@ -10,10 +10,10 @@ use crate::world::network::REPLAYED;
 use groundhog_engine::host::observe::RecordName;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// A filter of accepted numbers is replaced after this many insertions.
+/// The number of insertions after which a guard rotates its filter of accepted sequences.
 pub(super) const FILTER_CAPACITY: usize = 8_000;
 
-/// One decision: a node acts on a message, or refuses it.
+/// A node's decision to accept or refuse a message, with the history needed to check it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Decision {
     pub node: NodeId,
@@ -21,72 +21,75 @@ pub(super) struct Decision {
     /// The receiver's record of the sender.
     pub record: GuardRecord,
     pub message: MessageId,
-    /// Why it is refused, if it is.
+    /// The refusal reason, or `None` if the message was accepted.
     pub refused: Option<&'static str>,
-    /// Who signed the message, under which number, and when by its own clock.
+    /// The message's sender, sequence and timestamp.
     pub signed: Signed,
-    /// What the receiver's clock said when the message came.
-    pub came_ms: u64,
+    /// The receiver's wall clock when the latest copy arrived.
+    pub arrived_ms: u64,
     /// When the earliest copy that is still undecided arrived.
-    pub came_at: SimTime,
+    pub arrived_at: SimTime,
     /// The longest that the receiver's processors can have delayed the message.
     pub busy_ns: u64,
     /// Whether the receiver's wall clock was set while the message waited.
     pub was_clock_set: bool,
     /// Whether an earlier copy of the message was refused as a replay by this boot.
-    pub was_taken_for_copy: bool,
+    pub was_refused_as_replay: bool,
     /// The number of other senders that the receiver may remember.
     pub other_senders: usize,
-    /// When this life of the receiver was ready.
+    /// When the receiver's current incarnation became ready.
     pub ready: SimTime,
-    /// When the same node acted on the message before.
+    /// The receiver's previous acceptance of this message, if any.
     pub before: Option<Acceptance>,
-    /// Whether this life has accepted the message, or may be about to: another copy of it came, and is not refused.
+    /// Whether this incarnation has accepted the message, or has another copy that is still undecided.
     pub is_known: bool,
-    /// Whether no copy of it came to this node before.
+    /// Whether this is the only copy that has arrived at the receiver so far.
     pub is_first: bool,
-    /// Whether an attacker sent it again.
+    /// Whether this copy is an attacker's replay.
     pub is_replayed: bool,
-    /// The highest number out of the same counter that came to earlier lives of the receiver, and to this one if it was
-    /// accepted.
+    /// The highest sequence from the same counter that reached earlier incarnations of the receiver.
     pub highest_before: Option<u64>,
     /// Whether a higher number has been accepted, or has arrived and its verdict is not released yet.
     pub is_overtaken: bool,
-    /// Numbers out of the same counter that this boot may have accepted since this one was overtaken. They can be lower ones.
+    /// The number of sequences from the same counter that this boot may have accepted since this one was
+    /// overtaken. They include lower sequences.
     pub newer: usize,
-    /// Whether an operation of the receiver's disk has failed in this life.
+    /// Whether a disk operation has failed in the receiver's current incarnation.
     pub disk_failed: bool,
-    /// When the latest boot was ready that found `record` damaged by a fault.
+    /// The ready time of the latest boot that found `record` damaged by a fault.
     pub damaged_at: Option<SimTime>,
-    /// Whether the receiver must judge the number by those of another counter, which had come further.
-    pub begins_anew: bool,
-    /// Whether the sender may have to wait until all is stale that this or an earlier release had accepted, and since when.
+    /// Whether the receiver must compare the sequence with an earlier or later counter of the sender that has
+    /// already reached it.
+    pub overlaps_other_counter: bool,
+    /// Whether a change of release may have quarantined the sender until all previously accepted messages are
+    /// stale.
     pub may_wait: bool,
+    /// The latest time at which the sender's quarantine can have begun.
     pub waits_since: SimTime,
 }
 
-/// An act on a message.
+/// A node's acceptance of a message.
 #[derive(Clone, Copy, Debug)]
 pub struct Acceptance {
     pub at: SimTime,
     pub life: Life,
     /// When the accepted copy arrived.
-    pub came_at: SimTime,
+    pub arrived_at: SimTime,
 }
 
-/// What a message says of itself.
+/// The sender, sequence and timestamp of a signed message.
 #[derive(Clone, Copy, Debug)]
 pub struct Signed {
     pub by: NodeId,
     pub sequence: u64,
     pub stamped_ms: u64,
-    /// The life that the number's counter is of; `None` for the durable one.
+    /// The incarnation whose in-memory counter issued the sequence, or `None` for the durable counter.
     pub counter_of: Option<Life>,
 }
 
 /// The observed history of all nodes.
 #[derive(Debug, Default)]
-pub struct Book {
+pub struct History {
     config: Config,
     signed: FxHashMap<MessageId, Signed>,
     receivers: FxHashMap<NodeId, Receiver>,
@@ -103,11 +106,11 @@ struct Receiver {
     busy_until: SimTime,
     clock_set_at: Option<SimTime>,
     disk_failed: bool,
-    /// What came out of each counter of each sender.
-    counters: BTreeMap<(NodeId, Option<Life>), Numbers>,
-    /// When this life learned that a sender has a durable counter.
+    /// The sequences received from each counter of each sender.
+    counters: BTreeMap<(NodeId, Option<Life>), Sequences>,
+    /// The senders that have shown a durable counter to this incarnation.
     durable_since: BTreeMap<NodeId, MigrationWait>,
-    /// When each sender was first seen to be accepted after its wait for a change of releases.
+    /// When each sender was first accepted after its quarantine for a change of release.
     wait_ended: BTreeMap<NodeId, SimTime>,
     /// See [`Decision::damaged_at`].
     damaged_at: BTreeMap<NodeId, SimTime>,
@@ -116,45 +119,47 @@ struct Receiver {
     senders: BTreeMap<NodeId, u64>,
 }
 
-/// The wait of a sender that has moved to a durable counter.
+/// The quarantine of a sender that has moved to a durable counter.
 #[derive(Debug)]
 struct MigrationWait {
     /// The latest time at which it can have begun.
     since: SimTime,
-    /// Whether the sender may still have been serving the wait that began at the receiver's boot.
+    /// Whether the quarantine from the receiver's boot may still have been running, so that this one can
+    /// start again.
     may_restart: bool,
 }
 
-/// The numbers out of one counter at one receiver.
+/// The sequences that one receiver has seen from one counter.
 #[derive(Debug, Default)]
-struct Numbers {
-    /// The highest that came to the receiver's earlier release, and to this one.
-    came_to: [Option<u64>; 2],
-    came_before: Option<u64>,
+struct Sequences {
+    /// The highest sequence that arrived while the receiver ran the legacy release, and the current release.
+    highest_by_release: [Option<u64>; 2],
+    /// The highest sequence that arrived before the receiver's last crash.
+    highest_before_boot: Option<u64>,
     highest_accepted: Option<u64>,
     /// Accepted or still undecided. The verdicts of one batch are reported in any order.
     maybe_accepted: FxHashSet<u64>,
-    /// The highest number so far, after each addition to `maybe_accepted`.
+    /// The highest sequence so far, after each addition to `maybe_accepted`.
     running_highest: Vec<u64>,
 }
 
 /// The copies of one message at one receiver.
 #[derive(Debug, Default)]
 struct Copies {
-    came: u32,
-    came_at: SimTime,
+    arrived: u32,
+    arrived_at: SimTime,
     busy_ns: u64,
-    was_taken_for_copy: bool,
-    came_ms: u64,
-    /// Not decided about yet.
-    open: u32,
+    was_refused_as_replay: bool,
+    arrived_ms: u64,
+    /// The number of copies that have arrived and have no verdict yet.
+    undecided: u32,
     is_accepted: bool,
     acted: Option<Acceptance>,
 }
 
-impl Book {
-    /// That of a run that begins.
-    pub fn of(plan: &Plan) -> Self {
+impl History {
+    /// Creates the empty history of a run.
+    pub fn new(plan: &Plan) -> Self {
         let config: Config = plan.config.said();
         Self {
             config,
@@ -167,7 +172,7 @@ impl Book {
     /// The events that [`event`](Self::event) reads.
     pub const EVENT_KINDS: EventMask = event_kinds![Ready, Died, ClockSet, Intended, DiskAnswered, Seen];
 
-    /// The decision that an event is, if it is one.
+    /// Records an event, and returns a decision if it accepts or refuses a message.
     pub(super) fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View) -> Option<Decision> {
         match *event {
             Event::Ready { node, life } => {
@@ -176,9 +181,11 @@ impl Book {
                 receiver.ready = at;
                 receiver.life = life;
             }
-            Event::Died { node, .. } => self.receivers.entry(node).or_default().dies(),
+            Event::Died { node, .. } => self.receivers.entry(node).or_default().record_crash(),
             Event::ClockSet { node, .. } => self.receivers.entry(node).or_default().clock_set_at = Some(at),
-            Event::Intended { node, .. } => self.receivers.entry(node).or_default().works(at, self.work_ns),
+            Event::Intended { node, .. } => {
+                self.receivers.entry(node).or_default().add_work(at, self.work_ns)
+            }
             Event::DiskAnswered { node, error: Some(_), .. } => {
                 self.receivers.entry(node).or_default().disk_failed = true;
             }
@@ -186,16 +193,17 @@ impl Book {
         }
         match event.seen::<Observed>() {
             Some(Observed::Signed { message, node, life, sequence, stamped }) => {
-                let counter_of = self.config.is_earlier(node, life).then_some(life);
+                let counter_of = self.config.is_legacy(node, life).then_some(life);
                 let signed = Signed { by: node, sequence: sequence.0, stamped_ms: stamped.0, counter_of };
                 self.signed.insert(message, signed);
             }
             Some(Observed::Arrived { message, node, life, copy, now }) => {
-                let (signed, is_earlier) = (self.signed[&message], self.config.is_earlier(node, life));
+                let signed = self.signed[&message];
+                let is_legacy = self.config.is_legacy(node, life);
                 let receiver = self.receivers.entry(node).or_default();
-                receiver.works(at, self.work_ns);
+                receiver.add_work(at, self.work_ns);
                 if self.config.tampering(message, copy).is_none() {
-                    receiver.arrives(message, &signed, at, now.0, is_earlier);
+                    receiver.record_arrival(message, &signed, at, now.0, is_legacy);
                 }
             }
             None => {}
@@ -213,6 +221,7 @@ impl Book {
         Some(self.decided(at, &seen, refused, view))
     }
 
+    /// Builds the decision from the history so far, and then adds it to the history.
     fn decided(
         &mut self,
         at: SimTime,
@@ -221,37 +230,42 @@ impl Book {
         view: &dyn View,
     ) -> Decision {
         let (message, node, life, copy) = seen.subjects();
-        let (signed, config) = (self.signed[&message], self.config);
+        let signed = self.signed[&message];
+        let config = self.config;
         let receiver = self.receivers.entry(node).or_default();
-        let (is_earlier, asks) = (config.is_earlier(node, receiver.life), config.asks(node, receiver.life));
-        let changes = asks || (config.earlier_lives > 0 && !is_earlier);
-        let came_at = receiver.messages.get(&message).map_or(at, |copies| copies.came_at);
+        let is_legacy = config.is_legacy(node, receiver.life);
+        let checks_counters = config.checks_counters(node, receiver.life);
+        let may_change_release = checks_counters || (config.earlier_lives > 0 && !is_legacy);
+        let arrived_at = receiver.messages.get(&message).map_or(at, |copies| copies.arrived_at);
         // A wait can end within a batch, whose verdicts are reported in any order.
-        let came_after_wait = receiver.wait_ended.get(&signed.by).is_some_and(|ended| *ended <= came_at);
-        let may_wait = changes && !came_after_wait;
-        // An attacker's connection does not show a durable counter, so until the sender has waited its old numbers apply.
-        let separates_counters = asks && !(copy == REPLAYED && may_wait);
-        let begins_anew = receiver.begins_anew(&signed, is_earlier, separates_counters);
+        let arrived_after_wait =
+            receiver.wait_ended.get(&signed.by).is_some_and(|ended| *ended <= arrived_at);
+        let may_wait = may_change_release && !arrived_after_wait;
+        // An attacker's connection does not show a durable counter, so the sender's old sequences apply until
+        // its quarantine ends.
+        let separates_counters = checks_counters && !(copy == REPLAYED && may_wait);
+        let overlaps_other_counter = receiver.overlaps_other_counter(&signed, is_legacy, separates_counters);
         // These refusals leave the sender's record unchanged, so they start no wait.
         let reached_record = !matches!(refused, Some("stale" | "future" | "full" | "not-durable"));
-        let shows_durable = asks && reached_record && signed.counter_of.is_none() && copy != REPLAYED;
+        let shows_durable =
+            checks_counters && reached_record && signed.counter_of.is_none() && copy != REPLAYED;
         if shows_durable && receiver.durable_since.get(&signed.by).is_none_or(|wait| wait.may_restart) {
             let clocks = view.clock_span(node, receiver.ready, at);
-            receiver.sees_durable(signed.by, came_at, at, config.limits.quarantine_ns(), clocks);
+            receiver.record_durable_counter(signed.by, arrived_at, at, config.limits.quarantine_ns(), clocks);
         }
         let waits_since = match receiver.durable_since.get(&signed.by) {
             Some(wait) => wait.since,
             None => receiver.ready,
         };
-        let numbers = receiver.counters.entry((signed.by, signed.counter_of)).or_default();
+        let sequences = receiver.counters.entry((signed.by, signed.counter_of)).or_default();
         let copies = receiver.messages.entry(message).or_default();
-        copies.open = copies.open.saturating_sub(1);
-        let overtaken_at = numbers.running_highest.partition_point(|highest| *highest < signed.sequence);
-        let newer = (numbers.running_highest.len() - overtaken_at).min(numbers.maybe_accepted.len());
-        let is_overtaken = numbers.highest_accepted > Some(signed.sequence)
-            || numbers.running_highest[overtaken_at..]
+        copies.undecided = copies.undecided.saturating_sub(1);
+        let overtaken_at = sequences.running_highest.partition_point(|highest| *highest < signed.sequence);
+        let newer = (sequences.running_highest.len() - overtaken_at).min(sequences.maybe_accepted.len());
+        let is_overtaken = sequences.highest_accepted > Some(signed.sequence)
+            || sequences.running_highest[overtaken_at..]
                 .iter()
-                .any(|highest| *highest > signed.sequence && numbers.maybe_accepted.contains(highest));
+                .any(|highest| *highest > signed.sequence && sequences.maybe_accepted.contains(highest));
         let decision = Decision {
             node,
             life,
@@ -259,40 +273,40 @@ impl Book {
             message,
             refused,
             signed,
-            came_ms: copies.came_ms,
-            came_at: copies.came_at,
+            arrived_ms: copies.arrived_ms,
+            arrived_at: copies.arrived_at,
             busy_ns: copies.busy_ns,
-            was_clock_set: receiver.clock_set_at >= Some(copies.came_at),
-            was_taken_for_copy: copies.was_taken_for_copy,
+            was_clock_set: receiver.clock_set_at >= Some(copies.arrived_at),
+            was_refused_as_replay: copies.was_refused_as_replay,
             other_senders: receiver.senders.len().saturating_sub(1),
             ready: receiver.ready,
             before: copies.acted,
-            is_known: copies.is_accepted || copies.open > 0,
-            is_first: copies.came == 1,
+            is_known: copies.is_accepted || copies.undecided > 0,
+            is_first: copies.arrived == 1,
             is_replayed: copy == REPLAYED,
-            highest_before: numbers.came_before,
+            highest_before: sequences.highest_before_boot,
             is_overtaken,
             newer,
             disk_failed: receiver.disk_failed,
             damaged_at: receiver.damaged_at.get(&signed.by).copied(),
-            begins_anew,
+            overlaps_other_counter,
             may_wait,
             waits_since,
         };
         // Duplicates can arrive before the first copy is decided.
-        let is_first_decided = copies.came == copies.open + 1;
-        copies.was_taken_for_copy |= refused == Some("replay") && is_first_decided;
+        let is_first_decided = copies.arrived == copies.undecided + 1;
+        copies.was_refused_as_replay |= refused == Some("replay") && is_first_decided;
         if refused.is_some() && !decision.is_known {
-            numbers.maybe_accepted.remove(&signed.sequence);
+            sequences.maybe_accepted.remove(&signed.sequence);
         }
         if refused.is_none() {
             let is_shown = signed.counter_of.is_none() && copy != REPLAYED;
-            if !is_earlier && (is_shown || !asks) {
+            if !is_legacy && (is_shown || !checks_counters) {
                 receiver.wait_ended.entry(signed.by).or_insert(at);
             }
-            numbers.highest_accepted = numbers.highest_accepted.max(Some(signed.sequence));
+            sequences.highest_accepted = sequences.highest_accepted.max(Some(signed.sequence));
             copies.is_accepted = true;
-            copies.acted = Some(Acceptance { at, life, came_at: copies.came_at });
+            copies.acted = Some(Acceptance { at, life, arrived_at: copies.arrived_at });
         }
         if refused == Some("full")
             && let Some(arrivals @ 2..) = receiver.senders.remove(&signed.by)
@@ -304,11 +318,12 @@ impl Book {
 }
 
 impl Receiver {
-    /// Notes what faults have done to the records since the previous boot that became ready.
+    /// Records the damage that faults have done to the peer records since the previous boot that became
+    /// ready.
     fn note_damage(&mut self, node: NodeId, record_names: &[RecordName], now: SimTime, view: &dyn View) {
         for &peer in self.senders.keys() {
             let record = GuardRecord::of_peer(node, peer, record_names[peer.index()]);
-            if self.damaged_at.get(&peer) == Some(&self.ready) || record.was_struck(view, self.life) {
+            if self.damaged_at.get(&peer) == Some(&self.ready) || record.has_fault_effect(view, self.life) {
                 // The record may no longer show that the peer has served its wait.
                 self.wait_ended.remove(&peer);
                 if view.loaded_record(node, record.name).is_bad() {
@@ -318,70 +333,83 @@ impl Receiver {
         }
     }
 
-    fn arrives(&mut self, message: MessageId, signed: &Signed, at: SimTime, now_ms: u64, is_earlier: bool) {
-        let numbers = self.counters.entry((signed.by, signed.counter_of)).or_default();
-        if numbers.maybe_accepted.insert(signed.sequence) {
-            let highest = numbers.running_highest.last().copied().unwrap_or(0);
-            numbers.running_highest.push(highest.max(signed.sequence));
+    fn record_arrival(
+        &mut self,
+        message: MessageId,
+        signed: &Signed,
+        at: SimTime,
+        now_ms: u64,
+        is_legacy: bool,
+    ) {
+        let sequences = self.counters.entry((signed.by, signed.counter_of)).or_default();
+        if sequences.maybe_accepted.insert(signed.sequence) {
+            let highest = sequences.running_highest.last().copied().unwrap_or(0);
+            sequences.running_highest.push(highest.max(signed.sequence));
         }
-        let came = &mut numbers.came_to[usize::from(!is_earlier)];
-        *came = (*came).max(Some(signed.sequence));
+        let arrived = &mut sequences.highest_by_release[usize::from(!is_legacy)];
+        *arrived = (*arrived).max(Some(signed.sequence));
         let copies = self.messages.entry(message).or_default();
-        copies.came += 1;
-        copies.open += 1;
-        copies.came_ms = now_ms;
+        copies.arrived += 1;
+        copies.undecided += 1;
+        copies.arrived_ms = now_ms;
         copies.busy_ns = copies.busy_ns.max(self.busy_until.0 - at.0);
-        if copies.open == 1 {
-            copies.came_at = at;
+        if copies.undecided == 1 {
+            copies.arrived_at = at;
         }
         *self.senders.entry(signed.by).or_default() += 1;
     }
 
-    /// Who waits because of an earlier release's record shows its durable counter only after that, and then waits once more.
-    fn sees_durable(
+    /// Records that a sender has shown a durable counter. If a legacy record has quarantined it at boot, the
+    /// guard notices the counter only after that quarantine, and then starts a second one.
+    fn record_durable_counter(
         &mut self,
         by: NodeId,
-        came_at: SimTime,
+        arrived_at: SimTime,
         decided_at: SimTime,
         quarantine_ns: u64,
         clocks: ClockSpan,
     ) {
-        let may_restart = came_at <= self.ready.plus_ns(clocks.longest_ns(quarantine_ns));
+        let may_restart = arrived_at <= self.ready.plus_ns(clocks.longest_ns(quarantine_ns));
         let may_have_waited = decided_at >= self.ready.plus_ns(clocks.shortest_ns(quarantine_ns));
         if may_have_waited || !self.durable_since.contains_key(&by) {
             self.durable_since.insert(by, MigrationWait { since: decided_at, may_restart });
         }
     }
 
-    fn works(&mut self, at: SimTime, work_ns: u64) {
+    /// Adds the processor time for one message to the node's backlog.
+    fn add_work(&mut self, at: SimTime, work_ns: u64) {
         self.busy_until = self.busy_until.max(at).plus_ns(work_ns);
     }
 
-    /// Whether another counter of the sender has reached this number. If `separates_counters`, only counters of the same kind
-    /// count. Each release forgets what the earlier one knew.
-    fn begins_anew(&self, signed: &Signed, is_earlier: bool, separates_counters: bool) -> bool {
+    /// Whether another counter of the sender has reached this sequence. If `separates_counters`, only
+    /// counters of the same kind count. Arrivals under the receiver's other release are ignored, because an
+    /// upgrade discards them.
+    fn overlaps_other_counter(&self, signed: &Signed, is_legacy: bool, separates_counters: bool) -> bool {
         let of_sender = self.counters.range((signed.by, None)..=(signed.by, Some(Life(u32::MAX))));
         let mut others = of_sender.filter(|((_, counter_of), _)| *counter_of != signed.counter_of);
         let is_mixed = |counter_of: Option<Life>| {
             !separates_counters || counter_of.is_some() == signed.counter_of.is_some()
         };
-        others.any(|((_, counter_of), numbers)| {
-            is_mixed(*counter_of) && numbers.came_to[usize::from(!is_earlier)] >= Some(signed.sequence)
+        others.any(|((_, counter_of), sequences)| {
+            is_mixed(*counter_of)
+                && sequences.highest_by_release[usize::from(!is_legacy)] >= Some(signed.sequence)
         })
     }
 
-    fn dies(&mut self) {
+    fn record_crash(&mut self) {
         self.disk_failed = false;
         self.durable_since.clear();
-        for numbers in self.counters.values_mut() {
-            numbers.came_before = numbers.came_to[0].max(numbers.came_to[1]);
-            numbers.highest_accepted = None;
-            numbers.maybe_accepted.clear();
-            numbers.running_highest.clear();
+        for sequences in self.counters.values_mut() {
+            sequences.highest_before_boot =
+                sequences.highest_by_release[0].max(sequences.highest_by_release[1]);
+            sequences.highest_accepted = None;
+            sequences.maybe_accepted.clear();
+            sequences.running_highest.clear();
         }
         for copies in self.messages.values_mut() {
-            (copies.open, copies.is_accepted) = (0, false);
-            copies.was_taken_for_copy = false;
+            copies.undecided = 0;
+            copies.is_accepted = false;
+            copies.was_refused_as_replay = false;
         }
     }
 }

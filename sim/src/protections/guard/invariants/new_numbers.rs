@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 #[derive(Debug, Default)]
 pub(super) struct NewNumbers {
     config: Config,
-    /// The latest use of each number.
+    /// The latest use of each sequence of each node.
     used: FxHashMap<(NodeId, u64), (Life, SimTime)>,
 }
 
@@ -27,7 +27,7 @@ impl Judge for NewNumbers {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Observed::Signed { message, node, life, sequence, .. }) = event.seen::<Observed>()
-            && found.checked_if(!self.config.is_earlier(node, life))
+            && found.checked_if(!self.config.is_legacy(node, life))
             && let Some((used_in, used_at)) = self.used.insert((node, sequence.0), (life, found.at))
         {
             let lease = GuardRecord::lease(node);

@@ -57,6 +57,7 @@ impl GuardRecord {
         }
     }
 
+    /// The effects of faults on this record, starting with the incarnation `since`.
     pub fn effects(&self, view: &dyn View, since: Life) -> Vec<Effect> {
         view.effects_on(self.node, FileId::Record(self.name), since)
     }
@@ -69,12 +70,12 @@ impl GuardRecord {
     }
 
     /// Whether the record or its marker has suffered an effect that a correct guard cannot avoid.
-    pub fn was_struck(&self, view: &dyn View, since: Life) -> bool {
+    pub fn has_fault_effect(&self, view: &dyn View, since: Life) -> bool {
         let on_marker = view.effects_on(self.node, FileId::Marker(self.name), since);
         self.effects(view, since).iter().chain(&on_marker).any(|effect| effect.cause.is_unavoidable())
     }
 
-    /// The record as the subject of a violation, with what has happened to it from `since` on.
+    /// The record as the subject of a violation, with the effects of faults on it from `since` on.
     pub fn subject(&self, view: &dyn View, since: SimTime) -> ViolationSubject {
         let recent = |mut effects: Vec<Effect>| {
             effects.retain(|effect| effect.at >= since);

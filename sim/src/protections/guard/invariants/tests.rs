@@ -1,4 +1,4 @@
-//! Each invariant of a guard is broken by a history that breaks it, and by none that does not.
+//! Passing and violating histories for the invariants that read observed events.
 
 use super::all;
 use crate::invariants::{
@@ -20,9 +20,10 @@ use std::any::Any;
 use std::collections::BTreeMap;
 
 const SENDER: NodeId = NodeId(0);
-const HERE: NodeId = NodeId(1);
+const RECEIVER: NodeId = NodeId(1);
 
-/// Disks on which every record covers numbers up to [`COVERED`]. The effect, if any, has struck every record.
+/// Disks on which every record covers sequences up to [`COVERED`]. The effect, if any, applies to every
+/// record.
 struct Disks(Option<Effect>);
 
 const COVERED: u64 = 50;
@@ -86,22 +87,22 @@ impl View for Disks {
     }
 }
 
-/// One thing that happens; the sender's messages have their numbers as ordinals.
+/// One step of a history. A message is identified by its ordinal.
 #[derive(Clone, Copy)]
 enum Step {
-    /// The sender signs a message, as this number.
+    /// The sender signs a message with this sequence.
     Signs(u32, u64),
-    /// A copy comes so many seconds after it was signed, and is accepted.
+    /// A copy of the message arrives at once and is accepted.
     Accepts(u32),
-    /// Or refused.
+    /// A copy arrives this many seconds after it was signed, and is refused for this reason.
     Refuses(u32, u64, &'static str),
-    /// The sender receives it itself, and acts on it.
+    /// The sender receives its own message and acts on it.
     ActsOnOwn(u32),
     Blames(u32),
-    /// The receiver dies, and starts again.
+    /// The receiver crashes and boots again.
     Restarts,
     DiskFails,
-    /// So many seconds pass.
+    /// This many seconds pass.
     Passes(u64),
 }
 use Step::{Accepts, ActsOnOwn, Blames, DiskFails, Passes, Refuses, Restarts, Signs};
@@ -124,21 +125,25 @@ pub(super) fn plan() -> Plan {
     generate(&scenario, 0)
 }
 
-/// What a history breaks, and what is tolerated of it.
-fn judged(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, Vec<&'static str>) {
+/// Runs all invariants over a history, and returns the ids of the violated invariants and the tolerated
+/// deviations.
+fn check_history(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, Vec<&'static str>) {
     let view = Disks(effect);
     let plan = plan();
-    let (mut broken, mut tolerated) = (Vec::new(), BTreeMap::new());
+    let mut violations = Vec::new();
+    let mut tolerated = BTreeMap::new();
     for mut invariant in all() {
         invariant.begin(&plan);
-        let (mut now, mut lives) = (SimTime(0), 0);
-        let mut tell = |now: SimTime, event: &Event<'_>| invariant.event(now, event, &view, &mut broken);
-        tell(now, &Event::Ready { node: HERE, life: Life(0) });
+        let mut now = SimTime(0);
+        let mut incarnation = 0;
+        let mut emit = |now: SimTime, event: &Event<'_>| invariant.event(now, event, &view, &mut violations);
+        emit(now, &Event::Ready { node: RECEIVER, life: Life(0) });
         for step in steps {
             now = now.plus_ns(1_000_000);
-            let (life, copy) = (Life(lives), 0);
+            let life = Life(incarnation);
+            let copy = 0;
             let id = |ordinal| MessageId { action: ActionId(0), ordinal };
-            let mut see = |seen: &dyn SeenByWorld| tell(now, &Event::Seen { event: seen });
+            let mut see = |seen: &dyn SeenByWorld| emit(now, &Event::Seen { event: seen });
             let wall = |after_s: u64| WallMs(1_000_000 + after_s * 1_000);
             let arrived = |message, node, after_s| Observed::Arrived {
                 message: id(message),
@@ -167,34 +172,34 @@ fn judged(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, Vec<&'s
                     });
                 }
                 Accepts(message) => {
-                    see(&arrived(message, HERE, 0));
-                    see(&acted(message, HERE));
+                    see(&arrived(message, RECEIVER, 0));
+                    see(&acted(message, RECEIVER));
                 }
                 Refuses(message, after_s, why) => {
-                    see(&arrived(message, HERE, after_s));
+                    see(&arrived(message, RECEIVER, after_s));
                     let message = id(message);
-                    see(&Seen::Refused { message, node: HERE, life, copy, in_order: false, why });
+                    see(&Seen::Refused { message, node: RECEIVER, life, copy, in_order: false, why });
                 }
                 ActsOnOwn(message) => {
                     see(&arrived(message, SENDER, 0));
                     see(&acted(message, SENDER));
                 }
                 Blames(message) => {
-                    see(&Seen::Blamed { message: id(message), node: HERE, life, copy, what: "replay" });
+                    see(&Seen::Blamed { message: id(message), node: RECEIVER, life, copy, what: "replay" });
                 }
                 Restarts => {
                     let (death, during) = (Death::Process, None);
-                    tell(
+                    emit(
                         now,
-                        &Event::Died { node: HERE, life, death, gathering: false, fault: None, during },
+                        &Event::Died { node: RECEIVER, life, death, gathering: false, fault: None, during },
                     );
-                    lives += 1;
-                    tell(now, &Event::Ready { node: HERE, life: Life(lives) });
+                    incarnation += 1;
+                    emit(now, &Event::Ready { node: RECEIVER, life: Life(incarnation) });
                 }
-                DiskFails => tell(
+                DiskFails => emit(
                     now,
                     &Event::DiskAnswered {
-                        node: HERE,
+                        node: RECEIVER,
                         life,
                         number: 0,
                         operation: crate::plan::DiskOperation::Flush,
@@ -206,10 +211,10 @@ fn judged(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, Vec<&'s
                 Passes(seconds) => now = now.plus_ns(seconds * 1_000_000_000),
             }
         }
-        invariant.end(now, &view, &mut broken);
+        invariant.end(now, &view, &mut violations);
         invariant.deviations(&mut tolerated);
     }
-    (broken.iter().map(|violation| violation.invariant).collect(), tolerated.into_keys().collect())
+    (violations.iter().map(|violation| violation.invariant).collect(), tolerated.into_keys().collect())
 }
 
 const TEN: Step = Signs(10, 10);
@@ -217,7 +222,7 @@ const ELEVEN: Step = Signs(11, 11);
 const REFUSAL: &str = "guard/true-refusal";
 
 #[test]
-fn each_invariant_is_broken_by_what_breaks_it_and_by_nothing_else() {
+fn each_invariant_rejects_its_violating_history_and_accepts_its_passing_one() {
     let quarantined = |of| Refuses(of, 0, "quarantined");
     for (invariant, wrong, right) in [
         (
@@ -256,14 +261,14 @@ fn each_invariant_is_broken_by_what_breaks_it_and_by_nothing_else() {
         (REFUSAL, vec![TEN, Refuses(10, 290, "stale")], vec![TEN, Refuses(10, 301, "stale")]),
         (REFUSAL, vec![TEN, quarantined(10)], vec![TEN]),
     ] {
-        assert!(judged(None, &wrong).0.contains(&invariant), "{invariant} holds");
-        let broken = judged(None, &right).0;
-        assert!(!broken.contains(&invariant), "{invariant} is broken");
+        assert!(check_history(None, &wrong).0.contains(&invariant), "{invariant} holds");
+        let violations = check_history(None, &right).0;
+        assert!(!violations.contains(&invariant), "{invariant} is violated");
     }
 }
 
 #[test]
-fn what_a_disk_or_a_restart_makes_unavoidable_is_tolerated_and_counted() {
+fn unavoidable_deviations_are_tolerated_and_counted() {
     let late = [TEN, ELEVEN, Accepts(11)];
     for (deviation, fault, steps) in [
         (
@@ -274,12 +279,12 @@ fn what_a_disk_or_a_restart_makes_unavoidable_is_tolerated_and_counted() {
         ("refused-late-after-restart", None, [&late[..], &[Restarts, Refuses(10, 0, "floor")]].concat()),
         ("taken-for-copy", None, [&late[..], &[Refuses(10, 0, "replay")]].concat()),
     ] {
-        assert_eq!(judged(fault, &steps), (vec![], vec![deviation]));
+        assert_eq!(check_history(fault, &steps), (vec![], vec![deviation]));
     }
 }
 
 #[test]
-fn a_second_act_is_excused_only_if_an_unavoidable_fault_lost_the_first() {
+fn a_second_acceptance_is_excused_only_if_an_unavoidable_fault_lost_the_record() {
     use EffectCause::{Backup, FlippedBit, PowerFailure};
     let after_restart = [TEN, Accepts(10), Restarts, Accepts(10)];
     for (effect, steps) in [
@@ -289,7 +294,7 @@ fn a_second_act_is_excused_only_if_an_unavoidable_fault_lost_the_first() {
         (effect(FlippedBit, version(10), FileVersion::Unreadable), &after_restart),
         (effect(Backup, version(10), version(9)), &[TEN, Accepts(10), Accepts(10)]),
     ] {
-        assert_eq!(judged(effect.clone(), steps).0, ["guard/acted-once"], "{effect:?}");
+        assert_eq!(check_history(effect.clone(), steps).0, ["guard/acted-once"], "{effect:?}");
     }
 }
 
@@ -297,9 +302,12 @@ fn a_second_act_is_excused_only_if_an_unavoidable_fault_lost_the_first() {
 fn a_quarantine_needs_a_boot_that_read_the_record_damaged() {
     let after_restart = [TEN, ELEVEN, Accepts(10), Restarts, Refuses(11, 0, "quarantined")];
     let damage = |cause| effect(cause, version(10), FileVersion::Unreadable);
-    assert!(judged(damage(EffectCause::BadSector), &after_restart).0.is_empty());
-    assert_eq!(judged(damage(EffectCause::PowerFailure), &after_restart).0, [REFUSAL]);
-    assert_eq!(judged(effect(EffectCause::Backup, version(10), version(9)), &after_restart).0, [REFUSAL]);
+    assert!(check_history(damage(EffectCause::BadSector), &after_restart).0.is_empty());
+    assert_eq!(check_history(damage(EffectCause::PowerFailure), &after_restart).0, [REFUSAL]);
+    assert_eq!(
+        check_history(effect(EffectCause::Backup, version(10), version(9)), &after_restart).0,
+        [REFUSAL]
+    );
     let while_running = [TEN, ELEVEN, Accepts(10), Refuses(11, 0, "quarantined")];
-    assert_eq!(judged(damage(EffectCause::BadSector), &while_running).0, [REFUSAL]);
+    assert_eq!(check_history(damage(EffectCause::BadSector), &while_running).0, [REFUSAL]);
 }

@@ -1,8 +1,8 @@
 //! Checks `guard/true-refusal`.
 
-use super::model::{Book, Decision, FILTER_CAPACITY};
+use super::model::{Decision, FILTER_CAPACITY, History};
 use super::records::GuardRecord;
-use super::shared_book::SharedBook;
+use super::shared_history::SharedHistory;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 use crate::protections::guard::format::CURRENT_VERSION;
@@ -12,24 +12,26 @@ use crate::protections::guard::inherited;
 const SLACK_MS: u64 = 1_000;
 
 #[derive(Debug, Default)]
-pub(super) struct TrueRefusal(pub SharedBook);
+pub(super) struct TrueRefusal(pub SharedHistory);
 
 impl TrueRefusal {
-    /// False if the message only became stale because the guard itself held it back.
+    /// Whether load, pauses or clock changes explain a `stale` refusal. False if the guard itself held the
+    /// message back.
     fn is_age_explained(&self, decision: &Decision, found: &Found<'_>) -> bool {
         let limits = self.0.config.limits;
-        let clocks = found.view.clock_span(decision.node, decision.came_at, found.at);
+        let clocks = found.view.clock_span(decision.node, decision.arrived_at, found.at);
         // With serial flushes, a message is judged only when its turn comes.
         let queued_ns = if limits.serial_flush == 1 {
-            found.at.0 - decision.came_at.0
+            found.at.0 - decision.arrived_at.0
         } else {
             decision.busy_ns + clocks.paused_ns
         };
-        let judged_ms = decision.came_ms + clocks.most_elapsed_ns(queued_ns) / 1_000_000;
+        let judged_ms = decision.arrived_ms + clocks.most_elapsed_ns(queued_ns) / 1_000_000;
         judged_ms + SLACK_MS > decision.signed.stamped_ms + limits.max_age_ms || decision.was_clock_set
     }
 
-    /// Whether inherited records or probes could justify a refusal. `guard/verdict` knows those and checks it.
+    /// Whether inherited records or probes could justify a refusal. Such refusals are left to
+    /// `guard/verdict`.
     fn may_be_inherited(&self, decision: &Decision) -> bool {
         let config = &self.0.config;
         let inherits = config.inherits(decision.node, decision.signed.by);
@@ -44,7 +46,7 @@ impl TrueRefusal {
 
 impl Judge for TrueRefusal {
     const ID: &'static str = "guard/true-refusal";
-    const EVENT_KINDS: EventMask = Book::EVENT_KINDS;
+    const EVENT_KINDS: EventMask = History::EVENT_KINDS;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Every refusal is justified: a replay was accepted before, a stale message is too old, and the floor after a restart does not exceed the highest sequence received.";
 
@@ -58,8 +60,8 @@ impl Judge for TrueRefusal {
         if !found.checked_if(!self.may_be_inherited(&decision)) {
             return;
         }
-        let Decision { node, message, signed, came_ms, before, highest_before, .. } = decision;
-        let now_ms = found.view.wall_clock(node, found.at).map_or(came_ms, |wall| wall.0);
+        let Decision { node, message, signed, arrived_ms, before, highest_before, .. } = decision;
+        let now_ms = found.view.wall_clock(node, found.at).map_or(arrived_ms, |wall| wall.0);
         let is_late = decision.is_overtaken;
         let limits = self.0.config.limits;
         let is_number_reused = || {
@@ -76,9 +78,11 @@ impl Judge for TrueRefusal {
             "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
             "replay" | "floor" if before.is_some() => true,
             "replay" | "floor" if is_number_reused() => return found.tolerated("number-used-again"),
-            "replay" | "floor" if decision.begins_anew => return found.tolerated("counted-from-one-again"),
+            "replay" | "floor" if decision.overlaps_other_counter => {
+                return found.tolerated("counted-from-one-again");
+            }
             "replay"
-                if !decision.is_known && is_late && (decision.is_first || decision.was_taken_for_copy) =>
+                if !decision.is_known && is_late && (decision.is_first || decision.was_refused_as_replay) =>
             {
                 return found.tolerated("taken-for-copy");
             }
@@ -90,7 +94,7 @@ impl Judge for TrueRefusal {
             "floor" if decision.newer >= FILTER_CAPACITY => return found.tolerated("taken-for-copy"),
             "not-durable" => decision.disk_failed,
             "quarantined" => decision.damaged_at == Some(decision.ready) || decision.may_wait,
-            // An attacker's connection does not show what its sender's counter is.
+            // An attacker's connection does not show the sender's kind of counter.
             "unproven" => decision.is_replayed,
             _ => false,
         };
@@ -108,7 +112,7 @@ impl Judge for TrueRefusal {
         let (by, sequence) = (signed.by, signed.sequence);
         let did = format!("refused message {message} (sequence {sequence} of {by}) as {why}, but {evidence}");
         let subject = match why {
-            "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.came_at),
+            "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.arrived_at),
             _ => decision.record.subject(found.view, SimTime(0)),
         };
         found.violated(subject, did);

@@ -1,4 +1,4 @@
-//! Just enough messages to pass a guard's default capacities.
+//! Sends just enough messages to exceed a guard's default capacities.
 
 use crate::program::Peer;
 use crate::protections::guard::calls::ObservedGuard;

@@ -41,7 +41,8 @@ pub(super) const MAX_CONCURRENT: u64 = 4;
 /// The most records that a flood adds to the store.
 pub(super) const FLOOD_RECORDS: u64 = flood::PEERS as u64 + 1;
 
-/// A relay carries the probes for this long, which is enough for a few forgeries. One that stayed would soon be banned for good.
+/// The number of probes that one relay carries, which is enough for a few forgeries. A permanent relay would
+/// soon be banned.
 const PROBES_PER_RELAY: u32 = 25;
 
 /// The number of former relays whose recovery is followed.
@@ -58,7 +59,7 @@ pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
         dice: probes::dice(&peer, "guard probes"),
         senders: senders::all(&peer),
         limits: config.limits,
-        asks_for_counter: config.asks(peer.id(), peer.life()),
+        asks_for_counter: config.checks_counters(peer.id(), peer.life()),
         relay: 0,
         last_issued: None,
         peer,

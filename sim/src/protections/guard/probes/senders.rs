@@ -1,4 +1,4 @@
-//! The senders that a prober speaks for, their sequences, and the records that an earlier release left of them.
+//! The senders that a prober imitates, their sequences, and their inherited records.
 
 use crate::accounts::derive_key;
 use crate::plan::Dice;
@@ -50,7 +50,7 @@ pub(in crate::protections::guard) fn sender_names() -> impl Iterator<Item = Did>
     signing_keys().map(|keys| keys.public().did()).chain(keyless_names())
 }
 
-/// Includes the node itself, and strangers whose names resemble its own.
+/// All senders of probes, including the node itself and peers whose names resemble its own.
 pub(super) fn all(node: &Peer) -> Vec<Sender> {
     let own_name = node.account_of(node.id());
     let signing = signing_keys().chain([node.key_pair()]).map(|keys| (keys.public().did(), Some(keys)));

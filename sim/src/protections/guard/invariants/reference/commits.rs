@@ -31,7 +31,7 @@ struct Rollback {
 
 #[derive(Default)]
 pub(super) struct Commits {
-    /// By transition.
+    /// The replies that are not released yet, by transition number.
     unreleased: BTreeMap<u64, Unreleased>,
     /// The last transition that waits for the batch in flight.
     in_flight_through: Option<u64>,
@@ -56,6 +56,7 @@ impl Commits {
         self.unreleased.insert(tables.transition, Unreleased { reply, source, must_wait });
     }
 
+    /// Checks that a closed batch writes or removes exactly the changed records.
     pub fn closed(
         &mut self,
         tables: &mut Tables,
@@ -97,7 +98,8 @@ impl Commits {
         }
     }
 
-    /// The digest covers state that verdicts rarely reveal, such as single bits of a filter.
+    /// Rolls the model back, and compares the engine's state digest with that of the previous rollback. The
+    /// digest covers state that verdicts rarely reveal, such as single bits of a filter.
     pub fn failed(&mut self, tables: &mut Tables, digest: [u8; 32]) -> Result<(), Mismatch> {
         tables.roll_back();
         self.in_flight_through = None;

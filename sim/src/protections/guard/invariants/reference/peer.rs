@@ -32,9 +32,9 @@ pub(super) struct PeerStatus {
 pub(super) struct PeerModel {
     pub status: PeerStatus,
     restored_floor: u64,
-    /// In ascending order.
+    /// The sequences accepted since the restore, in ascending order.
     accepted: Vec<u64>,
-    /// In the order of acceptance.
+    /// The same sequences, in the order of acceptance.
     history: Vec<u64>,
     /// The highest sequence at each rotation of the filter.
     rotations: Vec<u64>,
@@ -76,7 +76,7 @@ impl PeerModel {
         next_matches() || (Some(&sequence) <= self.rotations.last() && next_matches())
     }
 
-    /// Whether a cleanup has anything to discard. A proven regime is kept for good.
+    /// Whether a cleanup has anything to discard. A proven regime is never discarded.
     pub fn is_expired(&self, now_ns: u64, limits: &GuardLimits) -> bool {
         let status = &self.status;
         let expires_ns = status.idle_since_ns + limits.max_peer_age_ms * 1_000_000;

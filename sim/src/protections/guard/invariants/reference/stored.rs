@@ -42,7 +42,7 @@ impl StoredRecords {
         for (name, expected) in &self.values {
             if let Some(actual) = read(*name, context)
                 && actual != *expected
-                && !self.was_struck(*name, context)
+                && !self.has_fault_effect(*name, context)
             {
                 return Err(format!(
                     "stored {actual:?} in record {}; the model expects {expected:?}",
@@ -56,14 +56,14 @@ impl StoredRecords {
     /// Files are deleted after their batch is durable, so call this when the next one closes.
     pub fn check_removed(&self, context: &Context<'_>) -> Result<(), Mismatch> {
         let is_left =
-            |name: &&RecordName| read(**name, context).is_some() && !self.was_struck(**name, context);
+            |name: &&RecordName| read(**name, context).is_some() && !self.has_fault_effect(**name, context);
         match self.removed.iter().find(is_left) {
             Some(name) => Err(format!("left the removed record {} on its disk", name.short())),
             None => Ok(()),
         }
     }
 
-    fn was_struck(&self, name: RecordName, context: &Context<'_>) -> bool {
+    fn has_fault_effect(&self, name: RecordName, context: &Context<'_>) -> bool {
         !context.view.effects_on(context.node, FileId::Record(name), self.life).is_empty()
     }
 }

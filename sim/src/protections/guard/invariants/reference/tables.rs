@@ -122,7 +122,8 @@ impl Tables {
         Ok(used + 1..=last)
     }
 
-    /// Takes the [`next_sequences`](Self::next_sequences), and extends the lease in `record` if it is too short. Returns its end.
+    /// Takes the [`next_sequences`](Self::next_sequences), extends the lease in `record` if it is too short,
+    /// and returns the end of the lease.
     pub fn reserve(&mut self, record: RecordName, sequences: &RangeInclusive<u64>) -> u64 {
         let lease = self.lease.as_mut().expect("the sequences came from a lease");
         if *sequences.end() > lease.end {

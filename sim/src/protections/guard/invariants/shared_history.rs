@@ -1,6 +1,6 @@
-//! Lets several invariants use one [`Book`].
+//! Lets several invariants share one [`History`].
 
-use super::model::{Book, Decision};
+use super::model::{Decision, History};
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use std::sync::{Arc, Mutex};
@@ -9,7 +9,7 @@ const NEVER_POISONED: &str = "a panic in an invariant ends the run";
 
 #[derive(Debug, Default)]
 struct Latest {
-    book: Book,
+    history: History,
     events: u64,
     decision: Option<Decision>,
 }
@@ -17,20 +17,21 @@ struct Latest {
 /// One invariant's handle. Any invariant can be deselected or stopped, so whichever clone first gets an event
 /// records it, and the others reuse the result.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SharedBook {
+pub(super) struct SharedHistory {
     pub config: Config,
     events: u64,
     latest: Arc<Mutex<Latest>>,
 }
 
-impl SharedBook {
+impl SharedHistory {
     pub fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.said();
-        *self.latest.lock().expect(NEVER_POISONED) = Latest { book: Book::of(plan), ..Latest::default() };
+        *self.latest.lock().expect(NEVER_POISONED) =
+            Latest { history: History::new(plan), ..Latest::default() };
     }
 
     pub fn event(&mut self, event: &Event<'_>, found: &Found<'_>) -> Option<Decision> {
-        // Most disk operations succeed, which tells the book nothing.
+        // Successful disk operations are frequent and do not affect the history.
         if let Event::DiskAnswered { error: None, .. } = event {
             return None;
         }
@@ -38,7 +39,7 @@ impl SharedBook {
         let mut latest = self.latest.lock().expect(NEVER_POISONED);
         if latest.events < self.events {
             latest.events = self.events;
-            latest.decision = latest.book.event(found.at, event, found.view);
+            latest.decision = latest.history.event(found.at, event, found.view);
         }
         latest.decision
     }
