@@ -1,4 +1,4 @@
-//! What the probes of guard, registry and receipts share.
+//! Helpers for the probes of guard, registry and receipts.
 //!
 //! Honest nodes produce tidy input: small counters, unrelated ids, and times far from any limit. A probe is a call that one
 //! node makes directly to its engine with input at those edges. A prober only chooses input. The protection's reference model

@@ -47,7 +47,7 @@ crate::section! {
     }
 }
 
-/// What the keys of a scenario say.
+/// The values of the `[receipts]` keys in a plan.
 #[derive(Clone, Copy, Debug, Deserialize)]
 struct Config {
     handler_ms: u64,
@@ -117,7 +117,7 @@ impl Config {
     }
 }
 
-/// The protection.
+/// Receipts as a [`Program`].
 pub struct Receipts;
 
 impl Program for Receipts {

@@ -71,7 +71,7 @@ const SPECIFIED_LIFETIME_S: u32 = 1_800;
 /// Time between two late copies of a message.
 const LATE_COPY_INTERVAL_MS: u64 = 500;
 
-/// What the keys say, of the whole run.
+/// The values of the `[registry]` keys in a plan.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 struct Config {
     max_entries: i64,
@@ -101,7 +101,7 @@ impl Config {
         Self { max_entries: probed.max_entries, max_lifetime_s: probed.max_lifetime_s, ..self }
     }
 
-    /// Most ids that a registry may hold.
+    /// The maximum number of ids in a registry.
     fn entries(&self) -> usize {
         match self.max_entries {
             ..0 => 0,
@@ -115,7 +115,7 @@ impl Config {
         (if self.max_lifetime_s == 0 { SPECIFIED_LIFETIME_S } else { self.max_lifetime_s }) as u64
     }
 
-    /// The registries that each node has, each by whether it releases the ids of rejected messages.
+    /// One entry for each of a node's registries: whether it releases the ids of rejected messages.
     const fn registries(&self) -> &'static [bool] {
         match self.when_rejected {
             0 => &[false],
@@ -125,7 +125,7 @@ impl Config {
     }
 }
 
-/// The registry.
+/// The registry as a [`Program`].
 #[derive(Clone, Copy, Debug)]
 pub struct Registry;
 
@@ -171,16 +171,17 @@ impl Program for Registry {
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let config: Config = peer.config();
-            let (mut server, client) = (Server::new(&peer, config), Arc::new(Client::new(&peer, config)));
-            peer.start("answers", Arc::clone(&client).hears());
+            let mut server = Server::new(&peer, config);
+            let client = Arc::new(Client::new(&peer, config));
+            peer.start("answers", Arc::clone(&client).read_answers());
             peer.ready();
             if peer.id() == PROBER && (config.probes > 0 || config.probe_floods == 1) {
                 peer.start("prober", probes::run(peer.clone(), config));
             }
             loop {
                 match peer.next().await {
-                    Work::Send(message) => client.submits(message),
-                    Work::Packet(packet) => server.receives(packet),
+                    Work::Send(message) => client.start_submissions(message),
+                    Work::Packet(packet) => server.receive(packet),
                 }
             }
         })

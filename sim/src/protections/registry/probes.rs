@@ -67,7 +67,7 @@ fn saturating_u32(seconds: u64) -> u32 {
     u32::try_from(seconds).unwrap_or(u32::MAX)
 }
 
-/// Each clone is a connection.
+/// A probed registry. Each clone acts as a separate connection.
 #[derive(Clone)]
 struct Target {
     peer: Peer,
@@ -122,7 +122,7 @@ impl Target {
 struct Prober<'a> {
     target: Target,
     dice: &'a mut Dice,
-    /// An id always has the same expiry, as a digest of the message would.
+    /// The messages generated so far. An id always has the same expiry, as it would if it were a digest.
     messages: Vec<Message>,
     certificates: Vec<Certificate>,
 }

@@ -1,6 +1,6 @@
-//! What a device answers, and what it gives up after that.
+//! Checks that messages are acknowledged before they are handled, and that abandoned ones are counted.
 
-use super::{S, Step, Timing, step};
+use super::{SECOND_NS, Step, Timing, step};
 use crate::program::prelude::*;
 use crate::words::counted;
 use crate::world::network::REPLAYED;
@@ -8,22 +8,22 @@ use groundhog_engine::receipts::Counters;
 use groundhog_engine::receipts::events::ReceiptEvent;
 use std::any::Any;
 
-/// Each copy is answered once, and before its work.
+/// Checks that each accepted copy gets one receipt, before its handler starts.
 #[derive(Debug, Default)]
 pub struct Answered {
     timing: Timing,
     messages: BTreeMap<(NodeId, MessageId), Copies>,
 }
 
-/// The copies of one message at one node, in one life.
+/// Counts for the copies of one message at one incarnation of a node.
 #[derive(Debug, Default)]
 struct Copies {
-    taken: u32,
-    last_taken: SimTime,
+    accepted: u32,
+    last_accepted: SimTime,
     answered: u32,
-    begun: u32,
-    /// Those of which nothing is left to do.
-    over: u32,
+    started: u32,
+    /// Copies that are handled, abandoned or recognised as duplicates.
+    finished: u32,
 }
 
 fn copies_in_words(copies: u32) -> String {
@@ -41,52 +41,53 @@ impl Judge for Answered {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
-            for (_, copies) in self.messages.extract_if(.., |(of, _), _| of == node) {
-                (copies.over..copies.answered).for_each(|_| found.tolerated("answered-and-lost"));
+            for (_, copies) in self.messages.extract_if(.., |(owner, _), _| owner == node) {
+                (copies.finished..copies.answered).for_each(|_| found.tolerated("answered-and-lost"));
             }
             return;
         }
         let Some((step, node, message, _)) = step(event) else { return };
         let copies = self.messages.entry((node, message)).or_default();
-        let wrong = match step {
-            Step::Taken => {
-                (copies.taken, copies.last_taken) = (copies.taken + 1, found.at);
+        let is_violation = match step {
+            Step::Accepted => {
+                copies.accepted += 1;
+                copies.last_accepted = found.at;
                 return;
             }
             Step::Answered => {
                 copies.answered += 1;
-                copies.answered > copies.taken
+                copies.answered > copies.accepted
             }
-            Step::Begun if self.timing.is_receipt_after_handler() => return found.skipped(),
-            Step::Begun => {
-                copies.begun += 1;
-                copies.begun > copies.answered
+            Step::HandlerStarted if self.timing.is_receipt_after_handler() => return found.skipped(),
+            Step::HandlerStarted => {
+                copies.started += 1;
+                copies.started > copies.answered
             }
-            Step::Finished | Step::GivenUp | Step::IsCopy => {
-                copies.over += 1;
+            Step::Finished | Step::Abandoned | Step::Duplicate => {
+                copies.finished += 1;
                 return;
             }
         };
         found.checked();
-        if wrong {
-            let Copies { taken, answered, begun, .. } = copies;
+        if is_violation {
+            let Copies { accepted, answered, started, .. } = copies;
             let did = format!(
                 "accepted {} of message {message}, sent {} and started {}",
-                copies_in_words(*taken),
+                copies_in_words(*accepted),
                 counted((*answered).into(), "receipt"),
-                counted((*begun).into(), "handler"),
+                counted((*started).into(), "handler"),
             );
             found.violated(ViolationSubject::message(node, message), did);
         }
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        for ((node, message), Copies { taken, answered, last_taken, over, .. }) in &self.messages {
-            let due = if self.timing.is_receipt_after_handler() { over } else { taken };
-            if answered < due && found.checked_if(last_taken.plus_ns(S) < found.at) {
+        for ((node, message), Copies { accepted, answered, last_accepted, finished, .. }) in &self.messages {
+            let due = if self.timing.is_receipt_after_handler() { finished } else { accepted };
+            if answered < due && found.checked_if(last_accepted.plus_ns(SECOND_NS) < found.at) {
                 let did = format!(
                     "accepted {} of message {message} but sent {}",
-                    copies_in_words(*taken),
+                    copies_in_words(*accepted),
                     counted((*answered).into(), "receipt")
                 );
                 found.violated(ViolationSubject::message(*node, *message), did);
@@ -95,11 +96,11 @@ impl Judge for Answered {
     }
 }
 
-/// Who introduces itself is not asked to prove who it is.
+/// Checks that a sender need not authenticate on first contact.
 #[derive(Debug)]
-pub struct NoProofNeeded;
+pub struct FirstContact;
 
-impl Judge for NoProofNeeded {
+impl Judge for FirstContact {
     const ID: &'static str = "receipts/first-contact";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node never drops a message as unauthenticated if it came from its own sender, even on first contact.";
@@ -122,10 +123,10 @@ impl Judge for NoProofNeeded {
     }
 }
 
-/// The coverage point of held messages.
+/// The coverage point for a deferred message whose handler is called again.
 pub(super) const HELD: &str = "receipts/held-and-handled";
 
-/// What is given up is counted.
+/// Checks that each node's counter includes every message that it has abandoned.
 #[derive(Debug, Default)]
 pub struct Counted(BTreeMap<NodeId, u64>);
 
@@ -145,11 +146,11 @@ impl Judge for Counted {
         if let Event::Died { node, .. } = event {
             self.0.remove(node);
         }
-        let Some((Step::GivenUp, node, message, _)) = step(event) else { return };
+        let Some((Step::Abandoned, node, message, _)) = step(event) else { return };
         let given_up = self.0.entry(node).or_default();
         *given_up += 1;
         found.checked();
-        let counters = found.view.asked(node).and_then(|says| says.downcast::<Counters>().ok());
+        let counters = found.view.asked(node).and_then(|state| state.downcast::<Counters>().ok());
         let counted = counters.map_or(0, |counters| counters.given_up);
         if counted < *given_up {
             let did =

@@ -1,55 +1,58 @@
-//! Attempts: how often one is handled, and when the next one is made.
+//! Checks how often an attempt is handled, and when the next attempt is sent.
 
 use super::{MAX_JITTER, RETRY_DELAYS, Step, Timing, is_early, is_overdue, note, step};
 use crate::program::prelude::*;
 use crate::words::counted;
 use rustc_hash::FxHashMap;
 
-/// The coverage point.
+/// The coverage point for a duplicate that is acknowledged again.
 pub(super) const COPY_ANSWERED: &str = "receipts/copy-answered-again";
 
-/// Each attempt is handled once, for as long as a node can remember it.
+/// Checks that each attempt is handled once while it is in the seen table.
 #[derive(Debug, Default)]
 pub struct EachAttemptOnce {
     capacity: usize,
-    nodes: BTreeMap<NodeId, Memory>,
-    messages: FxHashMap<(NodeId, MessageId), Runs>,
+    nodes: BTreeMap<NodeId, ArrivalOrder>,
+    messages: FxHashMap<(NodeId, MessageId), HandlerRuns>,
 }
 
-/// What a node must remember: the attempts that it took last.
+/// The order in which a node last accepted each attempt, which determines what its seen table must hold.
 #[derive(Debug, Default)]
-struct Memory {
-    /// Each attempt with the number of the last time that it was taken; 0 if that was in an earlier life.
+struct ArrivalOrder {
+    /// The arrival number of each attempt's latest copy, or 0 if it arrived in an earlier incarnation.
     last: BTreeMap<(MessageId, u32), u64>,
+    /// The arrival numbers in `last` that belong to this incarnation.
     in_order: BTreeSet<u64>,
-    takes: u64,
+    arrivals: u64,
 }
 
-/// The work for one message at one node.
+/// The handler runs for one message at one node.
 #[derive(Debug, Default)]
-struct Runs {
-    /// Attempts that may be handled, and those of them that had been taken before and were forgotten.
-    due: u32,
+struct HandlerRuns {
+    /// The number of handler runs that are allowed.
+    allowed: u32,
+    /// The allowed runs that are for duplicates which the node had forgotten.
     forgotten: u32,
-    begun: u32,
+    started: u32,
     is_last_new: bool,
 }
 
-impl Memory {
-    /// An attempt is taken: how many others were taken since it was last; `None` if it never was.
-    fn takes(&mut self, attempt: (MessageId, u32)) -> Option<usize> {
-        self.takes += 1;
-        let before = self.last.insert(attempt, self.takes);
+impl ArrivalOrder {
+    /// Records an accepted copy. Returns the number of other attempts accepted since its previous copy
+    /// (`usize::MAX` after a restart), or `None` if it is the first.
+    fn record_arrival(&mut self, attempt: (MessageId, u32)) -> Option<usize> {
+        self.arrivals += 1;
+        let before = self.last.insert(attempt, self.arrivals);
         let others = before.map(|before| match before {
             0 => usize::MAX,
             before => self.in_order.range(before + 1..).count(),
         });
         before.map(|before| self.in_order.remove(&before));
-        self.in_order.insert(self.takes);
+        self.in_order.insert(self.arrivals);
         others
     }
 
-    fn dies(&mut self) {
+    fn record_crash(&mut self) {
         self.last.values_mut().for_each(|last| *last = 0);
         self.in_order.clear();
     }
@@ -57,16 +60,16 @@ impl Memory {
 
 impl EachAttemptOnce {
     #[cfg(test)]
-    pub(super) fn remembering(capacity: usize) -> Self {
+    pub(super) fn with_capacity(capacity: usize) -> Self {
         Self { capacity, ..Self::default() }
     }
 
-    fn taken(&mut self, node: NodeId, message: MessageId, copy: u32) {
-        let others = self.nodes.entry(node).or_default().takes((message, copy));
+    fn record_accepted(&mut self, node: NodeId, message: MessageId, copy: u32) {
+        let others = self.nodes.entry(node).or_default().record_arrival((message, copy));
         let runs = self.messages.entry((node, message)).or_default();
         runs.is_last_new = others.is_none();
         if others.is_none_or(|others| others >= self.capacity) {
-            runs.due += 1;
+            runs.allowed += 1;
             runs.forgotten += u32::from(others.is_some());
         }
     }
@@ -85,15 +88,15 @@ impl Judge for EachAttemptOnce {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
-            return self.nodes.entry(*node).or_default().dies();
+            return self.nodes.entry(*node).or_default().record_crash();
         }
         let Some((step, node, message, copy)) = step(event) else { return };
-        if step == Step::Taken {
-            return self.taken(node, message, copy);
+        if step == Step::Accepted {
+            return self.record_accepted(node, message, copy);
         }
         let runs = self.messages.entry((node, message)).or_default();
         match step {
-            Step::IsCopy => {
+            Step::Duplicate => {
                 found.checked();
                 found.reached(COPY_ANSWERED);
                 if runs.is_last_new {
@@ -101,17 +104,17 @@ impl Judge for EachAttemptOnce {
                     found.violated(ViolationSubject::message(node, message), did);
                 }
             }
-            Step::Begun => {
+            Step::HandlerStarted => {
                 found.checked();
-                runs.begun += 1;
-                if runs.begun > runs.due {
-                    let attempts = counted(u64::from(runs.due), "attempt");
+                runs.started += 1;
+                if runs.started > runs.allowed {
+                    let attempts = counted(u64::from(runs.allowed), "attempt");
                     let did = format!(
                         "handled message {message} {} for {attempts}",
-                        counted(u64::from(runs.begun), "time")
+                        counted(u64::from(runs.started), "time")
                     );
                     found.violated(ViolationSubject::message(node, message), did);
-                } else if runs.forgotten > 0 && runs.begun > runs.due - runs.forgotten {
+                } else if runs.forgotten > 0 && runs.started > runs.allowed - runs.forgotten {
                     found.tolerated("forgotten-attempt");
                 }
             }
@@ -120,19 +123,19 @@ impl Judge for EachAttemptOnce {
     }
 }
 
-/// Messages without a receipt are sent again in time, and not always after the same.
+/// Checks that unacknowledged messages are retried on time and with jitter.
 #[derive(Debug, Default)]
 pub struct Retries {
     timing: Timing,
     sent: FxHashMap<(MessageId, u32), SimTime>,
-    /// How often a second attempt followed after exactly this time.
+    /// The number of second attempts by their exact delay after the first.
     gaps_ns: BTreeMap<u64, u32>,
-    numbers: BTreeMap<u64, Number>,
+    by_attempt: BTreeMap<u64, AttemptStats>,
 }
 
-/// What became of all first, second or third attempts.
+/// Statistics of all attempts with the same attempt number.
 #[derive(Debug, Default)]
-struct Number {
+struct AttemptStats {
     sent: u64,
     acknowledged: u64,
     slowest_ns: u64,
@@ -140,11 +143,11 @@ struct Number {
 }
 
 impl Retries {
-    /// More equal gaps are no chance: jitter makes 65,536 different ones.
-    const MOST_EQUAL: u32 = 4;
+    /// More equal gaps than this are not a coincidence, because jitter has 65,536 possible values.
+    const MAX_EQUAL_GAPS: u32 = 4;
 
-    /// What is wrong with a message that is sent again now, after its previous attempt at `last`.
-    fn wrong(&mut self, found: &Found<'_>, node: NodeId, copy: u32, last: SimTime) -> Option<String> {
+    /// Describes the violation, if any, in a retry that is sent now after an attempt at `last`.
+    fn check_retry(&mut self, found: &Found<'_>, node: NodeId, copy: u32, last: SimTime) -> Option<String> {
         let gap_ns = found.at.0 - last.0;
         let ms = gap_ns / 1_000_000;
         let Some(delay) = self.timing.retry_after(copy).map(|retry| RETRY_DELAYS[retry]) else {
@@ -160,7 +163,7 @@ impl Retries {
             return Some(format!("a message was sent again after {ms} ms"));
         }
         // Many retries repeat a gap by chance, so the allowance grows with the number of distinct gaps.
-        let allowed = Self::MOST_EQUAL + self.gaps_ns.len() as u32 / 256;
+        let allowed = Self::MAX_EQUAL_GAPS + self.gaps_ns.len() as u32 / 256;
         let equal = self.gaps_ns.entry(gap_ns).or_default();
         *equal += u32::from(copy == 1);
         (*equal == allowed + 1)
@@ -180,12 +183,12 @@ impl Judge for Retries {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::FrameSent { message: Some(message), copy, from, .. } = *event {
-            self.numbers.entry(u64::from(copy) + 1).or_default().sent += 1;
+            self.by_attempt.entry(u64::from(copy) + 1).or_default().sent += 1;
             self.sent.insert((message, copy), found.at);
 
             if let Some(&last) = copy.checked_sub(1).and_then(|last| self.sent.get(&(message, last))) {
                 found.checked();
-                if let Some(saw) = self.wrong(found, from, copy, last) {
+                if let Some(saw) = self.check_retry(found, from, copy, last) {
                     found.broken(from, saw);
                     found.explain(ViolationSubject::message(from, message).with_clocks(last));
                 }
@@ -193,11 +196,12 @@ impl Judge for Retries {
         }
         let Some(Seen::Noted { message, copy, what, .. }) = event.seen::<Seen>() else { return };
         let Some(sent) = self.sent.get(&(message, copy)) else { return };
-        let (took_ns, number) = (found.at.0 - sent.0, self.numbers.entry(u64::from(copy) + 1).or_default());
+        let took_ns = found.at.0 - sent.0;
+        let number = self.by_attempt.entry(u64::from(copy) + 1).or_default();
         match what {
             note::ACKNOWLEDGED => {
-                (number.acknowledged, number.slowest_ns) =
-                    (number.acknowledged + 1, number.slowest_ns.max(took_ns));
+                number.acknowledged += 1;
+                number.slowest_ns = number.slowest_ns.max(took_ns);
             }
             note::TIMED_OUT => number.gave_up_ns = number.gave_up_ns.max(took_ns),
             _ => {}
@@ -206,11 +210,11 @@ impl Judge for Retries {
 
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         const COLUMNS: &[&str] = &["sent", "acknowledged", "slowest receipt", "given up after"];
-        let row = |Number { sent, acknowledged, slowest_ns, gave_up_ns }: &Number| {
+        let row = |AttemptStats { sent, acknowledged, slowest_ns, gave_up_ns }: &AttemptStats| {
             let longest = |ns| Cell::Longest { ns };
             vec![Cell::Count(*sent), Cell::Count(*acknowledged), longest(*slowest_ns), longest(*gave_up_ns)]
         };
-        let rows = self.numbers.iter().map(|(number, of)| (*number, row(of))).collect();
+        let rows = self.by_attempt.iter().map(|(number, stats)| (*number, row(stats))).collect();
         let table = Shape::Table { columns: COLUMNS, rows };
         vec![("attempts", Figure::new("Attempts to send", "attempt", table))]
     }

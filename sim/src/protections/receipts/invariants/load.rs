@@ -1,20 +1,21 @@
-//! The work that waits: a metastable overload goes on after what caused it has ended.
+//! Checks `receipts/load-falls`, which detects a metastable overload: one that outlasts its cause.
 
-use super::{S, Step, Timing, note, step};
+use super::{SECOND_NS, Step, Timing, note, step};
 use crate::invariants::ClockSpan;
 use crate::program::prelude::*;
 use crate::units::FrameNumber;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// The coverage point.
+/// The coverage point for a large backlog that has drained.
 pub(super) const FELL: &str = "receipts/load-fell";
 
-/// An overload ends once its cause has.
+/// Checks that handler backlogs shrink after all faults have ended.
 #[derive(Debug, Default)]
 pub struct LoadFalls {
     timing: Timing,
     quiesced: Option<SimTime>,
-    /// Whether answers are lost or late since: then messages are rightly sent again.
+    /// Whether receipts have been lost or late since the faults ended, which justifies retries and disables
+    /// the check.
     is_lossy: bool,
     /// The shortest receipt window and the longest send in true time, given the clocks of the nodes that have sent since.
     window_ns: u64,
@@ -26,25 +27,28 @@ pub struct LoadFalls {
     seen_capacity: u64,
     messages: FxHashSet<(NodeId, MessageId)>,
     nodes: BTreeMap<NodeId, Load>,
+    /// For each simulated minute: new messages, handlers started, and the backlog at its end.
     minutes: BTreeMap<u64, [u64; 3]>,
 }
 
-/// The work of one node.
+/// The handler backlog of one node.
 #[derive(Debug, Default)]
 struct Load {
     /// Copies that wait for a handler.
     waiting: u64,
-    /// The same when every send from before all faults had ended was over.
-    waited: Option<u64>,
-    /// Messages that came for the first time since then, and handlers that began.
+    /// The backlog at the time when all sends that began during the faults had completed.
+    initial_backlog: Option<u64>,
+    /// Messages that have arrived for the first time since then.
     new: u64,
+    /// Handlers that have started since then.
     begun: u64,
 }
 
-/// Fewer copies that wait are no overload.
-const MANY: u64 = 16;
+/// The smallest backlog that counts as an overload.
+const MIN_OVERLOAD: u64 = 16;
 
 impl LoadFalls {
+    /// Widens the time bounds to cover a sender with these clocks.
     fn allow_for(&mut self, clocks: ClockSpan) {
         let window_ms = self.timing.introduction_window_ms.min(self.timing.ordinary_window_ms);
         self.window_ns = self.window_ns.min(clocks.shortest_ns(window_ms * 1_000_000));
@@ -100,39 +104,46 @@ impl Judge for LoadFalls {
         }
         let Some((step, node, message, _)) = step(event) else { return };
         let load = self.nodes.entry(node).or_default();
-        let is_calm = self.quiesced.is_some_and(|quiesced| quiesced.plus_ns(self.longest_send_ns) < at);
-        let waited = *load.waited.get_or_insert(load.waiting);
-        let minute = self.minutes.entry(at.0 / (60 * S)).or_default();
+        let is_settled = self.quiesced.is_some_and(|quiesced| quiesced.plus_ns(self.longest_send_ns) < at);
+        let initial_backlog = *load.initial_backlog.get_or_insert(load.waiting);
+        let minute = self.minutes.entry(at.0 / (60 * SECOND_NS)).or_default();
         match step {
-            Step::Taken => {
+            Step::Accepted => {
                 load.waiting += 1;
                 let is_new = u64::from(self.messages.insert((node, message)));
-                (load.new, minute[0]) = (load.new + is_new, minute[0] + is_new);
+                load.new += is_new;
+                minute[0] += is_new;
             }
-            Step::Begun => {
-                (load.waiting, load.begun) = (load.waiting.saturating_sub(1), load.begun + 1);
+            Step::HandlerStarted => {
+                load.waiting = load.waiting.saturating_sub(1);
+                load.begun += 1;
                 minute[1] += 1;
             }
-            Step::GivenUp | Step::IsCopy => load.waiting = load.waiting.saturating_sub(1),
+            Step::Abandoned | Step::Duplicate => load.waiting = load.waiting.saturating_sub(1),
             Step::Answered | Step::Finished => return,
         }
-        if is_calm {
+        if is_settled {
             found.checked_if(!self.is_lossy);
         }
-        if !is_calm {
-            (load.waited, load.new, load.begun) = (None, 0, 0);
-        } else if load.waiting == 0 && waited >= MANY {
+        if !is_settled {
+            load.initial_backlog = None;
+            load.new = 0;
+            load.begun = 0;
+        } else if load.waiting == 0 && initial_backlog >= MIN_OVERLOAD {
             found.reached(FELL);
             // The work on the old backlog must not count against a later burst.
-            *load = Load { waited: Some(0), ..Load::default() };
-        } else if load.begun > load.new + waited && load.waiting >= waited.max(MANY) && !self.is_lossy {
+            *load = Load { initial_backlog: Some(0), ..Load::default() };
+        } else if load.begun > load.new + initial_backlog
+            && load.waiting >= initial_backlog.max(MIN_OVERLOAD)
+            && !self.is_lossy
+        {
             let Load { begun, waiting, .. } = *load;
             let did = format!(
                 "started {begun} handlers, more than its backlog and new messages needed, but {waiting} \
                  copies are still queued: retries sustain the overload"
             );
             found.violated(ViolationSubject::new(node, format!("the backlog of {node}")), did);
-            // Once is enough.
+            // Report the violation only once.
             self.is_lossy = true;
         }
         minute[2] = self.nodes.values().map(|load| load.waiting).sum();

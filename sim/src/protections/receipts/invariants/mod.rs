@@ -10,14 +10,14 @@ mod tests;
 
 use super::timing::Timing;
 use crate::program::prelude::*;
-use answers::{Answered, Counted, HELD, NoProofNeeded};
+use answers::{Answered, Counted, FirstContact, HELD};
 use attempts::{COPY_ANSWERED, EachAttemptOnce, Retries};
 use load::{FELL, LoadFalls};
 use reference::MatchesModel;
 use sends::{Proven, RECOVERED, SLOW, SendsEnd};
 use std::time::Duration;
 
-/// The injected bugs, each with the invariant that it breaks.
+/// The injected bugs, each with the invariant that detects it.
 pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::ReceiptAfterHandler, LoadFalls::ID),
     (Bug::ReceiptBeforeRecord, EachAttemptOnce::ID),
@@ -32,14 +32,14 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::NoJitter, Retries::ID),
     (Bug::UnboundedRetries, SendsEnd::ID),
     (Bug::DroppedMessageAnswered, Answered::ID),
-    (Bug::IntroductionNeedsTrust, NoProofNeeded::ID),
+    (Bug::IntroductionNeedsTrust, FirstContact::ID),
     (Bug::SentReportedAsProven, Proven::ID),
     (Bug::GiveUpNotCounted, Counted::ID),
     (Bug::WaitKeptAfterTimeout, SendsEnd::ID),
     (Bug::LateReceiptCounts, Proven::ID),
 ];
 
-/// What the invariants tolerate.
+/// The tolerated deviations.
 pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "answered-and-lost",
@@ -53,7 +53,7 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
     },
 ];
 
-/// What many seeds must reach.
+/// The coverage points.
 pub(super) const COVERAGE: &[Point] = &[
     Point {
         id: SLOW,
@@ -116,7 +116,7 @@ const fn limit_point(id: &'static str, says: &'static str) -> Point {
     Point { scenarios: &["receipts-limits", "receipts-defaults"], ..model_point(id, says) }
 }
 
-/// The worst to break first.
+/// The invariants of receipts, most severe first.
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
     vec![
         judged(EachAttemptOnce::default()),
@@ -125,34 +125,34 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(LoadFalls::default()),
         judged(SendsEnd::default()),
         judged(Counted::default()),
-        judged(NoProofNeeded),
+        judged(FirstContact),
         judged(Retries::default()),
         judged(MatchesModel::default()),
         judged(Explained::default()),
     ]
 }
 
-/// What the program of a device notes of messages.
+/// The labels that a device records about a message, for the invariants to read.
 pub(super) mod note {
-    /// It takes a copy from the wire: the protection did not drop it.
+    /// The receiver's engine accepted a copy instead of dropping it.
     pub const TAKEN: &str = "taken";
-    /// Why it refuses a copy that it has taken before.
+    /// The refusal reason for a duplicate of an accepted attempt.
     pub const COPY: &str = "copy";
-    /// An answer to it goes to its sender.
+    /// The receiver sent a receipt.
     pub const ANSWERED: &str = "answered";
-    /// Its work is done.
+    /// The handler succeeded.
     pub const DONE: &str = "done";
-    /// Its work has failed.
+    /// The handler failed.
     pub const FAILED: &str = "failed";
-    /// Its sender learns that this attempt arrived.
+    /// The sender got a receipt for this attempt.
     pub const ACKNOWLEDGED: &str = "acknowledged";
-    /// Its sender learns that no receipt came.
+    /// The send ended without a receipt.
     pub const TIMED_OUT: &str = "timed-out";
-    /// Its sender learns that its bytes are away, and nothing more.
+    /// The sender wrote a message that expects no receipt.
     pub const SENT: &str = "sent";
-    /// Its sender has the signal that an introduction was opened.
+    /// The sender was notified that its opening had arrived.
     pub const SIGNALLED: &str = "signalled";
-    /// Its sender learns that too many others wait for receipts.
+    /// The send was refused because the wait table is full.
     pub const WAITS_FULL: &str = "waits-full";
     /// The write of a message that expects no receipt failed.
     pub const NOT_SENT: &str = "not-sent";
@@ -162,28 +162,28 @@ pub(super) mod note {
     pub const ANSWER_FAILED: &str = "answer-failed";
 }
 
-/// What happens to a copy of a message at the node that it came to.
+/// A step in the processing of one copy of a message at its receiver.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Step {
-    Taken,
+    Accepted,
     Answered,
-    Begun,
+    HandlerStarted,
     Finished,
-    GivenUp,
-    /// The node had taken the same attempt before.
-    IsCopy,
+    Abandoned,
+    /// The copy is a duplicate of an accepted attempt.
+    Duplicate,
 }
 
-/// The step that an event is, with the node, the message and which attempt it was, from 0.
+/// Classifies an event. Returns its step, node, message and zero-based attempt number.
 fn step(event: &Event<'_>) -> Option<(Step, NodeId, MessageId, u32)> {
     let seen = event.seen::<Seen>()?;
     let step = match seen {
-        Seen::Acted { .. } => Step::Begun,
-        Seen::Refused { why: note::COPY, .. } => Step::IsCopy,
+        Seen::Acted { .. } => Step::HandlerStarted,
+        Seen::Refused { why: note::COPY, .. } => Step::Duplicate,
         Seen::Refused { why: "introduction-abandoned" | "held-too-long" | "deferred-queue-full", .. } => {
-            Step::GivenUp
+            Step::Abandoned
         }
-        Seen::Noted { what: note::TAKEN, .. } => Step::Taken,
+        Seen::Noted { what: note::TAKEN, .. } => Step::Accepted,
         Seen::Noted { what: note::ANSWERED | note::ANSWER_FAILED, .. } => Step::Answered,
         Seen::Noted { what: note::DONE | note::FAILED, .. } => Step::Finished,
         _ => return None,
@@ -192,7 +192,7 @@ fn step(event: &Event<'_>) -> Option<(Step, NodeId, MessageId, u32)> {
     Some((step, node, message, copy))
 }
 
-const S: u64 = 1_000_000_000;
+const SECOND_NS: u64 = 1_000_000_000;
 
 /// The specified delays before the second and third attempt. They are repeated here so that a change in the engine is noticed.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(5)];
@@ -228,7 +228,7 @@ fn is_overdue(found: &Found<'_>, node: NodeId, since: SimTime, ns: u64) -> bool 
     elapsed_ns > found.view.clock_span(node, since, found.at).longest_ns(ns + ns / SLACK_DIVISOR)
 }
 
-/// Whether less time has passed than it must have taken.
+/// Whether less time has passed since `since` than a wait of `ns` must have taken on the node's clock.
 fn is_early(found: &Found<'_>, node: NodeId, since: SimTime, ns: u64) -> bool {
     let elapsed_ns = found.at.0 - since.0;
     elapsed_ns < found.view.clock_span(node, since, found.at).shortest_ns(ns - ns / SLACK_DIVISOR)

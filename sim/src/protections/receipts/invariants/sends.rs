@@ -1,22 +1,22 @@
-//! What a sender learns, and when.
+//! Checks the result of each send, and when it is reported.
 
 use super::{Timing, is_overdue, note};
 use crate::ledger::loss::LossCause;
 use crate::program::prelude::*;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// The coverage point of sends that were refused.
+/// The coverage point for a node that recovers from a full wait table.
 pub(super) const RECOVERED: &str = "receipts/full-and-recovered";
 
-/// The coverage point of slow handlers.
+/// The coverage point for an acknowledged message with a slow handler.
 pub(super) const SLOW: &str = "receipts/slow-and-acknowledged";
 
-/// Each send ends, and is refused only where too many wait.
+/// Checks that each send completes, and is refused only if the wait table is full.
 #[derive(Debug, Default)]
 pub struct SendsEnd {
     timing: Timing,
     limit: usize,
-    /// The sends that have not ended, with their begin.
+    /// The start time of each send in progress.
     sends: BTreeMap<(NodeId, MessageId), SimTime>,
     refusing: BTreeSet<NodeId>,
 }
@@ -47,7 +47,7 @@ impl Judge for SendsEnd {
             Event::NotSent { message, node, cause: LossCause::SENDER_CRASH | LossCause::NOT_READY } => {
                 self.sends.remove(&(node, message));
             }
-            Event::Died { node, .. } => self.sends.retain(|(of, _), _| *of != node),
+            Event::Died { node, .. } => self.sends.retain(|(owner, _), _| *owner != node),
             _ => {}
         }
         let Some(Seen::Noted { message, node, what, .. }) = event.seen::<Seen>() else { return };
@@ -66,13 +66,14 @@ impl Judge for SendsEnd {
         let took_ns = at.0 - began.0;
         found.checked();
         if is_overdue(found, node, began, self.timing.longest_send_ns()) {
-            let did = format!("took {} s to complete the send of message {message}", took_ns / super::S);
+            let did =
+                format!("took {} s to complete the send of message {message}", took_ns / super::SECOND_NS);
             found.violated(ViolationSubject::message(node, message).with_clocks(began), did);
         }
         if what == note::WAITS_FULL {
             self.refusing.insert(node);
             found.checked();
-            let waiting = self.sends.keys().filter(|(of, _)| *of == node).count();
+            let waiting = self.sends.keys().filter(|(owner, _)| *owner == node).count();
             if waiting < self.limit {
                 let did =
                     format!("refused a send with {waiting} messages waiting; the limit is {}", self.limit);
@@ -96,14 +97,14 @@ impl Judge for SendsEnd {
     }
 }
 
-/// A sender is told that an attempt arrived if it has, and in time.
+/// Checks that an attempt is reported as acknowledged only if it arrived, and within its window.
 #[derive(Debug, Default)]
 pub struct Proven {
     timing: Timing,
     sent: FxHashMap<(MessageId, u32), SimTime>,
-    taken: FxHashSet<(MessageId, u32)>,
+    accepted: FxHashSet<(MessageId, u32)>,
     acknowledged: FxHashSet<MessageId>,
-    working: FxHashMap<(NodeId, MessageId, u32), SimTime>,
+    handler_starts: FxHashMap<(NodeId, MessageId, u32), SimTime>,
 }
 
 impl Judge for Proven {
@@ -123,7 +124,7 @@ impl Judge for Proven {
         }
         match event.seen::<Seen>() {
             Some(Seen::Noted { message, copy, what: note::TAKEN, .. }) => {
-                self.taken.insert((message, copy));
+                self.accepted.insert((message, copy));
             }
             Some(Seen::Noted { message, node, copy, what: note::ACKNOWLEDGED, .. }) => {
                 self.acknowledged.insert(message);
@@ -133,7 +134,7 @@ impl Judge for Proven {
                 let sent = self.sent.get(&(message, copy)).copied().unwrap_or(at);
                 let subject = ViolationSubject::message(node, message);
                 let did = format_args!("reported attempt {attempt} of message {message} as acknowledged");
-                if !self.taken.contains(&(message, copy)) {
+                if !self.accepted.contains(&(message, copy)) {
                     return found.violated(subject, format!("{did}, but it had not arrived"));
                 }
                 found.checked();
@@ -143,10 +144,11 @@ impl Judge for Proven {
                 }
             }
             Some(Seen::Acted { message, node, copy, .. }) => {
-                self.working.insert((node, message, copy), at);
+                self.handler_starts.insert((node, message, copy), at);
             }
             Some(Seen::Noted { message, node, copy, what: note::DONE | note::FAILED, .. }) => {
-                let worked_ns = self.working.remove(&(node, message, copy)).map_or(0, |began| at.0 - began.0);
+                let worked_ns =
+                    self.handler_starts.remove(&(node, message, copy)).map_or(0, |began| at.0 - began.0);
                 if worked_ns > self.timing.window_ns() && self.acknowledged.contains(&message) {
                     found.reached(SLOW);
                 }

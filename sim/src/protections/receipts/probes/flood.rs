@@ -1,4 +1,4 @@
-//! Just enough work to pass each default limit.
+//! Generates just enough work to exceed each default limit.
 
 use super::{Prober, Script};
 use groundhog_engine::receipts::Kind;

@@ -9,10 +9,10 @@ mod tests;
 use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
 use crate::words::counted;
-use model::{Decision, SharedBook, State};
+use model::{Decision, SharedHistory, State};
 use reference::MatchesModel;
 
-/// The injected bugs, each with the invariant that it breaks.
+/// The injected bugs, each with the invariant that detects it.
 pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::NoRegistry, HandledOnce::ID),
     (Bug::RegistryPerConnection, HandledOnce::ID),
@@ -34,21 +34,21 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::LifetimeCheckedOnce, Valid::ID),
 ];
 
-/// The worst to break first.
+/// The registry's invariants, most severe first.
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
-    let book = SharedBook::default();
+    let history = SharedHistory::default();
     vec![
-        judged(HandledOnce(book.clone())),
-        judged(Valid(book.clone())),
-        judged(TrueRefusal(book.clone())),
-        judged(Limit { book, ..Limit::default() }),
+        judged(HandledOnce(history.clone())),
+        judged(Valid(history.clone())),
+        judged(TrueRefusal(history.clone())),
+        judged(Limit { history, ..Limit::default() }),
         judged(OneAnswer::default()),
         judged(MatchesModel::default()),
         judged(Explained::default()),
     ]
 }
 
-/// What many seeds must reach.
+/// The coverage points.
 pub(super) const COVERAGE: &[Point] = &[
     Point {
         id: "registry/copy-while-handled",
@@ -90,19 +90,19 @@ const fn model_point(id: &'static str, says: &'static str) -> Point {
     Point { id, says, scenarios: &["registry-limits"], per_thousand_seeds: 100 }
 }
 
-/// Tells the coverage point that a decision reaches.
-fn reach(decision: &Decision, found: &mut Found<'_>) {
+/// Counts the coverage point that a decision reaches, if any.
+fn count_coverage(decision: &Decision, found: &mut Found<'_>) {
     let is_running = decision.before.is_some_and(|before| before.state == State::Running);
-    let place = match decision.refused {
+    let index = match decision.refused {
         Some("already-received") if is_running => 0,
         Some("already-received") if decision.now_s == decision.expires_at_s => 1,
         None if decision.found_full => 2,
         _ => return,
     };
-    found.reached(COVERAGE[place].id);
+    found.reached(COVERAGE[index].id);
 }
 
-/// What the rules tolerate.
+/// The tolerated deviations.
 pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "handled-again-after-restart",
@@ -121,9 +121,9 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
     },
 ];
 
-/// No message is handled twice. It tells, too, which coverage points are reached.
+/// Checks that no message is handled twice, and counts the coverage points.
 #[derive(Debug, Default)]
-pub struct HandledOnce(SharedBook);
+pub struct HandledOnce(SharedHistory);
 
 impl Judge for HandledOnce {
     const ID: &'static str = "registry/handled-once";
@@ -137,7 +137,7 @@ impl Judge for HandledOnce {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.0.event(found.at, event) else { return };
-        reach(&decision, found);
+        count_coverage(&decision, found);
         found.checked();
         let (Some(before), None) = (decision.before, decision.refused) else { return };
         let was_forgotten = decision.was_forgotten() && decision.now_s <= decision.expires_at_s;
@@ -156,9 +156,9 @@ impl Judge for HandledOnce {
     }
 }
 
-/// Nothing is handled that is not valid.
+/// Checks that only authentic messages with a valid lifetime are handled.
 #[derive(Debug, Default)]
-pub struct Valid(SharedBook);
+pub struct Valid(SharedHistory);
 
 impl Judge for Valid {
     const ID: &'static str = "registry/valid";
@@ -190,9 +190,9 @@ impl Judge for Valid {
     }
 }
 
-/// No refusal is for a reason that is not there.
+/// Checks that the reason for each refusal is true.
 #[derive(Debug, Default)]
-pub struct TrueRefusal(SharedBook);
+pub struct TrueRefusal(SharedHistory);
 
 impl Judge for TrueRefusal {
     const ID: &'static str = "registry/true-refusal";
@@ -207,7 +207,7 @@ impl Judge for TrueRefusal {
         let Some(decision) = self.0.event(found.at, event) else { return };
         let Some(why) = decision.refused else { return };
         let Decision { node, message, expires_at_s, now_s, held, entries, .. } = decision;
-        // What a clock that went back has made the registry forget is new to it.
+        // An id that the registry forgot before its clock went back counts as new.
         let is_known = decision.is_known() && !decision.was_forgotten();
         if why == "full" && !is_known && held < entries && decision.clock_went_back() {
             // The registry may still hold ids that had expired before the clock went back.
@@ -233,13 +233,13 @@ impl Judge for TrueRefusal {
     }
 }
 
-/// A registry never holds more than it may.
+/// Checks that a registry never exceeds its limit.
 #[derive(Debug, Default)]
 pub struct Limit {
-    book: SharedBook,
+    history: SharedHistory,
     limit: u64,
-    /// For each server and author, whether each message was handled that was handled or found the registry full.
-    met: BTreeMap<NodeId, BTreeMap<NodeId, BTreeMap<MessageId, bool>>>,
+    /// By server and author, the messages that were handled (`true`) or only refused as `full` (`false`).
+    outcomes: BTreeMap<NodeId, BTreeMap<NodeId, BTreeMap<MessageId, bool>>>,
     is_full: bool,
 }
 
@@ -248,22 +248,24 @@ impl Limit {
         let is_handled = decision.refused.is_none();
         self.limit = decision.entries as u64;
         if is_handled || decision.refused == Some("full") {
-            let of_author = self.met.entry(decision.node).or_default().entry(decision.author).or_default();
+            let of_author =
+                self.outcomes.entry(decision.node).or_default().entry(decision.author).or_default();
             *of_author.entry(decision.message).or_default() |= is_handled;
             self.is_full |= !is_handled;
         }
     }
 
-    /// What became of the messages of each server's busiest author, and of all others.
+    /// Counts the handled and refused messages of each server's busiest author, and then those of all other
+    /// authors.
     fn row(&self) -> Vec<Cell> {
         let mut row = [0; 4];
-        for authors in self.met.values() {
+        for authors in self.outcomes.values() {
             let busiest = authors.iter().max_by_key(|(_, messages)| messages.len()).map(|(author, _)| author);
             for (author, messages) in authors {
                 let handled = messages.values().filter(|is_handled| **is_handled).count();
-                let place = if Some(author) == busiest { 0 } else { 2 };
-                row[place] += handled as u64;
-                row[place + 1] += (messages.len() - handled) as u64;
+                let index = if Some(author) == busiest { 0 } else { 2 };
+                row[index] += handled as u64;
+                row[index + 1] += (messages.len() - handled) as u64;
             }
         }
         row.map(Cell::Count).to_vec()
@@ -277,11 +279,11 @@ impl Judge for Limit {
         "A registry never exceeds its limit, and never evicts a valid id to make room.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.book.begin(plan);
+        self.history.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(decision) = self.book.event(found.at, event) else { return };
+        let Some(decision) = self.history.event(found.at, event) else { return };
         self.count(&decision);
         if decision.refused.is_none() {
             found.checked();
@@ -310,20 +312,20 @@ impl Judge for Limit {
     }
 }
 
-/// Each submission gets one answer.
+/// Checks that each submission gets exactly one answer.
 #[derive(Debug, Default)]
 pub struct OneAnswer {
-    /// When each submission was taken that is not answered yet.
+    /// The decision time of each submission that has no answer yet.
     due: BTreeMap<(NodeId, MessageId), Vec<SimTime>>,
     /// The longest time that a handler sleeps.
     handler_ns: u64,
-    /// What the handlers of each message answered, for the registry that keeps the ids of rejected messages and for the one
-    /// that releases them.
-    handled: BTreeMap<(NodeId, MessageId), [Handled; 2]>,
+    /// The handler results for each message, in the registry that keeps rejected ids and in the one that
+    /// releases them.
+    handled: BTreeMap<(NodeId, MessageId), [HandlerResults; 2]>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Handled {
+struct HandlerResults {
     accepted: u64,
     rejected: u64,
 }
@@ -343,7 +345,7 @@ impl Judge for OneAnswer {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
-            self.due.retain(|(of, _), _| of != node);
+            self.due.retain(|(owner, _), _| owner != node);
         }
         if let Some(Seen::Acted { message, node, .. } | Seen::Refused { message, node, .. }) =
             event.seen::<Seen>()
@@ -390,7 +392,7 @@ impl Judge for OneAnswer {
         ];
         let mut rows = BTreeMap::new();
         for [keeps, releases] in self.handled.values() {
-            // Only what came to both registries can be compared.
+            // Compare only messages that both registries have handled.
             let runs = [keeps, releases].map(|handled| handled.accepted + handled.rejected);
             if runs.iter().all(|runs| *runs > 0) {
                 let numbers = [1, keeps.accepted, releases.accepted, runs[0], runs[1]];

@@ -6,32 +6,32 @@ use crate::protections::registry::Observed::{self, Answered, Checked};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// One decision: the handler of a message begins, or the message is refused.
+/// A registry's decision to handle or refuse a message, with the history needed to check it.
 #[derive(Clone, Copy, Debug)]
 pub struct Decision {
     pub node: NodeId,
     pub life: Life,
     pub message: MessageId,
-    /// Why it is refused, if it is.
+    /// The refusal reason, or `None` if the handler started.
     pub refused: Option<&'static str>,
     pub expires_at_s: u64,
-    /// The second that the node's wall clock shows.
+    /// The node's wall clock, in seconds.
     pub now_s: u64,
     /// Whether its author signed it.
     pub authentic: bool,
     pub author: NodeId,
     pub certificate: u64,
-    /// The newest certificate of the author among what this life has handled.
+    /// The author's newest certificate among the messages that this incarnation has handled.
     pub newest: Option<u64>,
-    /// When the same registry's node handled the message last.
+    /// The previous handling of this message by the same registry, in any incarnation.
     pub before: Option<Handled>,
-    /// Whether this life has refused it before because the registry was full.
+    /// Whether this incarnation has already refused the message as `full`.
     pub found_full: bool,
-    /// Other ids that the registry must hold.
+    /// The number of other ids that the registry must hold.
     pub held: usize,
-    /// The highest second that the clock has shown at any decision of this life.
+    /// The highest wall clock reading at any decision of this incarnation, in seconds.
     pub latest_s: u64,
-    /// Most ids that the registry may hold.
+    /// The maximum number of ids in the registry.
     pub entries: usize,
     /// How far ahead messages may expire, in seconds.
     pub lifetime_s: u64,
@@ -46,14 +46,14 @@ pub struct Handled {
     pub state: State,
 }
 
-/// What became of the message's id.
+/// The state of a handled message's id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Its handler runs.
+    /// The handler is running.
     Running,
-    /// It stays reserved.
+    /// The handler has ended, and the id stays reserved.
     Reserved,
-    /// Its handler rejected it, and the registry releases such ids.
+    /// The handler rejected the message, and the registry released the id.
     Free,
 }
 
@@ -68,67 +68,69 @@ impl Decision {
         self.latest_s > self.expires_at_s
     }
 
-    /// Whether the message's id is reserved, as far as this life knows.
+    /// Whether this incarnation has reserved the message's id and not released it.
     pub fn is_known(&self) -> bool {
         self.before.is_some_and(|before| before.life == self.life && before.state != State::Free)
     }
 }
 
-/// One invariant's handle to a shared [`Book`]. The first handle to read an event applies it, so any subset of the
+/// One invariant's handle to a shared [`History`]. The first handle to read an event applies it, so any subset of the
 /// invariants can be selected.
 #[derive(Clone, Debug, Default)]
-pub struct SharedBook {
-    book: Arc<Mutex<Book>>,
+pub struct SharedHistory {
+    history: Arc<Mutex<History>>,
     events_read: u64,
 }
 
-impl SharedBook {
-    fn lock(&self) -> MutexGuard<'_, Book> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner)
+impl SharedHistory {
+    fn lock(&self) -> MutexGuard<'_, History> {
+        self.history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn begin(&mut self, plan: &Plan) {
         self.events_read = 0;
-        *self.lock() = Book { config: plan.config.said(), ..Book::default() };
+        *self.lock() = History { config: plan.config.said(), ..History::default() };
     }
 
     /// Returns the decision in this event, if any. All handles must read an event before any reads the next.
     pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
         let Event::Seen { .. } = event else { return None };
         self.events_read += 1;
-        let mut book = self.lock();
-        if book.events_applied < self.events_read {
-            book.events_applied = self.events_read;
-            book.latest = book.apply(at, event);
+        let mut history = self.lock();
+        if history.events_applied < self.events_read {
+            history.events_applied = self.events_read;
+            history.latest = history.apply(at, event);
         }
-        book.latest
+        history.latest
     }
 }
 
-/// See the module. A node has a registry of either kind, told apart by whether it releases the ids of rejected messages.
+/// The observed history of all registries. A node has up to two, distinguished by whether they release
+/// rejected ids.
 #[derive(Debug, Default)]
-struct Book {
+struct History {
     events_applied: u64,
     /// The decision in the last event.
     latest: Option<Decision>,
     config: Config,
-    registries: BTreeMap<(NodeId, bool), Known>,
+    registries: BTreeMap<(NodeId, bool), RegistryHistory>,
+    /// The `Checked` event that precedes the next decision.
     checked: Option<Observed>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct RegistryHistory {
     life: Life,
     latest_s: u64,
     handled: FxHashMap<MessageId, Handled>,
-    /// Ids that are reserved, the first to expire first.
+    /// The reserved ids, in order of expiry.
     held: BTreeSet<(u32, MessageId)>,
     /// Messages that were refused because the registry was full.
     found_full: FxHashSet<MessageId>,
     newest: BTreeMap<NodeId, u64>,
 }
 
-impl Book {
+impl History {
     fn apply(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
         if let Some(observed) = event.seen::<Observed>() {
             match observed {
@@ -144,7 +146,7 @@ impl Book {
             Seen::Refused { message, why, .. } => (message, Some(why)),
             _ => return None,
         };
-        let checked = self.checked.take().expect("what is known of a submission is seen first");
+        let checked = self.checked.take().expect("a `Checked` event precedes each decision");
         Some(self.decided(at, message, refused, checked))
     }
 
@@ -157,17 +159,21 @@ impl Book {
     ) -> Decision {
         let Checked { node, life, releases, expires_at_s, now_s, author, certificate, authentic, .. } = seen
         else {
-            unreachable!("nothing else is kept")
+            unreachable!("only `Checked` events are stored")
         };
-        let known = self.registries.entry((node, releases)).or_default();
-        if known.life != life {
-            *known = Known { life, handled: std::mem::take(&mut known.handled), ..Known::default() };
+        let history = self.registries.entry((node, releases)).or_default();
+        if history.life != life {
+            *history = RegistryHistory {
+                life,
+                handled: std::mem::take(&mut history.handled),
+                ..RegistryHistory::default()
+            };
         }
-        known.latest_s = known.latest_s.max(now_s);
-        while known.held.first().is_some_and(|(until_s, _)| u64::from(*until_s) < known.latest_s) {
-            known.held.pop_first();
+        history.latest_s = history.latest_s.max(now_s);
+        while history.held.first().is_some_and(|(until_s, _)| u64::from(*until_s) < history.latest_s) {
+            history.held.pop_first();
         }
-        let is_held = known.held.contains(&(expires_at_s, message));
+        let is_held = history.held.contains(&(expires_at_s, message));
         let decision = Decision {
             node,
             life,
@@ -178,34 +184,34 @@ impl Book {
             authentic,
             author,
             certificate,
-            newest: known.newest.get(&author).copied(),
-            before: known.handled.get(&message).copied(),
-            found_full: known.found_full.contains(&message),
-            held: known.held.len() - usize::from(is_held),
-            latest_s: known.latest_s,
+            newest: history.newest.get(&author).copied(),
+            before: history.handled.get(&message).copied(),
+            found_full: history.found_full.contains(&message),
+            held: history.held.len() - usize::from(is_held),
+            latest_s: history.latest_s,
             entries: self.config.entries(),
             lifetime_s: self.config.lifetime_s(),
         };
         if refused.is_none() {
-            known.handled.insert(message, Handled { at, life, expires_at_s, state: State::Running });
-            known.held.insert((expires_at_s, message));
-            let newest = known.newest.entry(author).or_default();
+            history.handled.insert(message, Handled { at, life, expires_at_s, state: State::Running });
+            history.held.insert((expires_at_s, message));
+            let newest = history.newest.entry(author).or_default();
             *newest = certificate.max(*newest);
         } else if refused == Some("full") {
-            known.found_full.insert(message);
+            history.found_full.insert(message);
         }
         decision
     }
 
-    /// An answer that a handler's end gives ends its message's state; any other changes nothing.
+    /// Updates the state of an id when its handler ends. Answers that are refusals change nothing.
     fn answered(&mut self, registry: (NodeId, bool), message: MessageId, answer: &str) {
-        let Some(known) = self.registries.get_mut(&registry) else { return };
-        let Some(handled) = known.handled.get_mut(&message) else { return };
+        let Some(history) = self.registries.get_mut(&registry) else { return };
+        let Some(handled) = history.handled.get_mut(&message) else { return };
         match answer {
             "accept" | "cancelled" => handled.state = State::Reserved,
             "rejected" if registry.1 => {
                 handled.state = State::Free;
-                known.held.remove(&(handled.expires_at_s, message));
+                history.held.remove(&(handled.expires_at_s, message));
             }
             "rejected" => handled.state = State::Reserved,
             _ => {}

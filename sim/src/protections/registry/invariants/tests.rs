@@ -1,4 +1,4 @@
-//! Each invariant of a registry is broken by a history that breaks it, and by none that does not.
+//! Passing and violating histories for each invariant of the registry.
 
 use super::{BUGS, all};
 use crate::ledger::event::{Event, Seen as SeenByWorld};
@@ -12,15 +12,15 @@ use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::registry::bugs;
 use std::collections::BTreeMap;
 
-/// One thing that happens at a server.
+/// One step of a history at a server.
 #[derive(Clone, Copy)]
 enum Step {
     /// A submission is handled or refused.
-    Comes(Submission),
-    /// One of this message is answered.
+    Submits(Submission),
+    /// A submission of this message is answered.
     Answers(u32, &'static str),
 }
-use Step::{Answers, Comes};
+use Step::{Answers, Submits};
 
 #[derive(Clone, Copy)]
 struct Submission {
@@ -40,7 +40,7 @@ const fn handled(message: u32) -> Submission {
 }
 
 const fn refused(message: u32, why: &'static str) -> Step {
-    Comes(Submission { refused: Some(why), ..handled(message) })
+    Submits(Submission { refused: Some(why), ..handled(message) })
 }
 
 /// The plan of a registry that holds two ids.
@@ -63,20 +63,23 @@ fn plan() -> Plan {
     )
 }
 
-/// What a history breaks, and what is tolerated of it.
-fn judged(plan: &Plan, releases: bool, steps: &[Step]) -> (Vec<&'static str>, Vec<&'static str>) {
-    let (disks, root) = (Vec::<Disk>::new(), DiskPath::root());
+/// Runs all invariants over a history, and returns the ids of the violated invariants and the tolerated
+/// deviations.
+fn check_history(plan: &Plan, releases: bool, steps: &[Step]) -> (Vec<&'static str>, Vec<&'static str>) {
+    let disks = Vec::<Disk>::new();
+    let root = DiskPath::root();
     let view = DiskView::new(&disks, &[], &root);
-    let (mut broken, mut tolerated) = (Vec::new(), BTreeMap::new());
+    let mut violations = Vec::new();
+    let mut tolerated = BTreeMap::new();
     for mut invariant in all() {
         invariant.begin(plan);
         let mut see = |at, seen: &dyn SeenByWorld| {
-            invariant.event(SimTime::from_us(at), &Event::Seen { event: seen }, &view, &mut broken);
+            invariant.event(SimTime::from_us(at), &Event::Seen { event: seen }, &view, &mut violations);
         };
         let id = |ordinal| MessageId { action: ActionId(0), ordinal };
         for (step, at) in steps.iter().zip(1..) {
             match *step {
-                Comes(Submission { message, life, now_s, certificate, authentic, refused }) => {
+                Submits(Submission { message, life, now_s, certificate, authentic, refused }) => {
                     let (message, node, life, copy) = (id(message), NodeId(1), Life(life), 0);
                     see(
                         at,
@@ -106,31 +109,32 @@ fn judged(plan: &Plan, releases: bool, steps: &[Step]) -> (Vec<&'static str>, Ve
                 }
             }
         }
-        invariant.end(SimTime::from_us(3_600_000_000), &view, &mut broken);
+        invariant.end(SimTime::from_us(3_600_000_000), &view, &mut violations);
         invariant.deviations(&mut tolerated);
     }
-    (broken.iter().map(|violation| violation.invariant).collect(), tolerated.into_keys().collect())
+    (violations.iter().map(|violation| violation.invariant).collect(), tolerated.into_keys().collect())
 }
 
 #[test]
-fn each_invariant_is_broken_by_what_breaks_it_and_by_nothing_else() {
-    let (plan, first) = (plan(), Comes(handled(0)));
+fn each_invariant_rejects_its_violating_history_and_accepts_its_passing_one() {
+    let plan = plan();
+    let first = Submits(handled(0));
     let at = |now_s| Submission { now_s, ..handled(0) };
     let accepted = Answers(0, "accept");
     for (invariant, releases, wrong, right) in [
-        ("registry/handled-once", false, vec![first, accepted, first], vec![first, Comes(handled(1))]),
+        ("registry/handled-once", false, vec![first, accepted, first], vec![first, Submits(handled(1))]),
         ("registry/handled-once", true, vec![first, first], vec![first, Answers(0, "rejected"), first]),
-        ("registry/valid", false, vec![Comes(at(111))], vec![Comes(at(110))]),
-        ("registry/valid", false, vec![Comes(Submission { authentic: false, ..handled(0) })], vec![first]),
+        ("registry/valid", false, vec![Submits(at(111))], vec![Submits(at(110))]),
+        ("registry/valid", false, vec![Submits(Submission { authentic: false, ..handled(0) })], vec![first]),
         (
             "registry/limit",
             false,
-            vec![first, Comes(handled(1)), Comes(handled(2))],
+            vec![first, Submits(handled(1)), Submits(handled(2))],
             vec![
                 first,
-                Comes(handled(1)),
+                Submits(handled(1)),
                 refused(2, "full"),
-                Comes(Submission { now_s: 111, ..handled(3) }),
+                Submits(Submission { now_s: 111, ..handled(3) }),
             ],
         ),
         (
@@ -143,25 +147,28 @@ fn each_invariant_is_broken_by_what_breaks_it_and_by_nothing_else() {
             "registry/true-refusal",
             false,
             vec![first, refused(1, "full")],
-            vec![first, Comes(handled(1)), refused(2, "full")],
+            vec![first, Submits(handled(1)), refused(2, "full")],
         ),
         (
             "registry/true-refusal",
             false,
-            vec![first, Comes(handled(1)), refused(0, "full")],
-            vec![first, Comes(handled(1)), refused(0, "already-received")],
+            vec![first, Submits(handled(1)), refused(0, "full")],
+            vec![first, Submits(handled(1)), refused(0, "already-received")],
         ),
         (
             "registry/true-refusal",
             false,
             vec![refused(0, "expired")],
-            vec![Comes(Submission { refused: Some("expired"), ..at(111) })],
+            vec![Submits(Submission { refused: Some("expired"), ..at(111) })],
         ),
         (
             "registry/true-refusal",
             false,
             vec![first, refused(1, "old-certificate")],
-            vec![first, Comes(Submission { certificate: 4, refused: Some("old-certificate"), ..handled(1) })],
+            vec![
+                first,
+                Submits(Submission { certificate: 4, refused: Some("old-certificate"), ..handled(1) }),
+            ],
         ),
         ("registry/one-answer", false, vec![first], vec![first, accepted]),
         (
@@ -171,29 +178,30 @@ fn each_invariant_is_broken_by_what_breaks_it_and_by_nothing_else() {
             vec![refused(0, "invalid"), Answers(0, "invalid")],
         ),
     ] {
-        assert!(judged(&plan, releases, &wrong).0.contains(&invariant), "{invariant} holds");
-        assert!(!judged(&plan, releases, &right).0.contains(&invariant), "{invariant} is broken");
+        assert!(check_history(&plan, releases, &wrong).0.contains(&invariant), "{invariant} holds");
+        assert!(!check_history(&plan, releases, &right).0.contains(&invariant), "{invariant} is violated");
     }
 }
 
 #[test]
-fn what_a_restart_a_clock_or_a_release_makes_unavoidable_is_tolerated_and_counted() {
-    let (plan, first) = (plan(), Comes(handled(0)));
+fn handling_again_after_a_restart_clock_step_or_release_is_tolerated() {
+    let plan = plan();
+    let first = Submits(handled(0));
     for (deviation, releases, steps) in [
         (
             "handled-again-after-restart",
             false,
-            [first, Answers(0, "accept"), Comes(Submission { life: 1, ..handled(0) })],
+            [first, Answers(0, "accept"), Submits(Submission { life: 1, ..handled(0) })],
         ),
         ("handled-again-after-rejection", true, [first, Answers(0, "rejected"), first]),
     ] {
-        let (broken, tolerated) = judged(&plan, releases, &steps);
-        assert!(!broken.contains(&"registry/handled-once"), "{deviation}");
+        let (violations, tolerated) = check_history(&plan, releases, &steps);
+        assert!(!violations.contains(&"registry/handled-once"), "{deviation}");
         assert_eq!(tolerated, [deviation]);
     }
-    let ahead = Comes(Submission { now_s: 111, refused: Some("expired"), ..handled(1) });
-    let (broken, tolerated) = judged(&plan, false, &[first, Answers(0, "accept"), ahead, first]);
-    assert!(!broken.contains(&"registry/handled-once"));
+    let ahead = Submits(Submission { now_s: 111, refused: Some("expired"), ..handled(1) });
+    let (violations, tolerated) = check_history(&plan, false, &[first, Answers(0, "accept"), ahead, first]);
+    assert!(!violations.contains(&"registry/handled-once"));
     assert_eq!(tolerated, ["handled-again-after-clock-step"]);
 }
 

@@ -1,6 +1,6 @@
-//! A node as a client: it signs messages, submits them, and tries again where that can help.
+//! The client side of a node. It signs and submits messages, and retries after temporary refusals.
 
-use super::server::word;
+use super::server::id_word;
 use super::submission::Submission;
 use crate::program::{Message, Peer};
 use crate::protections::registry::{Config, LATE_COPY_INTERVAL_MS};
@@ -15,8 +15,9 @@ pub(crate) struct Client {
     peer: Peer,
     config: Config,
     keys: KeyPair,
+    /// The number of the next message.
     signed: AtomicU64,
-    /// Messages whose answers leave nothing to try, each by its number and the registry that it is for.
+    /// Messages with a final answer, by message number and target registry.
     settled: Mutex<BTreeSet<(u64, bool)>>,
 }
 
@@ -26,22 +27,23 @@ impl Client {
         Self { peer: peer.clone(), config, keys: peer.key_pair(), signed, settled: Mutex::default() }
     }
 
-    /// Hears what servers answer.
-    pub async fn hears(self: Arc<Self>) {
+    /// Reads the servers' answers, and records the final ones.
+    pub async fn read_answers(self: Arc<Self>) {
         loop {
             let answer = self.peer.next_told().await.bytes;
-            let (number, answer) = answer.split_first_chunk().expect("servers answer with a number first");
-            let (releases, answer) = answer.split_first().expect("and name their registry");
-            // What is full or rejected now may be accepted later; all else is final.
+            let (number, answer) =
+                answer.split_first_chunk().expect("an answer starts with a message number");
+            let (releases, answer) = answer.split_first().expect("an answer names its registry");
+            // A message refused as `full` or `rejected` may be accepted later. Every other answer is final.
             if !matches!(answer, b"full" | b"rejected") {
                 let message = (u64::from_be_bytes(*number), *releases == 1);
-                self.settled.lock().expect("nothing panics here").insert(message);
+                self.settled.lock().expect("no task panics while holding the lock").insert(message);
             }
         }
     }
 
-    /// Submits a message of the workload, to each registry of its server.
-    pub fn submits(self: &Arc<Self>, message: Message) {
+    /// Submits a workload message to each registry of its server.
+    pub fn start_submissions(self: &Arc<Self>, message: Message) {
         let number = self.signed.fetch_add(1, Ordering::Relaxed);
         for releases in self.config.registries() {
             self.peer.start("client", Arc::clone(self).submit(message, number, *releases));
@@ -53,10 +55,11 @@ impl Client {
         let host = self.peer.host();
         let expires_at_s = host.wall_now().0 / 1_000 + valid_for_s;
         host.charge(Work { signatures: 1, ..Work::default() }).await;
-        let (crypto, certificate) = (self.peer.crypto(), number / certificate_messages);
+        let crypto = self.peer.crypto();
+        let certificate = number / certificate_messages;
         let signed = Submission::sign(crypto, &self.keys, number, expires_at_s as u32, certificate);
         let signed = Submission { releases, ..signed };
-        if word(&signed, 0) % 1_000 < self.config.forged_per_mille {
+        if id_word(&signed, 0) % 1_000 < self.config.forged_per_mille {
             let forged = Submission { signature: Signature([0; 64]), ..signed };
             self.peer.send(&message, forged.encode(message.bytes));
         }
@@ -64,7 +67,12 @@ impl Client {
             if tried > 0 {
                 host.sleep(Duration::from_millis(again_ms)).await;
             }
-            if self.settled.lock().expect("nothing panics here").contains(&(number, releases)) {
+            if self
+                .settled
+                .lock()
+                .expect("no task panics while holding the lock")
+                .contains(&(number, releases))
+            {
                 break;
             }
             for connection in 0..self.config.connections {

@@ -1,4 +1,5 @@
-//! A node as a server: one registry over all its connections, and the application behind it.
+//! The server side of a node: its registries, which all connections share, and the application that handles
+//! messages.
 
 use super::submission::Submission;
 use crate::ledger::alias::AliasKind;
@@ -16,14 +17,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 groundhog_engine::events! {
-    /// What is known when a node decides about a submission, and what it answers.
+    /// A server's decisions and answers, as observed outside the engine.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     Observed,
-    /// The kinds of these.
+    /// The kind of an [`Observed`] event.
     ObservedKind;
 
-    /// A node is about to handle or refuse a submission. `releases` tells its registries apart: whether this one frees the ids
-    /// of rejected messages. `authentic` whether its author signed it.
+    /// A node is about to handle or refuse a submission. `releases` identifies the registry by whether it
+    /// releases rejected ids. `authentic` is true if the author signed the message.
     Checked = 44 "check" {
         node: NodeId,
         life: Life,
@@ -35,7 +36,7 @@ groundhog_engine::events! {
         certificate: u64,
         authentic: bool,
     };
-    /// What the node answers to a submission, once its handler has ended, if one ran.
+    /// A node answers a submission, after its handler has ended if one ran.
     Answered = 45 "answer" { message: units::MessageId, node: NodeId, life: Life, releases: bool, answer: &'static str, };
 }
 
@@ -65,29 +66,30 @@ impl Reported for Observed {
     }
 }
 
-/// Who submits over which connection: the peer, which connection with it, and which of those that the client has over that.
+/// Identifies a client connection: the peer, the network connection, and the client's logical connection
+/// within it.
 type Connection = (NodeId, u32, u64);
 
 pub(crate) struct Server {
     application: Application,
-    /// Each by whether it releases the ids of rejected messages.
+    /// The registries, by whether they release the ids of rejected messages.
     registries: BTreeMap<bool, Registry>,
     /// Each connection has a clone of its registry.
     connections: BTreeMap<(Connection, bool), Arc<Registry>>,
 }
 
-/// What is behind the registries.
+/// The application that authenticates, handles and answers submissions.
 #[derive(Clone)]
 struct Application {
     peer: Peer,
     config: Config,
-    /// How often it has handled each message, for each registry.
+    /// The number of handler runs for each message and registry.
     handled: Arc<Mutex<BTreeMap<(MessageId, bool), u64>>>,
 }
 
-/// One of four numbers that a message is dealt, whoever handles it.
-pub(crate) fn word(submission: &Submission, place: usize) -> u64 {
-    u64::from_be_bytes(submission.message().id.0.as_chunks().0[place])
+/// One of four pseudo-random words taken from the message's id, so it is the same at every node.
+pub(crate) fn id_word(submission: &Submission, index: usize) -> u64 {
+    u64::from_be_bytes(submission.message().id.0.as_chunks().0[index])
 }
 
 impl Server {
@@ -103,9 +105,9 @@ impl Server {
         Self { application, registries, connections: BTreeMap::new() }
     }
 
-    /// A packet has arrived: its handler runs beside all others.
-    pub fn receives(&mut self, packet: Packet) {
-        let submission = Submission::decode(&packet.bytes).expect("nodes send nothing else");
+    /// Starts a task that processes an arrived packet concurrently with all others.
+    pub fn receive(&mut self, packet: Packet) {
+        let submission = Submission::decode(&packet.bytes).expect("nodes send only well-formed packets");
         let releases = submission.releases;
         let connection = (packet.from, packet.connection, submission.connection);
         let registry = self.connections.entry((connection, releases));
@@ -117,15 +119,16 @@ impl Server {
 
 impl Application {
     async fn answer(self, submission: Submission, registry: Arc<Registry>, packet: Packet) {
-        let (from, of) = (packet.from, packet.id());
+        let from = packet.from;
+        let workload_id = packet.id();
         let packet = Mutex::new(Some(packet));
-        let taken = || packet.lock().expect("nothing panics here").take();
+        let take_packet = || packet.lock().expect("no task panics while holding the lock").take();
         let message = submission.message();
-        self.peer.alias(of, AliasKind::WireId, |_| message.id.to_string());
+        self.peer.alias(workload_id, AliasKind::WireId, |_| message.id.to_string());
         let authenticate = async { self.authenticate(&submission).await.map(Some) };
         let handle = async {
-            self.checked(&submission, message.id);
-            self.peer.act(taken().expect("a handler runs once"));
+            self.record_check(&submission, message.id);
+            self.peer.act(take_packet().expect("a handler runs once"));
             let result = self.handle(&submission).await;
             if self.cancels(&submission) { None } else { Some(result) }
         };
@@ -136,12 +139,12 @@ impl Application {
             Some(Err(why)) => why.id(),
             None => "cancelled",
         };
-        if let Some(packet) = taken() {
-            self.checked(&submission, message.id);
+        if let Some(packet) = take_packet() {
+            self.record_check(&submission, message.id);
             self.peer.refuse(packet, answer);
         }
         let (node, life, releases) = (self.peer.id(), self.peer.life(), submission.releases);
-        self.peer.see(&Observed::Answered { message: of, node, life, releases, answer });
+        self.peer.see(&Observed::Answered { message: workload_id, node, life, releases, answer });
         let number = submission.number.to_be_bytes();
         self.peer.tell(from, [&number[..], &[releases.into()], answer.as_bytes()].concat().into());
     }
@@ -151,8 +154,8 @@ impl Application {
         per_mille > 0 && self.peer.random(submission.number) % 1_000 < per_mille
     }
 
-    /// What is known of a submission when it is decided about.
-    fn checked(&self, submission: &Submission, id: MessageId) {
+    /// Records the facts that the invariants need to check the decision about a submission.
+    fn record_check(&self, submission: &Submission, id: MessageId) {
         let Submission { expires_at_s, certificate, releases, .. } = *submission;
         self.peer.see(&Observed::Checked {
             node: self.peer.id(),
@@ -170,21 +173,21 @@ impl Application {
     async fn authenticate(&self, submission: &Submission) -> Result<Certificate, ()> {
         let host = self.peer.host();
         host.charge(Work { verifications: 1, ..Work::default() }).await;
-        host.sleep(Duration::from_millis(word(submission, 1) % (self.config.authentication_ms + 1))).await;
+        host.sleep(Duration::from_millis(id_word(submission, 1) % (self.config.authentication_ms + 1))).await;
         let certificate = Certificate { signer: submission.key.0, number: submission.certificate };
         let is_authentic = submission.is_authentic(self.peer.crypto());
         if is_authentic { Ok(certificate) } else { Err(()) }
     }
 
-    /// The application: it takes its time, and rejects some messages at first.
+    /// The handler. It sleeps, and rejects some messages on their first one or two runs.
     async fn handle(&self, submission: &Submission) -> Verdict {
         let Config { handler_ms, rejected_per_mille, panics_per_mille, .. } = self.config;
-        self.peer.host().sleep(Duration::from_millis(word(submission, 2) % (handler_ms + 1))).await;
-        let dealt = word(submission, 3);
-        let rejects = if dealt % 1_000 < rejected_per_mille { 1 + dealt / 1_000 % 2 } else { 0 };
+        self.peer.host().sleep(Duration::from_millis(id_word(submission, 2) % (handler_ms + 1))).await;
+        let random = id_word(submission, 3);
+        let rejects = if random % 1_000 < rejected_per_mille { 1 + random / 1_000 % 2 } else { 0 };
         let message = (submission.message().id, submission.releases);
         let before = {
-            let mut handled = self.handled.lock().expect("nothing panics here");
+            let mut handled = self.handled.lock().expect("no task panics while holding the lock");
             let handled = handled.entry(message).or_default();
             *handled += 1;
             *handled - 1
@@ -192,7 +195,7 @@ impl Application {
         if before >= rejects {
             return Ok(());
         }
-        if dealt / 2_000 % 1_000 < panics_per_mille {
+        if random / 2_000 % 1_000 < panics_per_mille {
             return Err(Rejection::Panicked);
         }
         Err(Rejection::Rejected(()))

@@ -1,4 +1,4 @@
-//! What a client submits, as it is on the wire.
+//! The wire format of a client's submission.
 
 use crate::units::{Life, NodeId};
 use bytes::Bytes;
@@ -8,20 +8,20 @@ use groundhog_engine::identity::signing::{
 };
 use groundhog_engine::registry::{Message, MessageId};
 
-/// One submission. All but its last two fields are the message, which all its copies share.
+/// One submission of a message. All copies of the message share every field except the last two.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Submission {
-    /// Its author's key.
+    /// The author's public key.
     pub key: PublicKey,
-    /// Its number, which no other message has.
+    /// A number that is unique to the message.
     pub number: u64,
-    /// The last second at which it is valid.
+    /// The last second in which the message is valid.
     pub expires_at_s: u32,
-    /// The author's certificate.
+    /// The number of the author's certificate.
     pub certificate: u64,
-    /// Its author's signature.
+    /// The author's signature.
     pub signature: Signature,
-    /// Which of the client's connections it comes by.
+    /// The client connection that carries this copy.
     pub connection: u64,
     /// Whether it is for the registry that releases the ids of rejected messages.
     pub releases: bool,
@@ -36,12 +36,13 @@ impl Submission {
         Self { signature: keys.sign(crypto, &unsigned.statement()), ..unsigned }
     }
 
-    /// The first number of the messages that a node signs in one life: above those of its earlier lives.
+    /// The first message number of an incarnation, which is above all numbers of the node's earlier
+    /// incarnations.
     pub fn first_number(author: NodeId, life: Life) -> u64 {
         u64::from(author.0) << 48 | u64::from(life.0) << 32
     }
 
-    /// Who signed the message.
+    /// The node that the message number belongs to.
     pub const fn author(&self) -> NodeId {
         NodeId((self.number >> 48) as u16)
     }
@@ -51,12 +52,12 @@ impl Submission {
         Statement::new(Purpose::Envelope, NetworkId(0), &self.message().id.0, numbers)
     }
 
-    /// Whether its author signed it.
+    /// Whether the signature is valid.
     pub fn is_authentic(&self, crypto: Crypto) -> bool {
         self.key.verifies(crypto, &self.statement(), &self.signature)
     }
 
-    /// What the registry needs to know of it.
+    /// The id and expiry, which are all that the registry needs.
     pub fn message(&self) -> Message {
         let numbers = [self.number, self.expires_at_s.into()].map(u64::to_be_bytes);
         Message {
@@ -65,7 +66,7 @@ impl Submission {
         }
     }
 
-    /// On the wire, with so many bytes of data.
+    /// Encodes the submission with `data_bytes` of padding as its payload.
     pub fn encode(&self, data_bytes: u32) -> Bytes {
         let words =
             [self.number, self.expires_at_s.into(), self.certificate, self.connection, self.releases.into()];
@@ -75,7 +76,7 @@ impl Submission {
         bytes.into()
     }
 
-    /// Reads it; `None` where it is no submission.
+    /// Decodes a submission, or returns `None` if the bytes are too short.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (key, rest) = bytes.split_first_chunk()?;
         let (signature, rest) = rest.split_first_chunk()?;

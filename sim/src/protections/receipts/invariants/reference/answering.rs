@@ -17,7 +17,7 @@ struct Pending {
 struct Copies {
     unanswered: VecDeque<Pending>,
     writing: Vec<Pending>,
-    /// Those that were recorded, and so have a handler to start.
+    /// The copies that are not duplicates, and so have a handler to start.
     recorded: Vec<CopyTag>,
 }
 

@@ -33,7 +33,7 @@ pub struct HandlerModel {
     deferred: usize,
     /// The last time at which the number of running handlers fell from its limit.
     saturated_until: Duration,
-    /// No handler that has started was ready to do so later than this.
+    /// The latest time at which any started handler became ready to start. Used to detect overtaking.
     latest_ready: Duration,
     /// The audit record that must be written next.
     abandoned: Option<(Attempt, GaveUp)>,

@@ -1,3 +1,5 @@
+//! Passing and violating call histories for the reference model of receipts.
+
 use super::*;
 use crate::protections::receipts::calls::SendResult;
 use groundhog_engine::receipts::deferred::GaveUp;

@@ -1,3 +1,5 @@
+//! Passing and violating call histories for the registry's reference model.
+
 use super::*;
 
 /// Message `n` expires at second `n`.
