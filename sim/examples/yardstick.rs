@@ -1,4 +1,4 @@
-//! One run of a plan that speed is measured with, and nothing else: what a profiler is pointed at.
+//! Runs one benchmark plan and nothing else, as a target for profilers.
 //!
 //! `valgrind --tool=callgrind target/release/examples/yardstick admissions <nodes> <messages per stream>`
 //! `valgrind --tool=callgrind target/release/examples/yardstick messages <nodes> <messages per node>`
@@ -10,12 +10,12 @@ use groundhog_sim::streams::run_transport_alone;
 use groundhog_sim::streams::yardstick;
 
 fn main() {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let number = |place: usize, default| {
-        words.get(place).map_or(default, |word| word.parse::<u32>().expect("a number"))
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let number = |index: usize, default| {
+        arguments.get(index).map_or(default, |argument| argument.parse::<u32>().expect("a number"))
     };
     let nodes = u16::try_from(number(1, 10)).expect("a number of nodes");
-    let outcome = match words.first().map(String::as_str) {
+    let outcome = match arguments.first().map(String::as_str) {
         Some("admissions") => {
             run(&yardstick::admissions(nodes, number(2, 100), Crypto::KeyedHash), RunOptions::default())
         }

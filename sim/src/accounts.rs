@@ -1,6 +1,7 @@
 //! The accounts of simulated nodes.
 //!
-//! Promise: keys come from the plan's seed and the node alone, and are real whatever stands in for signatures.
+//! Keys depend only on the plan's seed and the node. They are real keys, even if the run uses a cheaper
+//! signature scheme.
 
 use crate::units::NodeId;
 use groundhog_engine::identity::Did;
@@ -24,7 +25,7 @@ pub(crate) fn derive_key(parts: &[&[u8]]) -> KeyPair {
     slot.get_or_insert_with(|| (secret, KeyPair::from_seed(&secret))).1.clone()
 }
 
-/// A key of a node: 0 is its account's, and its delegatees' follow.
+/// Derives a node's key pair. Number 0 is the account key, and higher numbers are the keys of its delegatees.
 pub fn key_pair(seed: u64, node: NodeId, number: u64) -> KeyPair {
     let words = [seed.to_le_bytes(), u64::from(node.0).to_le_bytes(), number.to_le_bytes()];
     derive_key(&[b"groundhog simulated key", &words[0], &words[1], &words[2]])

@@ -3,7 +3,8 @@
 //! They do not depend on call order, so removing a message or fault leaves all other values unchanged. Golden
 //! tests pin the mixing function, because changing it would change every run.
 
-/// What a draw decides. Two purposes of one identity are independent.
+/// What a random value is used for. Values for different purposes are independent, even with the same
+/// identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Purpose {
@@ -15,9 +16,9 @@ pub enum Purpose {
     Duplicate = 3,
     /// How much later the second delivery is.
     DuplicateLatency = 4,
-    /// How long a receive credit takes back to the sender.
+    /// The latency of a receive credit on its way back to the sender.
     CreditLatency = 5,
-    /// How long a delivery notice takes back to the sender.
+    /// The latency of a delivery notice on its way back to the sender.
     NoticeLatency = 6,
     /// Whether an unflushed change survives a power failure.
     DiskSurvival = 7,
@@ -31,32 +32,32 @@ pub enum Purpose {
     DiskBit = 11,
     /// When the kernel writes back.
     DiskWriteBack = 12,
-    /// Anything that a generator of plans decides.
+    /// Any choice made while generating a plan.
     Generate = 16,
-    /// What becomes of an operation that is under way when its life ends.
+    /// The fate of a disk operation that is in flight when its node crashes.
     DiskUnderWay = 17,
-    /// Whatever a node's program draws.
+    /// Any random value that a node's program requests.
     Program = 18,
 }
 
-/// The draws of one run.
+/// The source of all random values in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Draws {
     seed: u64,
 }
 
-/// Something that draws are made for, such as one copy of one message on one link.
+/// The hashed subject of a random value, such as one copy of one message on one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Identity(u64);
 
-/// One drawn value. Use it for one decision only: two decisions from one draw depend on each other.
+/// One random value. Use it for only one decision, because two decisions from the same value are correlated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Draw(u64);
 
 const ODD: [u64; 4] =
     [0xa076_1d64_78bd_642f, 0xe703_7ed1_a0b4_28db, 0x8ebc_6af0_9c88_c6e3, 0x5899_65cc_7537_4cc3];
 
-/// High and low half of the whole product, folded: every bit of each factor reaches every bit of the result.
+/// XORs the high and low halves of the 128-bit product, so that every input bit affects every output bit.
 const fn fold(a: u64, b: u64) -> u64 {
     let product = (a as u128) * (b as u128);
     (product as u64) ^ ((product >> 64) as u64)
@@ -70,12 +71,12 @@ const fn avalanche(mut x: u64) -> u64 {
 }
 
 impl Draws {
-    /// The draws of the run with this seed (`Plan::seed`).
+    /// Creates the source for a run with this seed (`Plan::seed`).
     pub const fn new(seed: u64) -> Self {
         Self { seed: avalanche(seed.wrapping_add(0x9e37_79b9_7f4a_7c15)) }
     }
 
-    /// The identity that these words spell. Words of different lengths never spell the same one by construction.
+    /// Hashes `words` into an identity. The number of words is part of the hash.
     #[inline]
     pub const fn identity<const N: usize>(self, words: [u64; N]) -> Identity {
         let mut state = self.seed ^ (N as u64).wrapping_mul(ODD[3]);
@@ -90,7 +91,7 @@ impl Draws {
         Identity(state)
     }
 
-    /// One draw for one purpose and the identity that `words` spell.
+    /// The random value for `purpose` and the identity of `words`.
     #[inline]
     pub const fn draw<const N: usize>(self, purpose: Purpose, words: [u64; N]) -> Draw {
         self.identity(words).draw(purpose)
@@ -98,14 +99,14 @@ impl Draws {
 }
 
 impl Identity {
-    /// This identity with one word more, for one whose words are not known at once.
+    /// Extends the identity by one word, for subjects whose words are not all known at once.
     #[inline]
     #[must_use]
     pub const fn with(self, word: u64) -> Self {
         Self(fold(word ^ ODD[2], self.0 ^ ODD[3]))
     }
 
-    /// One draw for one purpose.
+    /// The random value for `purpose`.
     #[inline]
     pub const fn draw(self, purpose: Purpose) -> Draw {
         Draw(avalanche(self.0.wrapping_add((purpose as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15))))
@@ -122,17 +123,17 @@ impl Draw {
     /// A number below `bound`, by multiply and shift: no value is likelier than another by more than `bound / 2^64`.
     ///
     /// # Panics
-    /// When `bound` is 0.
+    /// If `bound` is 0.
     #[inline]
     pub const fn below(self, bound: u64) -> u64 {
         assert!(bound > 0, "nothing is below zero");
         (((self.0 as u128) * (bound as u128)) >> 64) as u64
     }
 
-    /// A number from `low` to `high`, both included.
+    /// A number from `low` to `high`, inclusive.
     ///
     /// # Panics
-    /// When `low` is above `high`.
+    /// If `low` is above `high`.
     #[inline]
     pub const fn between(self, low: u64, high: u64) -> u64 {
         assert!(low <= high, "a range runs upwards");
@@ -142,7 +143,7 @@ impl Draw {
         }
     }
 
-    /// Whether something happens that happens `per_mille` times in a thousand; never at 0, always from 1,000.
+    /// Returns true with a probability of `per_mille` in 1,000: never at 0, and always at 1,000 or more.
     #[inline]
     pub const fn chance_per_mille(self, per_mille: u16) -> bool {
         self.below(1_000) < per_mille as u64
@@ -184,7 +185,7 @@ mod tests {
             Draws::new(u64::MAX).draw(Purpose::Generate, [u64::MAX; 6]).bits(),
             draws.identity([1, 2]).with(3).draw(Purpose::DiskSurvival).bits(),
         ];
-        // Computed by another implementation of the same rules, in another language.
+        // These values come from an independent implementation in another language.
         assert_eq!(
             values,
             [
@@ -200,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn every_purpose_of_one_identity_draws_its_own_value() {
+    fn each_purpose_gives_a_different_value() {
         let identity = Draws::new(1).identity([0, 0, 0]);
         let distinct: std::collections::BTreeSet<u64> =
             ALL.iter().map(|purpose| identity.draw(*purpose).bits()).collect();
@@ -208,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_is_part_of_an_identity() {
+    fn the_word_count_is_part_of_an_identity() {
         let draws = Draws::new(1);
         assert_ne!(draws.identity([0]), draws.identity([0, 0]));
         assert_ne!(draws.identity([0, 0]), draws.identity([0, 0, 0]));
@@ -225,12 +226,13 @@ mod tests {
                 buckets[usize::try_from(draw.below(16)).unwrap()] += 1;
             }
         }
-        // 64,000 draws: 4,000 a bucket, standard deviation 61; six of them on each side.
+        // 64,000 values give 4,000 per bucket, with a standard deviation of 61. Allow six standard
+        // deviations.
         assert!(buckets.iter().all(|count| count.abs_diff(4_000) < 370), "{buckets:?}");
     }
 
     #[test]
-    fn chances_are_met_and_their_ends_are_certain() {
+    fn chances_match_their_probability_and_are_exact_at_0_and_1000() {
         let draws = Draws::new(11);
         let share = |per_mille| {
             (0..10_000u64).filter(|i| draws.draw(Purpose::Loss, [*i]).chance_per_mille(per_mille)).count()
@@ -260,7 +262,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn below_and_between_stay_inside(seed: u64, word: u64, a: u64, b: u64) {
+        fn below_and_between_stay_in_range(seed: u64, word: u64, a: u64, b: u64) {
             let draw = Draws::new(seed).draw(Purpose::Latency, [word]);
             let (low, high) = (a.min(b), a.max(b));
             prop_assert!(draw.below(high.max(1)) < high.max(1));

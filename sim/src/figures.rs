@@ -54,7 +54,7 @@ pub enum Shape {
     /// A table with integer row keys. The metric's unit names the key.
     Table {
         /// The column headings.
-        #[serde(deserialize_with = "kept")]
+        #[serde(deserialize_with = "leak_columns")]
         columns: &'static [&'static str],
         /// The rows by key.
         rows: BTreeMap<u64, Vec<Cell>>,
@@ -99,7 +99,9 @@ pub enum Cell {
 }
 
 /// Leaks deserialized column names, because a table holds them as `'static`.
-fn kept<'de: 'static, D: Deserializer<'de>>(deserializer: D) -> Result<&'static [&'static str], D::Error> {
+fn leak_columns<'de: 'static, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<&'static [&'static str], D::Error> {
     Vec::deserialize(deserializer).map(|names| &*names.leak())
 }
 
@@ -130,7 +132,7 @@ impl LimitUse {
     }
 }
 
-/// A value that two outcomes do not share.
+/// A named value that differs between two outcomes.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unlike {
@@ -161,7 +163,7 @@ impl Cell {
     fn add(&mut self, more: Self) {
         match (self, more) {
             (Self::Count(count), Self::Count(more)) => *count += more,
-            // Of two that came equally near the smaller limit, whatever their order.
+            // On a tie, keep the smaller limit, so that the result does not depend on the order.
             (Self::Limit(used), Self::Limit(more)) => {
                 if more.nearness(used).then(used.limit.cmp(&more.limit)).is_gt() {
                     *used = more;
@@ -186,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_value_that_differs_is_named_with_both() {
+    fn the_first_difference_has_its_name_and_both_values() {
         let values = |values: &[(&str, u64)]| -> BTreeMap<String, String> {
             values.iter().map(|(name, value)| ((*name).to_owned(), value.to_string())).collect()
         };
@@ -206,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_add_up_in_whatever_order_and_the_nearest_to_its_own_limit_stands() {
+    fn rows_combine_in_any_order_and_keep_the_use_nearest_its_limit() {
         let row = |count, most, limit, ns| {
             vec![Cell::Count(count), Cell::Limit(LimitUse { most, limit }), Cell::Longest { ns }]
         };

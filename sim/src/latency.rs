@@ -1,24 +1,27 @@
-//! How long messages took, and which percentiles of it may be shown.
+//! Latency histograms, and the percentiles that reports may show.
 //!
-//! Promise: no percentile is given that fewer than ten samples lie above: with 800 samples a p99.9 is a single message.
+//! A percentile is reported only if at least ten samples are above it. With 800 samples, p99.9 would be a
+//! single message.
 
 use hdrhistogram::Histogram;
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
-/// Decimal digits that a latency keeps.
+/// The significant decimal digits of a histogram.
 const DIGITS: u8 = 3;
 
-/// How long messages of one kind took, in nanoseconds of simulated time. In a form for people it has percentiles; in a form that is
-/// only for machines everything that was recorded, and only that can be read back.
+/// The latencies of one kind of message, in nanoseconds of simulated time.
+///
+/// Human-readable formats serialize only percentiles. Binary formats serialize every recorded value, and only
+/// they can be deserialized.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Latency {
     /// From the intended time of sending to dispatch.
-    #[serde(serialize_with = "summary", deserialize_with = "recorded")]
+    #[serde(serialize_with = "serialize_histogram", deserialize_with = "deserialize_histogram")]
     pub from_intended: Histogram<u64>,
     /// From the actual time of sending to dispatch.
-    #[serde(serialize_with = "summary", deserialize_with = "recorded")]
+    #[serde(serialize_with = "serialize_histogram", deserialize_with = "deserialize_histogram")]
     pub from_sent: Histogram<u64>,
 }
 
@@ -28,33 +31,34 @@ impl Default for Latency {
     }
 }
 
-/// It grows, so that none is too small for a value.
+/// Creates a histogram that resizes itself, so that it can record any value.
 fn empty() -> Histogram<u64> {
     Histogram::new(DIGITS).expect("3 digits are within 0 to 5")
 }
 
 impl Latency {
-    /// One message took so long.
+    /// Records the latency of one message.
     ///
     /// # Panics
-    /// Never: a histogram that grows takes every value.
+    /// Never, because the histograms resize themselves.
     pub fn record(&mut self, from_intended_ns: u64, from_sent_ns: u64) {
-        self.from_intended.record(from_intended_ns).expect("it grows");
-        self.from_sent.record(from_sent_ns).expect("it grows");
+        self.from_intended.record(from_intended_ns).expect("the histogram resizes itself");
+        self.from_sent.record(from_sent_ns).expect("the histogram resizes itself");
     }
 
-    /// The messages of others too.
+    /// Adds all samples of `other`.
     ///
     /// # Panics
-    /// Never: a histogram that grows takes every value.
+    /// Never, because the histograms resize themselves.
     pub fn add(&mut self, other: &Self) {
-        self.from_intended.add(&other.from_intended).expect("it grows");
-        self.from_sent.add(&other.from_sent).expect("it grows");
+        self.from_intended.add(&other.from_intended).expect("the histogram resizes itself");
+        self.from_sent.add(&other.from_sent).expect("the histogram resizes itself");
     }
 }
 
-/// The digest tells apart what has the same percentiles.
-fn summary<S: Serializer>(histogram: &Histogram<u64>, serializer: S) -> Result<S::Ok, S::Error> {
+/// Serializes percentiles in human-readable formats, and all values otherwise. A digest distinguishes
+/// histograms that have the same percentiles.
+fn serialize_histogram<S: Serializer>(histogram: &Histogram<u64>, serializer: S) -> Result<S::Ok, S::Error> {
     let steps = histogram.iter_recorded().map(|step| (step.value_iterated_to(), step.count_at_value()));
     if !serializer.is_human_readable() {
         return steps.collect::<Vec<_>>().serialize(serializer);
@@ -77,25 +81,26 @@ fn summary<S: Serializer>(histogram: &Histogram<u64>, serializer: S) -> Result<S
     fields.end()
 }
 
-/// Each value that was recorded, with how often.
-fn recorded<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Histogram<u64>, D::Error> {
-    let (steps, mut histogram) = (Vec::<(u64, u64)>::deserialize(deserializer)?, empty());
-    // The greatest first, so that it grows once.
+/// Deserializes a list of values with their counts.
+fn deserialize_histogram<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Histogram<u64>, D::Error> {
+    let steps = Vec::<(u64, u64)>::deserialize(deserializer)?;
+    let mut histogram = empty();
+    // Record the largest value first, so that the histogram resizes only once.
     for (value, times) in steps.into_iter().rev() {
         histogram.record_n(value, times).map_err(serde::de::Error::custom)?;
     }
     Ok(histogram)
 }
 
-/// Samples that must lie above a percentile for it to be shown.
+/// The number of samples that must be above a percentile for it to be shown.
 pub const SAMPLES_ABOVE: u64 = 10;
 
-/// A percentile in whole parts of 100,000, so that none is a rounded float.
+/// A percentile, as an integer to avoid rounding errors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Percentile {
-    /// Parts of 100,000.
+    /// The rank in parts per 100,000.
     pub per_100_000: u32,
-    /// How it is written.
+    /// The display name, such as `p99.9`.
     pub label: &'static str,
 }
 
@@ -110,14 +115,14 @@ pub const LADDER: [Percentile; 7] = [
     Percentile { per_100_000: 99_999, label: "p99.999" },
 ];
 
-/// Whether at least [`SAMPLES_ABOVE`] of `samples` lie above `parts` of `whole`.
+/// Whether at least [`SAMPLES_ABOVE`] of `samples` are above the quantile `parts / whole`.
 pub fn allowed(samples: u64, parts: u64, whole: u64) -> bool {
     assert!(parts <= whole && whole > 0);
     let below = (u128::from(samples) * u128::from(parts)).div_ceil(u128::from(whole));
     u128::from(samples) - below >= u128::from(SAMPLES_ABOVE)
 }
 
-/// The value at `percentile`, or `None` when fewer than [`SAMPLES_ABOVE`] samples lie above it.
+/// The value at `percentile`, or `None` if fewer than [`SAMPLES_ABOVE`] samples are above it.
 pub fn percentile(histogram: &Histogram<u64>, percentile: Percentile) -> Option<u64> {
     allowed(histogram.len(), u64::from(percentile.per_100_000), 100_000)
         .then(|| histogram.value_at_quantile(f64::from(percentile.per_100_000) / 100_000.0))

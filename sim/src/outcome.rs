@@ -154,7 +154,11 @@ impl Outcome {
     /// Flattens the outcome into named values, for comparing runs. Omits the fingerprint and checkpoints.
     pub fn values(&self) -> BTreeMap<String, String> {
         let mut values = BTreeMap::new();
-        flatten(String::new(), serde_json::to_value(self).expect("it has a form in JSON"), &mut values);
+        flatten(
+            String::new(),
+            serde_json::to_value(self).expect("an outcome serializes to JSON"),
+            &mut values,
+        );
         values
     }
 }
@@ -166,7 +170,7 @@ fn flatten(name: String, value: Value, values: &mut BTreeMap<String, String>) {
             fields.into_iter().for_each(|(field, value)| flatten(below(&field), value, values));
         }
         Value::Array(items) if !items.is_empty() => {
-            items.into_iter().enumerate().for_each(|(place, item)| flatten(below(&place), item, values));
+            items.into_iter().enumerate().for_each(|(index, item)| flatten(below(&index), item, values));
         }
         Value::String(text) => drop(values.insert(name, text)),
         other => drop(values.insert(name, other.to_string())),
@@ -178,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_named_by_where_they_stand_and_what_is_empty_shows() {
+    fn values_are_named_by_their_path_and_empty_containers_are_kept() {
         let value = serde_json::json!({"a": {"b": [1, {"c": "x"}], "d": []}, "e": null});
         let mut values = BTreeMap::new();
         flatten(String::new(), value, &mut values);

@@ -1,4 +1,4 @@
-//! How each node recovers once all faults have ended. Both liveness invariants read this.
+//! Tracks how each node recovers once all faults have ended, for both liveness invariants.
 
 use crate::invariants::{About, EffectCause, InvariantKind, View};
 use crate::ledger::event::Event;

@@ -92,7 +92,7 @@ fn run_with(
 ) -> Result<Finished, RunError> {
     plan.check()?;
     let plan = Arc::new(plan.clone());
-    // Here, before the run and outside it.
+    // Set up injected nondeterminism on the calling thread, before the run's thread starts.
     let planted = options.plant.map(Planted::before_the_run);
     let thread = std::thread::Builder::new().name(THREAD_NAME.to_owned());
     keep_panics_of_runs();

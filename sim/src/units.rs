@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// True simulated time in nanoseconds since the run began. No node sees it.
+/// True simulated time in nanoseconds since the run began. Nodes cannot read it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SimTime(pub u64);
@@ -38,7 +38,7 @@ impl fmt::Display for SimTime {
 pub struct NodeId(pub u16);
 
 impl NodeId {
-    /// As an index.
+    /// The id as an index into per-node lists.
     pub const fn index(self) -> usize {
         self.0 as usize
     }

@@ -1,6 +1,6 @@
-//! Numbers and times in words, the same wherever something is said.
+//! Formats numbers, times and names consistently for all output.
 
-/// A number with its thousands apart: `12,345`.
+/// Formats a number with thousands separators: `12,345`.
 pub fn count(number: u64) -> String {
     match number {
         0..1_000 => number.to_string(),
@@ -8,12 +8,12 @@ pub fn count(number: u64) -> String {
     }
 }
 
-/// `1 node`, `2 nodes`.
+/// Formats a number with a noun in the singular or plural: `1 node`, `2 nodes`.
 pub fn counted(number: u64, one: &str) -> String {
     format!("{} {one}{}", count(number), if number == 1 { "" } else { "s" })
 }
 
-/// `1st`, `2nd`, `3rd`, `4th`.
+/// Formats an ordinal: `1st`, `2nd`, `3rd`, `4th`.
 pub fn nth(number: u64) -> String {
     let ending = match (number % 10, number % 100) {
         (_, 11..=13) => "th",
@@ -25,7 +25,7 @@ pub fn nth(number: u64) -> String {
     format!("{number}{ending}")
 }
 
-/// Simulated time, exactly: `50 ms`, `1.5 s`, `48.213 ms`, `320 us`.
+/// Formats microseconds of simulated time without rounding: `50 ms`, `1.5 s`, `48.213 ms`, `320 us`.
 pub fn time(us: u64) -> String {
     let (unit_us, unit) = match us {
         0..1_000 => return format!("{us} us"),
@@ -37,7 +37,7 @@ pub fn time(us: u64) -> String {
     format!("{} {unit}", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
-/// How far things of a burst are apart: `, 5 ms apart`; nothing of one.
+/// Describes the spacing of a burst, such as `, 5 ms apart`. Empty for fewer than two items.
 pub fn apart(count: u32, every_us: u64) -> String {
     match (count, every_us) {
         (0 | 1, _) => String::new(),
@@ -46,11 +46,12 @@ pub fn apart(count: u32, every_us: u64) -> String {
     }
 }
 
-/// The name of a variant as plans and lines spell it: `FlushDirectory` is `flush-directory`.
+/// Converts a variant's name to kebab case, as in plans and event listings: `FlushDirectory` becomes
+/// `flush-directory`.
 pub fn kebab(variant: impl std::fmt::Debug) -> String {
     let mut words = String::new();
-    for (place, letter) in format!("{variant:?}").char_indices() {
-        if letter.is_ascii_uppercase() && place > 0 {
+    for (index, letter) in format!("{variant:?}").char_indices() {
+        if letter.is_ascii_uppercase() && index > 0 {
             words.push('-');
         }
         words.push(letter.to_ascii_lowercase());
@@ -79,10 +80,10 @@ mod tests {
     }
 
     #[test]
-    fn a_variant_reads_as_plans_spell_it() {
+    fn kebab_case_matches_the_spelling_in_plans() {
         let operation = DiskOperation::FlushDirectory;
         assert_eq!(kebab(operation), "flush-directory");
-        assert_eq!(serde_json::to_string(&operation).expect("it is data"), "\"flush-directory\"");
+        assert_eq!(serde_json::to_string(&operation).expect("it serializes to JSON"), "\"flush-directory\"");
         assert_eq!(kebab(Death::Power), "power");
     }
 }

@@ -1,5 +1,5 @@
-//! Methods through which released code passed an operator's acts to the models of streams. The simulator's own models now
-//! restart from what each open has read.
+//! Released methods that apply an operator's changes to a store to the models of streams. The simulator no
+//! longer needs them, because its models reload what each open has read.
 
 use crate::protections::streams::event::{Event, World};
 use crate::protections::streams::model::interning::Numbers;

@@ -15,7 +15,7 @@ pub struct Gauge {
 }
 
 impl Gauge {
-    /// A gauge with a figure id in kebab case, a title, and the plural of what it counts.
+    /// Creates a gauge from a metric id in kebab case, a title, and the plural of what it counts.
     pub const fn new(id: &'static str, title: &'static str, unit: &'static str) -> Self {
         Self { id, title, unit }
     }
@@ -57,7 +57,7 @@ impl Readings {
     }
 }
 
-/// Adds a figure for each gauge, and one with the time series of those that were sampled.
+/// Adds a metric for each gauge, and one with the time series of the sampled gauges.
 pub(super) fn add_figures(gauges: ByName<Readings>, figures: &mut ByName<Figure>) {
     let mut samples = ByName::default();
     for (id, mut readings) in gauges {

@@ -119,7 +119,7 @@ impl Messages {
         Some(latency_ns)
     }
 
-    /// The figures of a run that ended at `end`, which is inside the window if the run was cut short.
+    /// The metrics of a run that ended at `end`, which is inside the window if the run was stopped early.
     pub fn figures(mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
         let mut refusals = BTreeMap::new();
         let measured = self.undelivered.values().filter(|state| self.is_measured(state.offered));

@@ -53,8 +53,8 @@ pub const LATENCY_OVER_TIME: &str = "latency-over-time";
 pub const GAUGE_SAMPLES: &str = "gauge-samples";
 /// A table with one row: the size of the fullest store at the end of the run.
 pub const FOOTPRINT: &str = "footprint";
-/// The unit of a figure that reports a limit that differs from production. The figure's id is the key, and it has one
-/// row for each value, whose cell holds that value and the production value.
+/// The unit of a metric that reports a limit that differs from production. The metric's id is the scenario
+/// key. It has one row for each value, whose cell holds that value and the production value.
 pub const SETTING: &str = "setting";
 
 /// Reads a protection's events and reports what they mean for the common metrics.
@@ -65,7 +65,7 @@ pub trait Instrument: Send {
     /// Called for every event. Messages that are offered, not sent or lost on a link are already accounted for.
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics);
 
-    /// Adds the instrument's own figures at the end of the run.
+    /// Adds the instrument's own metrics at the end of the run.
     fn finish(&mut self, _figures: &mut ByName<Figure>) {}
 }
 
@@ -210,7 +210,7 @@ impl Meter {
     pub fn finish(mut self, outcome: &mut Outcome, footprint: impl FnOnce(u64) -> Figure) {
         let Metrics { slices, messages, gauges, settings, memory_per_record, .. } = self.metrics;
         let mut common = ByName::from_iter(messages.figures(outcome.covered));
-        // A third-party protection's own figure keeps its id.
+        // Do not overwrite a third-party protection's metric with the same id.
         common.retain(|id, _| !outcome.figures.contains_key(id));
         gauge::add_figures(gauges, &mut common);
         if outcome.slice_ns == 0 {
@@ -228,7 +228,8 @@ impl Meter {
     }
 }
 
-/// An outcome has one slice width, so a protection that sets its own has only its own time series.
+/// Removes the common time series. An outcome has one slice width, so they cannot be kept if a protection
+/// sets another.
 fn remove_time_series(figures: &mut ByName<Figure>) {
     figures.retain(|_, figure| !matches!(figure.shape, Shape::Rates(_) | Shape::Longest(_)));
     for figure in figures.values_mut() {

@@ -3,13 +3,15 @@
 use crate::plan::Plan;
 use crate::units::SimTime;
 
-/// The most slices that a time series has. The last one also holds everything that happens after it.
+/// The maximum number of slices in a time series. The last one also holds everything that happens after it.
 pub const MAX_SLICES: usize = 7_680;
 
-/// The most slices in the period with faults. A run can settle for much longer than that, and is mostly idle meanwhile.
+/// The maximum number of slices in the period with faults. A run can take much longer to settle, but is then
+/// mostly idle.
 const SLICES_WITH_FAULTS: u64 = 240;
 
-/// The most slices up to the planned end. The others are for a run that continues to drain its backlog.
+/// The maximum number of slices up to the planned end. The rest are for a run that continues to drain its
+/// backlog.
 const PLANNED_SLICES: u64 = MAX_SLICES as u64 / 4;
 
 const MIN_WIDTH_NS: u64 = 1_000;

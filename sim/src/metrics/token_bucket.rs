@@ -17,7 +17,7 @@ impl TokenBucket {
         self.take_many(1, now, rate_per_s, burst)
     }
 
-    /// The same for several tokens, of which it takes all or none.
+    /// Takes `count` tokens if all are available, and returns how many are in use.
     pub fn take_many(&mut self, count: u64, now: SimTime, rate_per_s: u64, burst: u64) -> u64 {
         self.used = self.used.saturating_sub(u128::from(now.0 - self.updated.0) * u128::from(rate_per_s));
         self.updated = now;

@@ -1,4 +1,5 @@
-//! Which faults and bursts met the measured traffic. The plan supplies the list, and only events decide.
+//! Counts the faults and bursts that overlapped with the measured traffic. The plan lists the candidates, and
+//! events decide whether each one met any traffic.
 
 use crate::figures::{Figure, Shape};
 use crate::ledger::event::Event;
@@ -17,7 +18,7 @@ const REPLAY: &str = "replay";
 const SKEW: &str = "clock-skew";
 const WRONG_AT_BOOT: &str = "clock-wrong-at-boot";
 
-/// Where a fault can meet traffic.
+/// The node or link at which a fault can affect traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Site {
     Node(NodeId),
@@ -34,8 +35,9 @@ impl Site {
 struct PlannedFault {
     kind: &'static str,
     site: Site,
-    what: FaultKind,
-    /// Whether its end also ends its effect. A clock step outlasts it, and a crash lasts until the node is ready.
+    fault_kind: FaultKind,
+    /// Whether its `FaultEnded` event also ends its effect. A clock step outlasts the event, and a crash
+    /// lasts until the node is ready.
     ends_with_event: bool,
     has_met: bool,
 }
@@ -43,7 +45,7 @@ struct PlannedFault {
 impl PlannedFault {
     /// Whether it affects a frame from `sender`, or a message that has no channel yet.
     fn affects(&self, sender: NodeId, channel: Option<u8>) -> bool {
-        let FaultKind::Link { from, one_way, fault, .. } = self.what else { return true };
+        let FaultKind::Link { from, one_way, fault, .. } = self.fault_kind else { return true };
         let is_hit = match fault {
             LinkFault::StallChannel { channel: stalled } | LinkFault::StallReceiver { channel: stalled } => {
                 channel == Some(stalled)
@@ -123,10 +125,10 @@ impl Exposure {
                 _ => Site::Node(fault.kind.nodes()[0]),
             };
             let kind = if matches!(fault.kind, FaultKind::Crash { .. }) { CRASH } else { told.kind };
-            let what = fault.kind.clone();
+            let fault_kind = fault.kind.clone();
             self.faults.insert(
                 fault.id,
-                PlannedFault { kind, site, what, ends_with_event: told.lasts, has_met: false },
+                PlannedFault { kind, site, fault_kind, ends_with_event: told.lasts, has_met: false },
             );
         }
     }
@@ -138,11 +140,11 @@ impl Exposure {
                 self.waiting.entry(self.faults[&fault].site).or_default().push(fault)
             }
             Event::FaultEnded { fault } if self.faults[&fault].ends_with_event => {
-                // It may have struck the work for messages that arrived before it began.
+                // A disk fault may have hit the work for messages that arrived before it began.
                 let planned = self.faults.get_mut(&fault).expect("only planned faults end");
                 let is_at_receiver = planned.site == Site::Node(self.receiver);
                 planned.has_met |=
-                    is_measured && is_at_receiver && matches!(planned.what, FaultKind::Disk { .. });
+                    is_measured && is_at_receiver && matches!(planned.fault_kind, FaultKind::Disk { .. });
                 self.waiting.entry(self.faults[&fault].site).or_default().retain(|other| *other != fault);
             }
             Event::Ready { node, .. } => {
@@ -197,6 +199,7 @@ impl Exposure {
         }
     }
 
+    /// Marks the waiting faults at `site` that affect this traffic as met.
     fn meet(&mut self, site: Site, sender: NodeId, channel: Option<u8>) {
         let Some(waiting) = self.waiting.get_mut(&site) else { return };
         waiting.retain(|id| {
@@ -206,7 +209,8 @@ impl Exposure {
         });
     }
 
-    /// A disk fault in `idle` struck no operation, whatever traffic its node had.
+    /// Builds the metric. A disk fault in `idle` hit no operation, so it does not count even if its node had
+    /// traffic.
     pub fn figure(mut self, idle: &BTreeSet<FaultId>) -> Figure {
         for (id, fault) in &self.faults {
             let has_met = fault.has_met && !idle.contains(id);

@@ -1,4 +1,5 @@
-//! The measurements that capacity questions rest on: recovery time, utilisation, overload, and whether faults met the traffic.
+//! Metrics for capacity planning: recovery time, utilisation, overload, and whether faults overlapped with
+//! the traffic.
 
 mod exposure;
 mod restarts;
@@ -70,28 +71,28 @@ impl CapacityMeter {
         }
     }
 
-    /// A message has left the backlog.
+    /// Records that a message has left the backlog.
     pub fn settle(&mut self, now: SimTime) {
         if let Some(steady) = &mut self.steady {
             steady.troughs.settle(now);
         }
     }
 
-    /// A node's disk serves an operation during `time`. Calls must be in order of its start.
+    /// Records that a node's disk serves an operation during `time`. Calls must be in order of `time.start`.
     pub fn use_disk(&mut self, node: NodeId, time: Range<SimTime>) {
         if let Some(steady) = &mut self.steady {
             steady.utilisation.use_disk(node, time);
         }
     }
 
-    /// One of a node's cores works during `time`.
+    /// Records that one of a node's cores is busy during `time`.
     pub fn use_core(&mut self, node: NodeId, time: Range<SimTime>) {
         if let Some(steady) = &mut self.steady {
             steady.utilisation.use_core(node, time);
         }
     }
 
-    /// Adds the figures. `idle` are the disk faults that struck no operation.
+    /// Adds the metrics to `figures`. `idle` holds the disk faults that hit no operation.
     pub fn finish(
         &mut self,
         plan: &Plan,
@@ -106,7 +107,7 @@ impl CapacityMeter {
             all.push((MET_TRAFFIC, steady.exposure.figure(idle)));
         }
         for (id, figure) in all {
-            // A third-party protection's own figure keeps its id.
+            // Do not overwrite a third-party protection's metric with the same id.
             figures.entry(id).or_insert(figure);
         }
     }

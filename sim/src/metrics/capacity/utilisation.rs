@@ -62,7 +62,7 @@ impl Utilisation {
         }
     }
 
-    /// Percentages are rounded up.
+    /// The utilisation of the busiest disk, CPU and link, in percent rounded up.
     pub fn figures(&self, plan: &Plan) -> Vec<(&'static str, Figure)> {
         let window_ns = u128::from(self.window.end.0 - self.window.start.0);
         let percent =
