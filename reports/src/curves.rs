@@ -1,6 +1,6 @@
 //! The results of a sizing experiment that is compared with a formula.
 
-/// Points of a curve: load, simulated, by the formula.
+/// The points of a curve, each as the load, the simulated value and the formula's prediction.
 pub type CurvePoints = Vec<(u64, u64, u64)>;
 
 /// The results of a sizing experiment.
@@ -16,8 +16,8 @@ pub struct Sizing<'a> {
     pub curves: Vec<(String, CurvePoints)>,
     /// The name and value of an upper limit to draw.
     pub limit: Option<(&'a str, u64)>,
-    /// The head of the table.
+    /// The column headings of the table.
     pub head: Vec<&'static str>,
-    /// Its rows.
+    /// The rows of the table.
     pub rows: Vec<Vec<String>>,
 }

@@ -124,7 +124,9 @@ impl Failure {
 
     /// Creates a failure without details.
     pub fn new(exit: Exit, what: impl Into<String>, saw: impl Into<String>) -> Self {
-        let (what, saw, details) = (what.into(), saw.into(), Vec::new());
+        let what = what.into();
+        let saw = saw.into();
+        let details = Vec::new();
         Self { exit, what, saw, details, see: None, keep: None, repeat: None, story: None }
     }
 
@@ -161,7 +163,7 @@ pub fn exit(failures: &[Failure]) -> Exit {
     failures.iter().map(|failure| failure.exit).max().unwrap_or(Exit::Passed)
 }
 
-/// The worst first; equally bad ones keep their order.
+/// Sorts failures with the worst first. Equally severe ones keep their order.
 pub fn worst_first(failures: &[Failure]) -> Vec<&Failure> {
     let mut sorted: Vec<&Failure> = failures.iter().collect();
     sorted.sort_by_key(|failure| Reverse(failure.exit));
@@ -181,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_worst_ending_counts_and_only_what_passed_says_so() {
+    fn exits_are_ordered_by_severity_and_have_fixed_codes_and_verdicts() {
         let worst_last = [
             (Exit::Passed, 0, "PASSED"),
             (Exit::Uncovered, 6, "FAILED"),
@@ -211,7 +213,7 @@ mod tests {
             block(&[failure(Exit::Broken)], 80, false),
             "FAILED   streams/at-most-once   twice\n  smallest case   1 action\n  see             out/report.html\n  repeat          groundhog replay out/x.json\n"
         );
-        let json = serde_json::to_value(failure(Exit::Incomplete)).expect("it has a form in JSON");
+        let json = serde_json::to_value(failure(Exit::Incomplete)).expect("a failure serializes to JSON");
         assert_eq!(
             (&json["exit"], &json["details"]["smallest_case"]),
             (&"INCOMPLETE".into(), &"1 action".into())
@@ -219,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_seen_is_wrapped_and_what_is_pasted_is_not() {
+    fn descriptions_are_wrapped_but_commands_are_not() {
         let saw = "node 3 returned the result of transition 0 computed from batch 1 of record \
                    26077901945eea56cb884075f689debe8900d5cd, acknowledged before it was durable";
         let repeat = format!("groundhog run {}", "a/long/path/".repeat(12));
@@ -241,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_failure_stands_last_and_decides_the_exit() {
+    fn the_worst_failure_is_printed_last_and_decides_the_exit() {
         let failures = [Exit::Broken, Exit::Uncovered, Exit::Incomplete].map(failure);
         assert_eq!((exit(&failures), exit(&[])), (Exit::Broken, Exit::Passed));
         let text = block(&failures, 80, false);

@@ -51,7 +51,9 @@ impl RunFolder {
         let failed = |error| ReportError::Folder(path.to_owned(), error);
         fs::create_dir_all(path).map_err(failed)?;
         let marker = path.join(MARKER);
-        if !left_in(path).map_err(failed)?.is_empty() && !marker.exists() && !holds_only_released_output(path)
+        if !results_in(path).map_err(failed)?.is_empty()
+            && !marker.exists()
+            && !holds_only_released_output(path)
         {
             return Err(ReportError::Foreign(path.to_owned()));
         }
@@ -65,10 +67,10 @@ impl RunFolder {
         marker.read_to_string(&mut began).map_err(failed)?;
         if !resumes.is_some_and(|file| path.join(file).exists()) {
             // List the folder again, now that it is locked.
-            let left = left_in(path).map_err(failed)?;
+            let left = results_in(path).map_err(failed)?;
             if !left.is_empty() {
                 let earlier =
-                    earlier(path, began.trim()).inspect_err(|_| mark_stale(path)).map_err(failed)?;
+                    create_archive(path, began.trim()).inspect_err(|_| mark_stale(path)).map_err(failed)?;
                 for name in left {
                     fs::rename(path.join(&name), earlier.join(&name)).map_err(failed)?;
                 }
@@ -97,14 +99,14 @@ fn mark_stale(folder: &Path) {
     }
 }
 
-/// What a run left in a folder.
-fn left_in(path: &Path) -> io::Result<Vec<OsString>> {
+/// Lists the entries of a folder, apart from the marker and the archive.
+fn results_in(path: &Path) -> io::Result<Vec<OsString>> {
     let names = fs::read_dir(path)?.map(|entry| entry.map(|entry| entry.file_name()));
     names.filter(|name| !matches!(name, Ok(name) if name == MARKER || name == EARLIER)).collect()
 }
 
 /// Creates the archive folder for the run that started at `began`.
-fn earlier(path: &Path, began: &str) -> io::Result<PathBuf> {
+fn create_archive(path: &Path, began: &str) -> io::Result<PathBuf> {
     let began = if began.is_empty() { "unknown" } else { began };
     let all = path.join(EARLIER);
     fs::create_dir_all(&all)?;
@@ -138,7 +140,7 @@ pub fn write_files(folder: &Path, files: &[(String, impl AsRef<[u8]>)]) -> Resul
     let failed = |path: PathBuf| move |error| ReportError::File(path, error);
     let written = files.iter().try_for_each(|(name, content)| {
         let path = temporary(name);
-        write_whole(&path, content.as_ref()).map_err(failed(path))
+        write_and_flush(&path, content.as_ref()).map_err(failed(path))
     });
     let renamed = written.and_then(|()| {
         files.iter().try_for_each(|(name, _)| {
@@ -152,10 +154,10 @@ pub fn write_files(folder: &Path, files: &[(String, impl AsRef<[u8]>)]) -> Resul
     renamed.map(|()| files.iter().map(|(name, _)| folder.join(name)).collect())
 }
 
-fn write_whole(path: &Path, content: &[u8]) -> io::Result<()> {
+fn write_and_flush(path: &Path, content: &[u8]) -> io::Result<()> {
     let mut file = File::create(path)?;
     file.write_all(content)?;
-    // A rename may survive a power failure that the bytes do not.
+    // Without this flush, a power failure could keep the rename but lose the content.
     file.sync_all()
 }
 
@@ -168,13 +170,15 @@ mod tests {
     }
 
     /// Every file below a folder, with its text.
-    fn below(folder: &Path) -> Vec<(String, String)> {
+    fn files_under(folder: &Path) -> Vec<(String, String)> {
         let mut found = Vec::new();
         for entry in fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap().to_owned();
             if path.is_dir() {
-                found.extend(below(&path).into_iter().map(|(inner, text)| (format!("{name}/{inner}"), text)));
+                found.extend(
+                    files_under(&path).into_iter().map(|(inner, text)| (format!("{name}/{inner}"), text)),
+                );
             } else if name != MARKER {
                 found.push((name, fs::read_to_string(path).unwrap()));
             }
@@ -184,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_holds_the_newest_run_and_earlier_ones_whole() {
+    fn a_folder_holds_the_newest_run_and_archives_earlier_ones() {
         let root = tempfile::tempdir().unwrap();
         let folder = root.path().join("deep/out");
         for (now, text) in [("monday", "1"), ("monday", "2"), ("tuesday", "3"), ("friday", "4")] {
@@ -194,7 +198,7 @@ mod tests {
         }
         let names = ["a", "earlier/monday-2/a", "earlier/monday/a", "earlier/tuesday/a"];
         let texts = ["4", "2", "1", "3"];
-        let found = below(&folder);
+        let found = files_under(&folder);
         for (name, text) in names.into_iter().zip(texts) {
             assert!(found.contains(&(name.to_owned(), text.to_owned())), "{name}: {found:?}");
         }
@@ -205,26 +209,26 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_was_interrupted_goes_on_in_its_folder() {
+    fn an_interrupted_run_resumes_in_its_folder() {
         let root = tempfile::tempdir().unwrap();
         for now in ["monday", "tuesday"] {
             let run = RunFolder::begin(root.path(), now, Some("journal")).unwrap();
             write_files(run.path(), &[file("journal", now), file(now, "")]).unwrap();
         }
-        assert_eq!(below(root.path()).len(), 3);
+        assert_eq!(files_under(root.path()).len(), 3);
         fs::remove_file(root.path().join("journal")).unwrap();
         RunFolder::begin(root.path(), "friday", Some("journal")).unwrap();
-        assert_eq!(below(root.path()).len(), 2);
+        assert_eq!(files_under(root.path()).len(), 2);
         assert!(root.path().join("earlier/monday/tuesday").exists());
     }
 
     #[test]
-    fn what_somebody_else_wrote_is_left_alone_and_a_folder_has_one_writer_at_a_time() {
+    fn foreign_and_locked_folders_are_rejected_unchanged() {
         let root = tempfile::tempdir().unwrap();
         fs::write(root.path().join("theirs"), "mine").unwrap();
         let refused = RunFolder::begin(root.path(), "monday", None).unwrap_err();
         assert!(matches!(refused, ReportError::Foreign { .. }), "{refused}");
-        assert_eq!(below(root.path()), [("theirs".to_owned(), "mine".to_owned())]);
+        assert_eq!(files_under(root.path()), [("theirs".to_owned(), "mine".to_owned())]);
         let blocked = RunFolder::begin(&root.path().join("theirs/out"), "monday", None).unwrap_err();
         assert!(matches!(blocked, ReportError::Folder { .. }), "{blocked}");
         let first = RunFolder::begin(&root.path().join("out"), "monday", None).unwrap();
@@ -238,6 +242,6 @@ mod tests {
         write_files(root.path(), &[file("a", "old")]).unwrap();
         let refused = write_files(root.path(), &[file("a", "new"), file("no/such", "new")]);
         assert!(matches!(refused, Err(ReportError::File { .. })), "{refused:?}");
-        assert_eq!(below(root.path()), [("a".to_owned(), "old".to_owned())]);
+        assert_eq!(files_under(root.path()), [("a".to_owned(), "old".to_owned())]);
     }
 }

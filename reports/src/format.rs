@@ -58,12 +58,12 @@ fn scaled_duration(ns: u64) -> (FixedPoint, &'static str) {
     (FixedPoint { scaled, decimals }, unit)
 }
 
-/// A length of real time, in the same form.
+/// Formats real time like [`duration`].
 pub fn real(time: Duration) -> String {
     duration(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX))
 }
 
-/// A long simulated time with a decimal: `3.2 years`, `17.5 hours`.
+/// Formats a long simulated time with one decimal: `3.2 years`, `17.5 hours`.
 pub fn simulated(ms: u64) -> String {
     let units = [
         (31_557_600_000_u64, "years"),
@@ -107,7 +107,8 @@ fn significant(value: f64, digits: u8) -> String {
 
 /// Formats a percentage with one decimal. Rounding never turns a partial share into `0.0 %` or `100.0 %`.
 pub(crate) fn share(part: u64, whole: u64) -> String {
-    let (part, whole) = (u128::from(part), u128::from(whole));
+    let part = u128::from(part);
+    let whole = u128::from(whole);
     let per_mille = match (part * 1_000 + whole / 2) / whole.max(1) {
         _ if part == 0 || whole == 0 => 0,
         rounded if part < whole => rounded.clamp(1, 999),
@@ -126,7 +127,8 @@ pub(crate) fn swarm_words(levels: &Levels) -> String {
     format!("off: {}; heavy: {}", of(Level::Off), of(Level::Heavy))
 }
 
-/// A scenario's name as part of a file's name: whatever is neither letter, digit, dash nor underscore becomes a dash.
+/// Makes a scenario name safe for file names. Everything but ASCII letters, digits, dashes and underscores
+/// becomes a dash.
 pub fn file_stem(scenario: &str) -> String {
     let keep = |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
     scenario.chars().map(|letter| if keep(letter) { letter } else { '-' }).collect()
@@ -167,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_read_as_written_here() {
+    fn numbers_durations_and_shares_have_the_expected_format() {
         for (number, text) in [(0, "0"), (999, "999"), (1_000, "1,000"), (1_234_567, "1,234,567")] {
             assert_eq!(count(number), text);
         }

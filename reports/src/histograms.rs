@@ -1,4 +1,5 @@
-//! Latencies as files that the tools of HdrHistogram read: `.hgrm` for its plotter, `.hlog` for its log analyzer, both in milliseconds.
+//! Exports latencies in the formats of HdrHistogram: `.hgrm` for its plotter and `.hlog` for its log
+//! analyzer, both in milliseconds.
 
 use crate::format::{file_stem, unused};
 use crate::report::Report;
@@ -9,9 +10,11 @@ use hdrhistogram::serialization::interval_log::{IntervalLogWriterBuilder, Tag};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// A log per scenario, and a corrected and an uncorrected distribution per class.
+/// Returns file names and contents: a log per scenario, and a corrected and an uncorrected distribution per
+/// message class.
 pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
-    let (mut files, mut stems) = (Vec::new(), BTreeSet::new());
+    let mut files = Vec::new();
+    let mut stems = BTreeSet::new();
     for scenario in report.scenarios {
         let stem = unused(&mut stems, file_stem(&scenario.totals.scenario));
         let prefix = if report.run.is_some() { String::new() } else { format!("{stem}-") };
@@ -37,32 +40,34 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
     files
 }
 
-/// The name and the samples of one line.
+/// A histogram with its name.
 type Named<'t> = (String, &'t Histogram<u64>);
 
-/// One interval that is as long as all runs, with a tagged line for each class and an untagged one for `all`, which is the
-/// line that HistogramLogProcessor reads by default.
+/// Formats a log with one interval that spans all runs. It has a tagged line for each class, and an untagged
+/// one for `all`, which HistogramLogProcessor reads by default.
 fn log(all: &Histogram<u64>, latencies: &[Named<'_>], covered_ns: u128) -> String {
-    let (mut text, mut serializer) = (Vec::new(), V2DeflateSerializer::new());
+    let mut text = Vec::new();
+    let mut serializer = V2DeflateSerializer::new();
     let covered = Duration::from_nanos(u64::try_from(covered_ns).unwrap_or(u64::MAX));
     let mut head = IntervalLogWriterBuilder::new();
     head.add_comment("[Histogram log format version 1.3]").with_max_value_divisor(NS_PER_MS);
-    let mut log = head.begin_log_with(&mut text, &mut serializer).expect("memory takes every text");
+    let mut log = head.begin_log_with(&mut text, &mut serializer).expect("writing to memory cannot fail");
     // A tag cannot contain commas or white space, but the name of a third party's class can.
     let tag = |name: &str| name.replace(|letter: char| letter == ',' || letter.is_whitespace(), "-");
     let tagged = latencies.iter().map(|(name, histogram)| (Some(tag(name)), *histogram));
     for (tag, histogram) in tagged.chain([(None, all)]) {
         // The encoding includes the capacity, which depends on insertion order, so normalise it.
         let most = histogram.max().max(2);
-        let mut same = Histogram::new_with_bounds(1, most, histogram.sigfig()).expect("such a one is there");
-        same.add(histogram).expect("it has room for the greatest");
-        log.write_histogram(&same, Duration::ZERO, covered, tag.as_deref().and_then(Tag::new))
-            .expect("it has a form");
+        let mut normalised =
+            Histogram::new_with_bounds(1, most, histogram.sigfig()).expect("the bounds are valid");
+        normalised.add(histogram).expect("the bounds cover the maximum");
+        log.write_histogram(&normalised, Duration::ZERO, covered, tag.as_deref().and_then(Tag::new))
+            .expect("the histogram can be serialized");
     }
-    String::from_utf8(text).expect("it is text")
+    String::from_utf8(text).expect("the log is UTF-8")
 }
 
-/// Rows for each halving of the distance to 100 %, as HdrHistogram's default.
+/// The number of rows for each halving of the distance to 100 %. This is HdrHistogram's default.
 const TICKS_PER_HALF_DISTANCE: u32 = 5;
 
 const NS_PER_MS: f64 = 1_000_000.0;
@@ -77,18 +82,20 @@ fn percentile_distribution(nanoseconds: &Histogram<u64>) -> String {
         let value = to_ms(step.value_iterated_to());
         let quantile = step.quantile_iterated_to();
         text.push_str(&format!("{value:12.digits$} {quantile:.12} {total:10}"));
-        // The row of 100 % has no fourth column: its place on the axis is infinite.
+        // The row for 100 % omits the fourth column, which would be infinite.
         if quantile < 1.0 {
             text.push_str(&format!(" {:14.2}", 1.0 / (1.0 - quantile)));
         }
         text.push('\n');
     }
     debug_assert_eq!(total, nanoseconds.len(), "every sample is in one row");
-    let (mean, deviation) = (nanoseconds.mean() / NS_PER_MS, nanoseconds.stdev() / NS_PER_MS);
+    let mean = nanoseconds.mean() / NS_PER_MS;
+    let deviation = nanoseconds.stdev() / NS_PER_MS;
     text.push_str(&format!("#[Mean    = {mean:12.digits$}, StdDeviation   = {deviation:12.digits$}]\n"));
-    let (max, count) = (to_ms(nanoseconds.max()), nanoseconds.len());
+    let max = to_ms(nanoseconds.max());
+    let count = nanoseconds.len();
     text.push_str(&format!("#[Max     = {max:12.digits$}, Total count    = {count:12}]\n"));
-    // HdrHistogram has the next power of two from 2 x 10^digits.
+    // HdrHistogram rounds 2 x 10^digits up to a power of two.
     let sub_buckets = (2 * 10_u64.pow(nanoseconds.sigfig().into())).next_power_of_two();
     let buckets = nanoseconds.buckets();
     text.push_str(&format!("#[Buckets = {buckets:12}, SubBuckets     = {sub_buckets:12}]\n"));

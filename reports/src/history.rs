@@ -18,15 +18,15 @@ pub struct Night {
     pub commit: Option<String>,
     /// The overall verdict.
     pub verdict: String,
-    /// The first seed that no scenario has taken yet.
+    /// The first seed that no scenario has used yet.
     pub next_seed: u64,
     /// Real time, in milliseconds.
     pub real_ms: u64,
-    /// After how many seeds each injected bug was detected.
+    /// The number of seeds that it took to detect each injected bug.
     pub detected_after: BTreeMap<String, u64>,
     /// Results by scenario.
     pub scenarios: BTreeMap<String, OfScenario>,
-    /// How often each coverage point was reached that is due in any scenario.
+    /// For each coverage point with a target in any scenario, how often it was reached.
     pub coverage: BTreeMap<String, u64>,
     /// The reasons why it did not pass.
     pub failures: Vec<Seen>,
@@ -35,11 +35,11 @@ pub struct Night {
 /// One scenario's results in a nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfScenario {
-    /// Seeds that were run.
+    /// The number of seeds that ran.
     pub seeds: u64,
-    /// Those that did not pass.
+    /// The number of seeds that did not pass.
     pub failed: u64,
-    /// Events in all of them: what the scenario costs.
+    /// The total number of events, as a measure of the scenario's cost.
     pub events: u64,
     /// Simulated time, in milliseconds.
     pub simulated_ms: u64,
@@ -90,7 +90,8 @@ impl Night {
             saw: failure.saw.clone(),
             repeat: failure.repeat.clone(),
         };
-        let (scenarios, failures) = (scenarios.collect(), failures.iter().map(seen).collect());
+        let scenarios = scenarios.collect();
+        let failures = failures.iter().map(seen).collect();
         Self { verdict: exit.verdict().to_owned(), scenarios, coverage, failures, ..self }
     }
 
@@ -104,13 +105,13 @@ impl Night {
         self.commit.as_deref().map_or("an unknown commit", |commit| commit.get(..10).unwrap_or(commit))
     }
 
-    /// The day on which it was over.
+    /// The date on which the run ended.
     pub fn day(&self) -> &str {
         self.at.get(..10).unwrap_or(&self.at)
     }
 }
 
-/// A value of a figure of [`OfScenario`] with its unit.
+/// Formats a value from [`OfScenario::figures`] with its unit.
 pub fn figure_words(figure: &str, value: u64) -> String {
     let is_latency = LADDER.iter().any(|step| figure.ends_with(&format!(" {}", step.label)));
     if is_latency { duration(value) } else { count(value) }
@@ -122,7 +123,7 @@ impl OfScenario {
         let mut figures = BTreeMap::new();
         for (id, total) in &totals.figures {
             match &total.figure.shape {
-                // The median and the 99th percentile of each class, where they may be shown.
+                // Keep p50 and p99 of each class, if there are enough samples.
                 Shape::Latency(latencies) => {
                     for (class, latency) in latencies {
                         for step in LADDER.iter().filter(|step| matches!(step.label, "p50" | "p99")) {
@@ -150,24 +151,26 @@ impl OfScenario {
 /// The most recent period in which a failure occurred.
 #[derive(Clone, Copy, Debug)]
 pub struct Trouble<'h> {
-    /// The last night that saw it.
+    /// The last nightly run with the failure.
     pub last: &'h Night,
-    /// The first night that saw it since a commit without it.
+    /// The first nightly run with the failure after the last good commit.
     pub since: &'h Night,
-    /// The last night of that commit; none where it was seen from the beginning.
+    /// The last nightly run of that good commit, or `None` if there was no good commit.
     pub without: Option<&'h Night>,
 }
 
 impl<'h> Trouble<'h> {
     /// Searches `nights`, oldest first. A commit counts as bad if any run of it had the failure.
     pub fn find(nights: &'h [Night], what: &str) -> Option<Self> {
-        let sees = |night: &Night| night.saw(what).is_some();
-        let last = nights.iter().rposition(sees)?;
+        let has_failure = |night: &Night| night.saw(what).is_some();
+        let last = nights.iter().rposition(has_failure)?;
         let is_bad = |night: &Night| {
-            night.commit.is_some() && nights.iter().any(|other| other.commit == night.commit && sees(other))
+            night.commit.is_some()
+                && nights.iter().any(|other| other.commit == night.commit && has_failure(other))
         };
-        let without = nights[..last].iter().rposition(|night| !sees(night) && !is_bad(night));
-        let since = nights[without.map_or(0, |without| without + 1)..].iter().find(|night| sees(night))?;
+        let without = nights[..last].iter().rposition(|night| !has_failure(night) && !is_bad(night));
+        let since =
+            nights[without.map_or(0, |without| without + 1)..].iter().find(|night| has_failure(night))?;
         Some(Self { last: &nights[last], since, without: without.map(|without| &nights[without]) })
     }
 }
@@ -176,10 +179,10 @@ impl<'h> Trouble<'h> {
 mod tests {
     use super::*;
 
-    fn night(commit: &str, whats: &[&str]) -> Night {
+    fn night(commit: &str, names: &[&str]) -> Night {
         let seen = |what: &&str| Seen { what: (*what).to_owned(), ..Seen::default() };
         let commit = Some(commit.to_owned());
-        Night { commit, failures: whats.iter().map(seen).collect(), ..Night::default() }
+        Night { commit, failures: names.iter().map(seen).collect(), ..Night::default() }
     }
 
     #[test]

@@ -10,10 +10,11 @@ use crate::text::xml_characters;
 use maud::html;
 use std::collections::BTreeSet;
 
-/// Columns of a line of text.
+/// The line width of a failure's text.
 const WIDTH: usize = 100;
 
-/// The file: a case for each scenario and each part that passed, and one for each cause of failure.
+/// Renders `junit.xml`, with a test case for each scenario and part that passed, and one for each cause of
+/// failure.
 pub(crate) fn junit(report: &Report<'_>) -> String {
     // An interim file must not look like a pass if the command is killed.
     let saw = "the command was still running when this file was written";
@@ -33,7 +34,8 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
     let causes: Vec<_> = causes.map(|failure| (name(&failure.what), failure)).collect();
     let is_failed = |failure: &Failure| failure.exit.is_failed();
     let failures = causes.iter().filter(|(_, failure)| is_failed(failure)).count();
-    let (tests, errors) = (passed.len() + causes.len(), causes.len() - failures);
+    let tests = passed.len() + causes.len();
+    let errors = causes.len() - failures;
     let time = seconds(report.real.as_millis());
     let passed_ms: u128 = passed.iter().map(|(_, _, ms)| ms).sum();
     let time_per_cause = seconds((report.real.as_millis() - passed_ms) / causes.len().max(1) as u128);

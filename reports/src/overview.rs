@@ -9,10 +9,10 @@ use groundhog_sim::metrics::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, S
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// Whether the overview covers a figure, so that it needs no table.
+/// Whether the overview covers a metric, so that it needs no table.
 pub(crate) fn shows(id: &str, figure: &Figure) -> bool {
     match &figure.shape {
-        // A third-party figure may have the same id.
+        // A third-party metric may have the same id.
         Shape::Counts(counts) if id == THROUGHPUT => counts.contains_key("window-us"),
         Shape::Counts(counts) if id == BACKLOG => counts.contains_key("at-end"),
         _ => figure.unit == SETTING || [PEAK_BACKLOG, REFUSED_MESSAGES].contains(&id),
@@ -71,7 +71,7 @@ fn excused<'t>(all: impl IntoIterator<Item = &'t Totals>) -> Option<String> {
     Some(format!("{total}: {by_deviation}"))
 }
 
-/// A sentence about the messages that the latency figure `id` has no sample of.
+/// A sentence about the undelivered messages that the latency metric `id` excludes.
 pub(crate) fn excluded(totals: &Totals, id: &str) -> Option<String> {
     let (offered, delivered) = match id {
         "latency" => (totals.intended, totals.dispatched),

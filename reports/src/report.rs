@@ -34,7 +34,7 @@ pub struct Report<'a> {
 }
 
 impl Report<'_> {
-    /// Seeds of all scenarios, and how many of them passed.
+    /// The total number of seeds in all scenarios, and the number that passed.
     pub fn seeds_and_passed(&self) -> (u64, u64) {
         let all = || self.scenarios.iter().map(|scenario| &scenario.totals);
         (all().map(|totals| totals.seeds).sum(), all().map(|totals| totals.passed).sum())
@@ -82,7 +82,7 @@ pub enum Standing {
 /// One coverage point over the seeds of a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct PointRate<'a> {
-    /// Its id.
+    /// The coverage point's id.
     #[serde(rename = "point")]
     pub id: &'a str,
     /// How often it was reached.
@@ -90,7 +90,7 @@ pub struct PointRate<'a> {
     /// The number of seeds.
     #[serde(skip)]
     pub seeds: u64,
-    /// How often 1,000 seeds reached it, rounded to the nearest.
+    /// How often it was reached per 1,000 seeds, rounded to the nearest integer.
     #[serde(rename = "per_1000_seeds")]
     pub per_thousand: u64,
     /// The target per 1,000 seeds.
@@ -113,14 +113,16 @@ impl PointRate<'_> {
 
 /// `part * scale / whole` to the nearest integer.
 fn rounded(part: u64, scale: u64, whole: u64) -> u64 {
-    let (part, whole) = (u128::from(part) * u128::from(scale), u128::from(whole.max(1)));
+    let part = u128::from(part) * u128::from(scale);
+    let whole = u128::from(whole.max(1));
     u64::try_from((part + whole / 2) / whole).unwrap_or(u64::MAX)
 }
 
 impl ScenarioFacts {
     /// Every coverage point that has a target or was reached, sorted by id.
     pub fn point_rates(&self) -> Vec<PointRate<'_>> {
-        let (reached, seeds) = (&self.totals.coverage, self.totals.seeds);
+        let reached = &self.totals.coverage;
+        let seeds = self.totals.seeds;
         let names: BTreeSet<&str> =
             self.coverage.keys().map(String::as_str).chain(reached.keys().copied()).collect();
         let rate = |id| {
@@ -166,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn each_point_stands_to_its_share() {
+    fn each_point_is_compared_with_its_target() {
         let facts = facts(200, None);
         let found: Vec<_> =
             facts.point_rates().iter().map(|point| (point.id, point.rate(), point.standing)).collect();
@@ -182,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missed_is_missed_only_where_it_is_judged_and_a_share_below_one_is_none() {
+    fn only_enforced_targets_of_at_least_one_can_be_missed() {
         let missed = |facts: &ScenarioFacts| -> Vec<String> {
             facts
                 .missed()
@@ -197,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn no_seed_is_no_rate() {
+    fn rates_are_defined_for_zero_seeds() {
         assert!(
             facts(0, None).point_rates().iter().all(|point| point.reached == 0 || point.per_thousand > 0)
         );

@@ -38,9 +38,9 @@ pub struct Step {
     pub at: SimTime,
     /// The position of a step in the diagram.
     pub place: Place,
-    /// What happened there.
+    /// The description of the event.
     pub words: String,
-    /// The nodes that are down until then.
+    /// The nodes that are down just before this step.
     pub down: BTreeSet<NodeId>,
     /// The number of omitted events before this step.
     pub passed: u64,
@@ -51,7 +51,7 @@ pub struct Step {
 pub struct Story {
     /// A description of each action and fault. Empty for long plans.
     pub planned: Vec<String>,
-    /// The nodes that have a column, in their order.
+    /// The nodes that have a column, from left to right.
     pub nodes: Vec<NodeId>,
     /// The steps in chronological order.
     pub steps: Vec<Step>,

@@ -14,8 +14,8 @@ use serde::Serialize;
 /// The format version of the JSON summary.
 pub const FORMAT: u32 = 3;
 
-/// Violations listed one by one; the invariants' counts cover the rest.
-const MOST_VIOLATIONS: usize = 1_000;
+/// The maximum number of violations listed individually. The counts by invariant cover the rest.
+const MAX_VIOLATIONS: usize = 1_000;
 
 #[derive(Serialize)]
 struct Summary<'a> {
@@ -39,7 +39,7 @@ enum Of<'a> {
         /// For readers that store numbers as doubles.
         schedule_seed_exact: String,
         repeat: &'a str,
-        /// What the seed had of each kind of fault, under swarm.
+        /// The level of each fault kind in this seed, under swarm testing.
         #[serde(skip_serializing_if = "Levels::is_empty")]
         swarm: &'a Levels,
         fingerprint: String,
@@ -66,13 +66,13 @@ struct ScenarioSummary<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     adjusted: Vec<Adjustment>,
     point_rates: Vec<PointRate<'a>>,
-    /// `null` where they are judged.
+    /// Why coverage targets are not enforced, or `null` if they are.
     coverage_not_judged: Option<&'a str>,
-    /// What is judged a failure.
+    /// The coverage points that missed an enforced target.
     coverage_missed: Vec<PointRate<'a>>,
 }
 
-/// The summary, as JSON.
+/// Renders the JSON summary.
 pub fn summary(report: &Report<'_>) -> String {
     let Report { command, scenarios, parts, failures, exit, .. } = *report;
     let of = match report.run {
@@ -83,10 +83,10 @@ pub fn summary(report: &Report<'_>) -> String {
             repeat: command,
             swarm: &plan.swarm,
             fingerprint: hex(&outcome.fingerprint),
-            // A run has its levels, and no number of seeds for each.
+            // A single run reports its swarm levels instead of seed counts per level.
             totals: Box::new(Totals { swarm: PerKind::default(), ..scenarios[0].totals.clone() }),
             adjusted: scenarios[0].totals.adjustments(),
-            violations_listed: &outcome.violations[..outcome.violations.len().min(MOST_VIOLATIONS)],
+            violations_listed: &outcome.violations[..outcome.violations.len().min(MAX_VIOLATIONS)],
         },
         None => Of::Campaign { command, parts, scenarios: scenarios.iter().map(of_scenario).collect() },
     };
@@ -100,7 +100,7 @@ pub fn summary(report: &Report<'_>) -> String {
         exit_code: exit.code(),
         of,
     };
-    serde_json::to_string_pretty(&summary).expect("every part of a summary has a form in JSON") + "\n"
+    serde_json::to_string_pretty(&summary).expect("a summary serializes to JSON") + "\n"
 }
 
 fn of_scenario(scenario: &ScenarioFacts) -> ScenarioSummary<'_> {

@@ -1,4 +1,4 @@
-//! The terminal summary. Lines fit any width from [`LEAST_WIDTH`] up, except for the fingerprint, which scripts parse.
+//! The terminal summary. Lines fit any width from [`MIN_WIDTH`] up, except for the fingerprint, which scripts parse.
 
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, hex, real, swarm_words};
@@ -12,8 +12,8 @@ use groundhog_sim::metrics::STEADY_LATENCY;
 use groundhog_sim::plan::Crypto;
 use std::collections::BTreeMap;
 
-/// The narrowest width that lines are fitted to; a narrower terminal gets lines of this width.
-pub const LEAST_WIDTH: u16 = 40;
+/// The minimum line width. A narrower terminal still gets lines of this width.
+pub const MIN_WIDTH: u16 = 40;
 
 /// Column widths of the verdict table: name, verdict and minimum description.
 const NAME: usize = 26;
@@ -129,9 +129,10 @@ pub fn terminal(report: &Report<'_>, look: Look) -> String {
     terminal_about(report, look, &BTreeMap::new())
 }
 
-/// Like [`terminal`], but each scenario's metrics begin with its description, which `about` maps its name to.
+/// Like [`terminal`], but prints each scenario's description before its metrics. `about` maps scenario names
+/// to descriptions.
 pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &str>) -> String {
-    let width = usize::from(look.width.max(LEAST_WIDTH));
+    let width = usize::from(look.width.max(MIN_WIDTH));
     let mut lines = Lines { text: String::new(), width, look };
     let verdict = report.exit.coloured(look.colour);
     let took = format!(", in {} of real time", real(report.real));
@@ -197,7 +198,7 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
 
 /// The summary of a nightly run, which fits on one screen if it passed: a row for each phase and for each scenario that did not pass.
 pub fn terminal_nightly(report: &Report<'_>, look: Look) -> String {
-    let mut lines = Lines { text: String::new(), width: usize::from(look.width.max(LEAST_WIDTH)), look };
+    let mut lines = Lines { text: String::new(), width: usize::from(look.width.max(MIN_WIDTH)), look };
     for part in report.parts {
         lines.row(part.what, part.verdict, &format!("{} of {}", count(part.passed), count(part.of)));
     }
@@ -229,16 +230,17 @@ pub fn terminal_nightly(report: &Report<'_>, look: Look) -> String {
     lines.text + &format!("{}   {ending}\n", report.exit.coloured(look.colour))
 }
 
-/// Simulated time, nodes and events.
+/// Describes the simulated time and the numbers of nodes and events.
 pub(crate) fn size(totals: &Totals) -> String {
     let simulated = duration(u64::try_from(totals.covered_ns).unwrap_or(u64::MAX));
     let up_to = if totals.seeds > 1 { "up to " } else { "" };
     format!("{simulated} of {up_to}{}, {}", counted(totals.nodes, "node"), counted(totals.events, "event"))
 }
 
-/// Where messages went.
+/// Describes how many messages were sent, delivered and lost.
 pub(crate) fn message_words(totals: &Totals) -> String {
-    let (sent, delivered) = (count(totals.intended), count(totals.dispatched));
+    let sent = count(totals.intended);
+    let delivered = count(totals.dispatched);
     let mut words = format!("{sent} sent, {delivered} delivered");
     if totals.lost > 0 {
         words.push_str(&format!(", {} not delivered, each for a known cause", count(totals.lost)));

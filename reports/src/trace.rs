@@ -1,11 +1,11 @@
-//! The events of a run in the Trace Event Format, which ui.perfetto.dev and chrome://tracing open: a process for each node, in it a
-//! thread for its lifecycle, one for its disk and one for each lane, and a flow for each frame that arrives.
+//! Exports the events of a run in the Trace Event Format, for ui.perfetto.dev and chrome://tracing. Each node
+//! is a process, with a thread for its lifecycle, its disk and each lane. Each delivered frame is a flow.
 //!
 //! The trace holds every event of the run. A flow must connect slices, so a frame's send and delivery are 1 ns long. Perfetto nests
 //! simultaneous events and attaches a flow to the innermost, so events are spread at least [`SPACING_NS`] apart, in their order.
 
 use crate::format::count;
-use crate::plot::place;
+use crate::plot::to_f64;
 use groundhog_engine::host::observe::CommitEvent;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::observer::Line;
@@ -15,14 +15,14 @@ use groundhog_sim::units::{NodeId, SimTime};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Threads of a node; those of lanes follow.
+/// Thread numbers within a node. Lanes are numbered from `LANES` upwards.
 const LIFECYCLE: u64 = 1;
 const DISK: u64 = 2;
 const LANES: u64 = 3;
 
 /// The process id for global events, and the spacing of node ids. Viewers need globally unique thread ids.
 const WORLD: u64 = 1;
-const APART: u64 = 100;
+const PROCESS_ID_SPACING: u64 = 100;
 
 /// Minimum distance between events. It leaves a gap after a slice of 1 ns.
 const SPACING_NS: u64 = 2;
@@ -36,10 +36,10 @@ pub struct Trace {
     events: u64,
     /// JSON objects, each followed by a comma.
     text: String,
-    named: BTreeMap<Track, String>,
+    thread_names: BTreeMap<Track, String>,
     nodes: BTreeSet<NodeId>,
     /// The open slice of each track.
-    lasting: BTreeMap<Track, (SimTime, String)>,
+    open_slices: BTreeMap<Track, (SimTime, String)>,
     /// The earliest timestamp for the next event.
     next_ns: u64,
     /// When and where each frame was sent.
@@ -47,7 +47,7 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// A run with more events has no trace: no viewer would open it.
+    /// The maximum number of events in a trace. Viewers cannot open longer ones.
     pub const MOST_EVENTS: u64 = 200_000;
 
     /// Explains why a run with this number of events has no trace.
@@ -62,7 +62,7 @@ impl Trace {
         )
     }
 
-    /// Takes the next event.
+    /// Adds the next event.
     pub fn take(&mut self, line: &Line<'_>) {
         self.events += 1;
         if self.events > Self::MOST_EVENTS {
@@ -76,20 +76,20 @@ impl Trace {
         let what = line.description();
         match *line.event {
             Event::Booted { life, .. } => {
-                _ = self.lasting.insert(track, (at, format!("incarnation {}", life.0)))
+                _ = self.open_slices.insert(track, (at, format!("incarnation {}", life.0)))
             }
             Event::Commit { event: CommitEvent::BatchClosed { batch, .. }, .. } => {
-                self.lasting.insert(track, (at, format!("batch {}", batch.0)));
+                self.open_slices.insert(track, (at, format!("batch {}", batch.0)));
             }
             Event::Commit {
                 event: CommitEvent::BatchDurable { .. } | CommitEvent::BatchFailed { .. },
                 ..
             } => {
-                self.ends(at, track);
+                self.close_slice(at, track);
             }
             Event::Died { .. } => {
-                self.ends(at, track);
-                self.ends(at, (track.0, track.0 + DISK));
+                self.close_slice(at, track);
+                self.close_slice(at, (track.0, track.0 + DISK));
             }
             _ => {}
         }
@@ -120,8 +120,8 @@ impl Trace {
         if self.events > Self::MOST_EVENTS {
             return None;
         }
-        for track in self.lasting.keys().copied().collect::<Vec<_>>() {
-            self.ends(SimTime(outcome.covered.0.max(self.next_ns)), track);
+        for track in self.open_slices.keys().copied().collect::<Vec<_>>() {
+            self.close_slice(SimTime(outcome.covered.0.max(self.next_ns)), track);
         }
         for (id, span) in outcome.fault_spans.iter().enumerate() {
             for (phase, at) in [("b", span.from), ("e", span.until)] {
@@ -131,11 +131,11 @@ impl Trace {
         }
         let nodes = self.nodes.iter().map(|node| (process(*node), node.to_string()));
         for (process, name) in nodes.chain([(WORLD, "world".to_owned())]).collect::<Vec<_>>() {
-            self.about((process, process), "process_name", json!({ "name": name }));
-            self.about((process, process), "process_sort_index", json!({ "sort_index": process }));
+            self.metadata((process, process), "process_name", json!({ "name": name }));
+            self.metadata((process, process), "process_sort_index", json!({ "sort_index": process }));
         }
-        for (track, name) in std::mem::take(&mut self.named) {
-            self.about(track, "thread_name", json!({ "name": name }));
+        for (track, name) in std::mem::take(&mut self.thread_names) {
+            self.metadata(track, "thread_name", json!({ "name": name }));
         }
         let about = json!({ "scenario": plan.scenario, "seed": plan.seed, "fingerprint": crate::hex(&outcome.fingerprint) });
         let events = self.text.trim_end_matches(",\n");
@@ -155,17 +155,17 @@ impl Trace {
             (_, None) => (LIFECYCLE, "lifecycle"),
         };
         let track = (process(node), process(node) + thread);
-        self.named.entry(track).or_insert_with(|| name.to_owned());
+        self.thread_names.entry(track).or_insert_with(|| name.to_owned());
         track
     }
 
-    fn ends(&mut self, at: SimTime, track: Track) {
-        if let Some((from, what)) = self.lasting.remove(&track) {
+    fn close_slice(&mut self, at: SimTime, track: Track) {
+        if let Some((from, what)) = self.open_slices.remove(&track) {
             self.object("X", from, track, &what, json!({ "dur": micros(SimTime(at.0 - from.0)) }));
         }
     }
 
-    fn about(&mut self, track: Track, what: &str, arguments: Value) {
+    fn metadata(&mut self, track: Track, what: &str, arguments: Value) {
         self.object("M", SimTime(0), track, what, json!({ "args": arguments }));
     }
 
@@ -180,9 +180,9 @@ impl Trace {
 }
 
 fn process(node: NodeId) -> u64 {
-    APART * (u64::from(node.0) + 1)
+    PROCESS_ID_SPACING * (u64::from(node.0) + 1)
 }
 
 fn micros(time: SimTime) -> f64 {
-    place(time.0) / 1_000.0
+    to_f64(time.0) / 1_000.0
 }

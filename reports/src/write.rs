@@ -16,12 +16,12 @@ use std::path::{Path, PathBuf};
 
 const PAGE: &str = "report.html";
 
-/// The plan of a run, in its folder.
+/// The file name of a run's plan in its output folder.
 pub const PLAN: &str = "plan.json";
 
 pub(crate) const SUMMARY: &str = "summary.json";
 
-/// The checkpoints of a run, in its folder.
+/// The file name of a run's checkpoints in its output folder.
 pub(crate) const CHECKPOINTS: &str = "checkpoints.txt";
 
 /// Writes `report.html`, `summary.json`, `junit.xml` and related files, and returns the path of the first.
@@ -44,7 +44,7 @@ pub fn write_with_timelines(
     timelines: &[Timeline],
     is_running: bool,
 ) -> Result<PathBuf, ReportError> {
-    // Every second of a long run would write hundreds of them.
+    // A long run writes an interim report every second, and can have hundreds of histograms.
     let histograms = if is_running { Vec::new() } else { histograms(report) };
     if !histograms.is_empty() {
         write_files(&folder.join("histograms"), &histograms)?;
@@ -52,22 +52,23 @@ pub fn write_with_timelines(
     let plan = report.run.map(|(plan, _)| plan.to_json());
     let digests = |checkpoints: &[[u8; 8]]| checkpoints.iter().map(|digest| hex(digest) + "\n").collect();
     let checkpoints = report.run.map(|(_, outcome)| digests(&outcome.checkpoints));
-    let parting = "a digest every 1,024 events, which groundhog compare uses to find where two runs diverge";
-    let beside = [
+    let checkpoints_note =
+        "a digest every 1,024 events, which groundhog compare uses to find where two runs diverge";
+    let attachments = [
         (PLAN, "all actions and faults of this run; the input of groundhog replay", plan),
-        (CHECKPOINTS, parting, checkpoints),
+        (CHECKPOINTS, checkpoints_note, checkpoints),
         ("trace.json", "all events of the run; open it at ui.perfetto.dev", report.trace.map(str::to_owned)),
         (SUMMARY, "all results and metrics as JSON", Some(summary(report))),
         ("junit.xml", "the verdicts as JUnit XML, for CI", Some(junit(report))),
     ];
-    let beside = beside.into_iter().filter_map(|(name, what, text)| Some((name, what, text?)));
-    let beside: Vec<Attachment> = beside.collect();
+    let attachments = attachments.into_iter().filter_map(|(name, what, text)| Some((name, what, text?)));
+    let attachments: Vec<Attachment> = attachments.collect();
     let mut charts = Charts::default();
-    let mut files = vec![(PAGE.to_owned(), page_of(report, timelines, &beside, &mut charts))];
+    let mut files = vec![(PAGE.to_owned(), page_of(report, timelines, &attachments, &mut charts))];
     if !is_running {
         write_charts(folder, &charts)?;
     }
-    files.extend(beside.into_iter().map(|(name, _, text)| (name.to_owned(), text)));
+    files.extend(attachments.into_iter().map(|(name, _, text)| (name.to_owned(), text)));
     write_files(folder, &files).map(|mut written| written.swap_remove(0))
 }
 

@@ -6,7 +6,7 @@ use crate::text::{table, wrapped};
 use serde_json::Value;
 use std::cmp::Reverse;
 
-const MOST_CHANGES: usize = 10;
+const MAX_CHANGES: usize = 10;
 
 /// Added to the base of a relative change, so that a count that goes from 1 to 3 does not lead the list.
 const SMALL_COUNT: u128 = 100;
@@ -14,7 +14,7 @@ const SMALL_COUNT: u128 = 100;
 impl Comparison<'_> {
     /// Like [`text`](Self::text), but with only the changed settings and the ten largest changes.
     pub fn brief(&self, width: usize) -> String {
-        let mut text = format!("{}\n", wrapped(&self.answer(), width, 0));
+        let mut text = format!("{}\n", wrapped(&self.headline(), width, 0));
         let differing: Vec<_> = self.scenarios.iter().filter(|pair| !pair.is_unchanged()).collect();
         let Some(first) = differing.first() else { return text };
         text.push('\n');
@@ -27,7 +27,7 @@ impl Comparison<'_> {
         }
         changes.sort_by_cached_key(|(scenario, pair)| Reverse(scenario.rank(pair)));
         let mut rows = Vec::new();
-        for (scenario, pair) in changes.iter().take(MOST_CHANGES) {
+        for (scenario, pair) in changes.iter().take(MAX_CHANGES) {
             let mut row = pair.row();
             if differing.len() > 1 {
                 row[0] = format!("{} {}", scenario.scenario, row[0]);

@@ -45,13 +45,13 @@ pub struct Measured {
 #[error("{}: {}", .0.display(), .1)]
 pub struct CompareError(PathBuf, String);
 
-fn unread(path: &Path) -> impl Fn(io::Error) -> CompareError {
+fn read_error(path: &Path) -> impl Fn(io::Error) -> CompareError {
     let what = "expected a baseline or a folder written by `groundhog run --out DIR`";
     move |error| CompareError(path.to_owned(), format!("{error}; {what}"))
 }
 
 /// Summary fields that are not compared as plain metrics.
-const BESIDE: [&[&str]; 4] = [
+const NON_METRIC_FIELDS: [&[&str]; 4] = [
     &["format", "kind", "groundhog", "real_ms", "failures", "verdict", "exit_code"],
     &["seed", "schedule_seed", "schedule_seed_exact", "repeat", "swarm", "fingerprint", "violations_listed"],
     &["scenario", "fingerprints", "may_rise_percent", "figures", "adjusted"],
@@ -66,7 +66,7 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
     if path.is_file() {
         return baseline(path).map(|baseline| vec![baseline]);
     }
-    let files = fs::read_dir(path).map_err(unread(path))?.flatten().map(|file| file.path());
+    let files = fs::read_dir(path).map_err(read_error(path))?.flatten().map(|file| file.path());
     let baselines = files.filter(|path| has_extension(path, "json"));
     let mut baselines: Vec<PathBuf> = baselines.collect();
     if baselines.is_empty() || locate(&path.join(SUMMARY)).exists() {
@@ -77,7 +77,7 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
 }
 
 fn baseline(path: &Path) -> Result<Measured, CompareError> {
-    let text = read_text(path).map_err(unread(path))?;
+    let text = read_text(path).map_err(read_error(path))?;
     serde_json::from_str(&text).map_err(|error| {
         let what = format!("not a baseline (to compare a run, pass its folder): {error}");
         CompareError(path.to_owned(), what)
@@ -86,7 +86,7 @@ fn baseline(path: &Path) -> Result<Measured, CompareError> {
 
 fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     let path = locate(&folder.join(SUMMARY));
-    let text = read_text(&path).map_err(unread(&path))?;
+    let text = read_text(&path).map_err(read_error(&path))?;
     let malformed = |what: String| CompareError(path.clone(), what);
     let mut summary: Value = serde_json::from_str(&text).map_err(|error| malformed(error.to_string()))?;
     summary_format_1::migrate(&mut summary).map_err(|error| malformed(error.to_string()))?;
@@ -100,7 +100,7 @@ fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     if let Some(scenarios) = summary["scenarios"].as_array() {
         return Ok(scenarios.iter().map(|scenario| of_scenario(scenario, &summary["command"])).collect());
     }
-    // A folder of an older version has no checkpoints; runs are compared without them.
+    // Folders of older versions have no checkpoints, and are compared without them.
     let checkpoints = read_text(&locate(&folder.join(CHECKPOINTS))).unwrap_or_default();
     let digest = |line: &str| u64::from_str_radix(line, 16).map(u64::to_be_bytes).ok();
     let checkpoints = checkpoints.lines().map_while(digest).collect();
@@ -113,10 +113,10 @@ fn of_scenario(summary: &Value, command: &Value) -> Measured {
     let mut figures = Map::new();
     // Latencies are displayed first.
     for (id, figure) in summary["figures"].as_object().into_iter().flatten() {
-        of_figure(id, figure, &mut figures);
+        insert_metric(id, figure, &mut figures);
     }
-    let is_figure = |name: &str| BESIDE.iter().all(|beside| !beside.contains(&name));
-    for (name, value) in summary.as_object().into_iter().flatten().filter(|(name, _)| is_figure(name)) {
+    let is_metric = |name: &str| NON_METRIC_FIELDS.iter().all(|group| !group.contains(&name));
+    for (name, value) in summary.as_object().into_iter().flatten().filter(|(name, _)| is_metric(name)) {
         flatten(name, value, &mut figures);
     }
     Measured {
@@ -132,11 +132,11 @@ fn of_scenario(summary: &Value, command: &Value) -> Measured {
 impl Measured {
     /// The metrics that [`measured`] would load from a summary of `totals`, which `command` produced.
     pub fn of_totals(totals: &Totals, command: &str) -> Self {
-        let summary = serde_json::to_value(totals).expect("totals have a form in JSON");
+        let summary = serde_json::to_value(totals).expect("totals serialize to JSON");
         of_scenario(&summary, &command.into())
     }
 
-    /// Whether an injected bug was on.
+    /// Whether the results come from runs with an injected bug.
     pub fn has_bugs(&self) -> bool {
         self.figures.contains_key("bugs 0")
     }
@@ -145,7 +145,7 @@ impl Measured {
     pub fn baseline(&self, reason: &str) -> String {
         let mut baseline = Self { reason: Some(reason.to_owned()), ..self.clone() };
         baseline.figures.retain(|figure, value| MetricKey::new(figure).is_in_baselines() && !value.is_null());
-        serde_json::to_string_pretty(&baseline).expect("it has a form in JSON") + "\n"
+        serde_json::to_string_pretty(&baseline).expect("a baseline serializes to JSON") + "\n"
     }
 }
 
@@ -158,13 +158,13 @@ fn flatten(name: &str, value: &Value, into: &mut Map<String, Value>) {
             fields.for_each(|(field, value)| flatten(&format!("{name} {field}"), value, into));
         }
         Value::Array(items) => {
-            for (place, item) in items.iter().enumerate() {
+            for (index, item) in items.iter().enumerate() {
                 let mut fields = item.as_object().into_iter().flatten();
                 match fields.next().and_then(|(_, which)| which.as_str()) {
                     Some(which) => fields
                         .filter(|(field, _)| *field != "first")
                         .for_each(|(field, value)| flatten(&format!("{name} {which} {field}"), value, into)),
-                    None => flatten(&format!("{name} {place}"), item, into),
+                    None => flatten(&format!("{name} {index}"), item, into),
                 }
             }
         }
@@ -172,8 +172,9 @@ fn flatten(name: &str, value: &Value, into: &mut Map<String, Value>) {
     }
 }
 
-/// The numbers of one figure. Times from the actual time of sending are called uncorrected, as in the latency files.
-fn of_figure(id: &str, figure: &Value, into: &mut Map<String, Value>) {
+/// Inserts the values of one metric. Latencies from the actual send time are labelled uncorrected, as in the
+/// histogram files.
+fn insert_metric(id: &str, figure: &Value, into: &mut Map<String, Value>) {
     for (field, value) in figure.as_object().into_iter().flatten() {
         match field.as_str() {
             "title" | "unit" | "note" | "seed" => {}

@@ -26,7 +26,7 @@ const OTHER_SEEDS: &str = "cannot be compared: both sides must run the same seed
 
 const TOO_FEW: &str = "cannot be compared: too few messages arrived on both sides; run more seeds";
 
-/// One figure of both sides.
+/// The values of one metric on both sides of a comparison.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Pair<'a> {
     figure: &'a str,
@@ -35,15 +35,15 @@ pub struct Pair<'a> {
     after: &'a Value,
 }
 
-/// One scenario on both sides.
+/// The results of one scenario on both sides of a comparison.
 #[derive(Clone, Debug)]
 pub struct ScenarioPair<'a> {
-    /// Its name.
+    /// The scenario's name.
     pub scenario: &'a str,
-    /// The command that ran the first side's seeds, where the second side has others.
+    /// The command that produced the first side, if the two sides ran different seeds.
     other_seeds: Option<&'a str>,
     /// Whether there is a seed that both ran.
-    in_common: bool,
+    has_common_seed: bool,
     /// Whether both sides recorded fingerprints.
     has_fingerprints: bool,
     /// Whether the plans of two single runs differ, because the scenario or the generator changed.
@@ -53,8 +53,8 @@ pub struct ScenarioPair<'a> {
     /// The highest seed with a recorded fingerprint, if more seeds ran.
     last_known: Option<u64>,
     /// For single runs, the range of events that contains the first difference.
-    among: Option<Range<u64>>,
-    /// Every figure, whether it differs or not.
+    divergent_events: Option<Range<u64>>,
+    /// Every metric, whether it differs or not.
     figures: Vec<Pair<'a>>,
     /// Metrics that only the second side reports, although both sides recorded the same events.
     new_metrics: Vec<&'a str>,
@@ -82,7 +82,7 @@ fn plans_differ(before: &Measured, after: &Measured) -> bool {
 }
 
 impl Pair<'_> {
-    /// Both numbers, where it has them.
+    /// Both values, if both are integers.
     fn numbers(&self) -> Option<(u64, u64)> {
         Some((self.before.as_u64()?, self.after.as_u64()?))
     }
@@ -120,12 +120,12 @@ impl<'a> ScenarioPair<'a> {
         let mut pair = Self {
             scenario: &after.scenario,
             other_seeds: (!same_seeds).then_some(&before.command),
-            in_common: after.fingerprints.keys().any(|seed| before.fingerprints.contains_key(seed)),
+            has_common_seed: after.fingerprints.keys().any(|seed| before.fingerprints.contains_key(seed)),
             has_fingerprints,
             other_plan: same_seeds && plans_differ(before, after),
             first_seed: if has_fingerprints { after.fingerprints.iter().find_map(differs) } else { None },
-            last_known: after.fingerprints.keys().next_back().copied().filter(|_| has_more),
-            among: (same_seeds && both_have_checkpoints)
+            last_known: if has_more { after.fingerprints.keys().next_back().copied() } else { None },
+            divergent_events: (same_seeds && both_have_checkpoints)
                 .then(|| first_unlike_interval(&before.checkpoints, &after.checkpoints))
                 .flatten(),
             figures,
@@ -142,7 +142,7 @@ impl<'a> ScenarioPair<'a> {
         !self.slowdowns.is_empty()
     }
 
-    /// Figures that differ.
+    /// The metrics that differ.
     fn differences(&self) -> impl Iterator<Item = &Pair<'a>> {
         self.figures.iter().filter(|pair| pair.before != pair.after)
     }
@@ -158,8 +158,8 @@ impl<'a> ScenarioPair<'a> {
     }
 
     /// Whether both ran the same seeds, at least one, and nothing differs.
-    fn gave_the_same(&self) -> bool {
-        self.in_common && self.other_seeds.is_none() && self.is_unchanged()
+    fn is_identical(&self) -> bool {
+        self.has_common_seed && self.other_seeds.is_none() && self.is_unchanged()
     }
 
     /// Both values of one percentile for each message class. Empty if the sides ran different seeds.
@@ -171,8 +171,8 @@ impl<'a> ScenarioPair<'a> {
         of_label.filter_map(|pair| pair.numbers().map(|(before, after)| (pair, before, after)))
     }
 
-    /// The highest percentile up to the 99th of each kind of message.
-    fn highest(&self) -> impl Iterator<Item = (&Pair<'a>, u64, u64)> {
+    /// For each message class, the highest percentile up to p99 that both sides report.
+    fn highest_percentiles(&self) -> impl Iterator<Item = (&Pair<'a>, u64, u64)> {
         let mut known = BTreeSet::new();
         let steps = LADDER.iter().rev().filter(|step| step.per_100_000 <= 99_000);
         let all = steps.flat_map(|step| self.latencies(step.label));
@@ -189,9 +189,9 @@ impl Comparison<'_> {
     }
 
     /// Whether there is enough data to compare latencies.
-    fn is_known(&self) -> bool {
-        self.scenarios.iter().any(|pair| pair.highest().next().is_some())
-            || self.scenarios.iter().all(ScenarioPair::gave_the_same)
+    fn has_enough_data(&self) -> bool {
+        self.scenarios.iter().any(|pair| pair.highest_percentiles().next().is_some())
+            || self.scenarios.iter().all(ScenarioPair::is_identical)
     }
 }
 
@@ -201,7 +201,8 @@ pub fn compare<'a>(before: &'a [Measured], after: &'a [Measured]) -> (Comparison
     let has = |side: &[Measured], one: &Measured| side.iter().any(|other| other.scenario == one.scenario);
     let gone = before.iter().filter(|one| one.reason.is_none() && !has(after, one));
     let alone = after.iter().filter(|one| !has(before, one)).chain(gone);
-    let (mut scenarios, mut failures) = (Vec::new(), Vec::new());
+    let mut scenarios = Vec::new();
+    let mut failures = Vec::new();
     for after in after {
         if let Some(before) = before.iter().find(|before| before.scenario == after.scenario) {
             let pair = ScenarioPair::new(before, after);
@@ -211,7 +212,7 @@ pub fn compare<'a>(before: &'a [Measured], after: &'a [Measured]) -> (Comparison
     }
     let comparison = Comparison { scenarios, alone: alone.map(|one| one.scenario.as_str()).collect() };
     failures.splice(0..0, comparison.slowdowns().into_iter().cloned());
-    if failures.is_empty() && !comparison.is_known() {
+    if failures.is_empty() && !comparison.has_enough_data() {
         let has_other_seeds = comparison.scenarios.iter().all(|pair| pair.other_seeds.is_some());
         let saw = if has_other_seeds { OTHER_SEEDS } else { TOO_FEW };
         failures.push(Failure::new(Exit::NothingChecked, "latency", saw));

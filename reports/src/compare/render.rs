@@ -10,22 +10,25 @@ use std::collections::BTreeSet;
 
 impl Comparison<'_> {
     /// The headline: whether latency rose, and how many scenarios differ.
-    pub(super) fn answer(&self) -> String {
-        let all =
-            self.scenarios.iter().flat_map(|one| one.highest().map(move |latency| (one.scenario, latency)));
+    pub(super) fn headline(&self) -> String {
+        let all = self
+            .scenarios
+            .iter()
+            .flat_map(|one| one.highest_percentiles().map(move |latency| (one.scenario, latency)));
         let rise = |(_, (_, before, after)): &(&str, (&Pair<'_>, u64, u64))| {
             u128::from(*after) * 1_000_000 / u128::from((*before).max(1))
         };
         let worst = self.slowdowns().first().map(|worst| format!("Slower: {} {}.", worst.what, worst.saw));
         let latency = match all.max_by_key(rise) {
-            None if self.is_known() => "Not slower.".to_owned(),
+            None if self.has_enough_data() => "Not slower.".to_owned(),
             None => "Latency cannot be compared: both sides must run the same seeds, and enough of them."
                 .to_owned(),
             Some((scenario, (pair, before, after))) if before < after => {
-                let (figure, rise) = (pair.key().label(), share(after - before, before));
+                let figure = pair.key().label();
+                let rise = share(after - before, before);
                 format!("Slower: {figure} of {scenario} rose by {rise}.")
             }
-            Some(_) => format!("Not slower: no latency rose (compared: {}).", self.looked_at()),
+            Some(_) => format!("Not slower: no latency rose (compared: {}).", self.compared_percentiles()),
         };
         // A cost or a lower percentile can exceed its threshold although the highest percentiles did not rise.
         let slower = match worst {
@@ -33,7 +36,7 @@ impl Comparison<'_> {
                 if !self
                     .scenarios
                     .iter()
-                    .flat_map(ScenarioPair::highest)
+                    .flat_map(ScenarioPair::highest_percentiles)
                     .any(|(_, then, now)| then < now) =>
             {
                 worst
@@ -62,8 +65,8 @@ impl Comparison<'_> {
     }
 
     /// The percentiles that had enough samples to be compared.
-    fn looked_at(&self) -> String {
-        let all = self.scenarios.iter().flat_map(ScenarioPair::highest);
+    fn compared_percentiles(&self) -> String {
+        let all = self.scenarios.iter().flat_map(ScenarioPair::highest_percentiles);
         let labels = all.filter_map(|(pair, ..)| pair.key().percentile());
         labels.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
     }
@@ -71,29 +74,29 @@ impl Comparison<'_> {
     /// Renders the headline and every difference in `width` columns.
     pub fn text(&self, width: usize) -> String {
         let differ = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged());
-        let answer = wrapped(&self.answer(), width, 0);
+        let answer = wrapped(&self.headline(), width, 0);
         differ.fold(format!("{answer}\n"), |text, scenario| text + "\n" + &scenario.text(width))
     }
 
     /// Renders the comparison as JSON, with `exit` as its verdict.
     pub fn json(&self, exit: Exit) -> Value {
         let scenarios: Vec<Value> = self.scenarios.iter().map(ScenarioPair::json).collect();
-        json!({ "verdict": exit, "exit_code": exit.code(), "answer": self.answer(), "scenarios": scenarios, "only_one_side": self.alone, "slowdowns": self.slowdowns() })
+        json!({ "verdict": exit, "exit_code": exit.code(), "answer": self.headline(), "scenarios": scenarios, "only_one_side": self.alone, "slowdowns": self.slowdowns() })
     }
 }
 
 impl ScenarioPair<'_> {
     /// Describes where the two sides diverge.
-    fn parting(&self) -> String {
-        let among = self.among.as_ref().map_or_else(String::new, |among| {
-            format!(", among events {} to {}", count(among.start), count(among.end - 1))
+    fn divergence(&self) -> String {
+        let divergent_events = self.divergent_events.as_ref().map_or_else(String::new, |events| {
+            format!(", among events {} to {}", count(events.start), count(events.end - 1))
         });
         let parts = match (self.first_seed, self.last_known) {
             (Some(seed), _) if self.other_plan => {
                 format!("seed {seed} has a different plan: the scenario or the plan generator changed")
             }
-            (Some(seed), _) => format!("seed {seed} is the first that differs{among}"),
-            (None, _) if !self.in_common => "the two sides have no recorded seed in common".to_owned(),
+            (Some(seed), _) => format!("seed {seed} is the first that differs{divergent_events}"),
+            (None, _) if !self.has_common_seed => "the two sides have no recorded seed in common".to_owned(),
             (None, _) if !self.has_fingerprints => {
                 "a format 1 summary has no fingerprints, so only metrics are compared".to_owned()
             }
@@ -108,7 +111,7 @@ impl ScenarioPair<'_> {
     }
 
     pub(super) fn heading(&self) -> String {
-        format!("{}: {}", self.scenario, self.parting())
+        format!("{}: {}", self.scenario, self.divergence())
     }
 
     fn text(&self, width: usize) -> String {
@@ -126,8 +129,8 @@ impl ScenarioPair<'_> {
             "same_seeds": self.other_seeds.is_none(),
             "other_plan": self.other_plan,
             "first_seed": self.first_seed,
-            "first_event_from": self.among.as_ref().map(|among| among.start),
-            "first_event_below": self.among.as_ref().map(|among| among.end),
+            "first_event_from": self.divergent_events.as_ref().map(|events| events.start),
+            "first_event_below": self.divergent_events.as_ref().map(|events| events.end),
             "differences": self.differences().collect::<Vec<_>>(),
             "new_metrics": self.new_metrics,
         })
@@ -149,7 +152,7 @@ impl Pair<'_> {
     }
 }
 
-/// A value with its unit.
+/// Formats a value with its unit.
 fn with_unit(key: &MetricKey<'_>, value: &Value) -> String {
     match value {
         Value::Null => "none".to_owned(),

@@ -1,6 +1,6 @@
 //! Converts a format 1 summary to the field names and layout of format 3, so that it can be compared.
 
-use crate::totals::MOST_FINGERPRINTS;
+use crate::totals::MAX_FINGERPRINTS;
 use serde_json::{Map, Value, json};
 use std::ops::Range;
 
@@ -62,7 +62,7 @@ pub fn migrate(summary: &mut Value) -> serde_json::Result<()> {
     };
     for scenario in scenarios {
         let seeds = campaign_seeds(&command, scenario["seeds"].as_u64()).unwrap_or_default();
-        let fingerprints = seeds.take(MOST_FINGERPRINTS).map(|seed| (seed.to_string(), UNKNOWN_FINGERPRINT));
+        let fingerprints = seeds.take(MAX_FINGERPRINTS).map(|seed| (seed.to_string(), UNKNOWN_FINGERPRINT));
         migrate_totals(scenario, fingerprints.collect())?;
     }
     Ok(())

@@ -1,3 +1,5 @@
+//! Tests of format detection, decoding errors and the size limit.
+
 use super::*;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;

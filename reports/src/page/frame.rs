@@ -1,6 +1,6 @@
 //! The HTML elements that all reports share.
 
-use super::story::{filter_rules, timeline};
+use super::diagram::{filter_rules, timeline};
 use crate::failure::{Failure, worst_first};
 use crate::format::count;
 use crate::plot::style_sheet;
@@ -11,7 +11,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 const STYLE: &str = include_str!("style.css");
 
-/// A whole page around `body`.
+/// Wraps `body` in a complete HTML document.
 pub(super) fn page(title: &str, body: &Markup) -> String {
     let page = html! {
         (DOCTYPE)
@@ -41,7 +41,7 @@ pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
     // Only the first diagram starts expanded.
     let first = sorted.iter().position(|failure| failure.story.is_some());
     html! {
-        @for (place, failure) in sorted.into_iter().enumerate() {
+        @for (index, failure) in sorted.into_iter().enumerate() {
             div.alarm.(Tone::of(failure.exit).css_class()) {
                 h2 { (failure.exit.verdict()) " " code { (failure.what) } }
                 p { (failure.saw) }
@@ -50,7 +50,7 @@ pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
                     (facts(&failure.details.iter().map(|(label, text)| (*label, detail(text))).collect::<Vec<_>>()))
                 }
                 @if let Some(story) = &failure.story {
-                    details open[Some(place) == first] {
+                    details open[Some(index) == first] {
                         summary { "Timeline" }
                         @if !story.planned.is_empty() && !failure.details.iter().any(|(label, _)| *label == Failure::PLAN) {
                             ul { @for sentence in &story.planned { li { (sentence) } } }
@@ -76,7 +76,7 @@ pub(super) fn facts(known: &[(&str, Markup)]) -> Markup {
     html! { dl.facts { @for (what, which) in known { dt { (what) } dd { (which) } } } }
 }
 
-const MOST_ROWS: usize = 500;
+const MAX_ROWS: usize = 500;
 
 /// Tables with at least this many columns are stacked on narrow screens.
 const MANY_COLUMNS: usize = 5;
@@ -97,12 +97,12 @@ pub(super) fn table(head: &[&str], rows: &[Vec<StyledCell>]) -> Markup {
         @if rows.is_empty() { p.none { "None." } } @else {
             table.stacked[is_wide] {
                 thead { tr { @for name in head { th { (name) } } } }
-                tbody { @for row in rows.iter().take(MOST_ROWS) { tr { @for (cell, name) in row.iter().zip(head) {
+                tbody { @for row in rows.iter().take(MAX_ROWS) { tr { @for (cell, name) in row.iter().zip(head) {
                     td class=[cell.tone.map(Tone::css_class)] data-head=[is_wide.then_some(name)]
                         style=[cell.bar_percent.map(|share| format!("--share:{share:.1}%"))] { (cell.text) }
                 } } } }
             }
-            @if rows.len() > MOST_ROWS { p.note { "The first " (MOST_ROWS) " of " (count(rows.len() as u64)) "." } }
+            @if rows.len() > MAX_ROWS { p.note { "The first " (MAX_ROWS) " of " (count(rows.len() as u64)) "." } }
         }
     }
 }

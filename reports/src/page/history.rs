@@ -14,16 +14,16 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A scenario or coverage point is stale after this many runs without it.
 const STALE_NIGHTS: usize = 3;
 
-/// Nights with which the last one is compared.
-const BEFORE: usize = 14;
+/// The number of earlier runs with which the latest one is compared.
+const COMPARED_RUNS: usize = 14;
 
-const MOST_ROWS: usize = 20;
+const MAX_ROWS: usize = 20;
 
 /// Computes the report's age in the browser, because a nightly job that has stopped cannot update it.
-const AGE: &str = "const age = document.getElementById('age'), days = (Date.now() - Date.parse(age.dataset.at)) / 864e5;\
+const AGE_SCRIPT: &str = "const age = document.getElementById('age'), days = (Date.now() - Date.parse(age.dataset.at)) / 864e5;\
     if (days > 1.5) age.textContent = `No nightly run for ${Math.round(days)} days.`;";
 
-/// The page of these nights, the oldest first.
+/// Renders the HTML report of these nightly runs, which must be sorted oldest first.
 pub fn of_nights(nights: &[Night]) -> String {
     history_page(nights, &mut Charts::default())
 }
@@ -48,14 +48,14 @@ pub(crate) fn history_page(nights: &[Night], charts: &mut Charts) -> String {
             (facts(&known))
         }
         main {
-            h2 { "Failures" } (section(&troubles(nights)))
+            h2 { "Failures" } (section(&failure_periods(nights)))
             h2 { "Trends" } (trends(nights, charts))
-            h2 { "Largest metric changes" } (section(&moved(nights)))
+            h2 { "Largest metric changes" } (section(&changes(nights)))
             h2 { "Coverage points" } (section(&coverage(nights)))
             h2 { "Slowest detections" } (section(&detections(nights)))
             h2 { "Scenarios" } (section(&scenarios(nights)))
         }
-        script { (PreEscaped(AGE)) }
+        script { (PreEscaped(AGE_SCRIPT)) }
     };
     page(&title, &body)
 }
@@ -66,8 +66,8 @@ fn stored_verdict(night: &Night) -> StyledCell {
 }
 
 /// How many runs ago a condition last held.
-fn ago(nights: &[Night], is_so: impl Fn(&Night) -> bool) -> StyledCell {
-    match nights.iter().rev().position(is_so) {
+fn ago(nights: &[Night], condition: impl Fn(&Night) -> bool) -> StyledCell {
+    match nights.iter().rev().position(condition) {
         None => StyledCell::coloured("stale: never", Tone::Failed),
         Some(0) => "latest run".to_owned().into(),
         Some(ago) if ago < STALE_NIGHTS => format!("{} ago", counted(ago as u64, "run")).into(),
@@ -75,11 +75,11 @@ fn ago(nights: &[Night], is_so: impl Fn(&Night) -> bool) -> StyledCell {
     }
 }
 
-fn troubles(nights: &[Night]) -> Section {
-    let whats: BTreeSet<&str> =
+fn failure_periods(nights: &[Night]) -> Section {
+    let names: BTreeSet<&str> =
         nights.iter().flat_map(Night::findings).map(|seen| seen.what.as_str()).collect();
     let mut found: Vec<_> =
-        whats.into_iter().filter_map(|what| Some((what, Trouble::find(nights, what)?))).collect();
+        names.into_iter().filter_map(|what| Some((what, Trouble::find(nights, what)?))).collect();
     found.sort_by_key(|(_, trouble)| Reverse(&trouble.last.at));
     let row = |(what, Trouble { last, since, without }): &(&str, Trouble<'_>)| {
         let repeat = last.saw(what).and_then(|seen| seen.repeat.clone()).unwrap_or_default();
@@ -109,11 +109,11 @@ fn trends(nights: &[Night], charts: &mut Charts) -> Markup {
     }
 }
 
-/// The last night beside the median of those before it.
-fn moved(nights: &[Night]) -> Section {
-    let (last, before) = nights.split_last().expect("there is a night");
-    let before = &before[before.len().saturating_sub(BEFORE)..];
-    let mut moved = Vec::new();
+/// The metrics of the latest run that differ most from the median of the earlier runs.
+fn changes(nights: &[Night]) -> Section {
+    let (last, before) = nights.split_last().expect("the history is not empty");
+    let before = &before[before.len().saturating_sub(COMPARED_RUNS)..];
+    let mut changes = Vec::new();
     for (scenario, facts) in &last.scenarios {
         for (figure, now) in &facts.figures {
             let value = |night: &Night| night.scenarios.get(scenario)?.figures.get(figure).copied();
@@ -124,14 +124,14 @@ fn moved(nights: &[Night]) -> Section {
             let times = format!("{}.{:02}", per_mille / 1_000, per_mille % 1_000 / 10);
             let [now, before] = [*now, median].map(|value| figure_words(figure, value));
             let row = vec![format!("{scenario}: {figure}"), now, before, times];
-            moved.push((Reverse(per_mille.abs_diff(1_000)), row));
+            changes.push((Reverse(per_mille.abs_diff(1_000)), row));
         }
     }
-    moved.retain(|(by, _)| by.0 > 0);
-    moved.sort();
-    let rows = moved.into_iter().take(MOST_ROWS).map(|(_, row)| row).collect();
+    changes.retain(|(by, _)| by.0 > 0);
+    changes.sort();
+    let rows = changes.into_iter().take(MAX_ROWS).map(|(_, row)| row).collect();
     Section::of(vec!["", "now", "before", "ratio"], rows).noted(format!(
-        "The latest run compared with the median of up to {BEFORE} earlier runs. Latencies are in \
+        "The latest run compared with the median of up to {COMPARED_RUNS} earlier runs. Latencies are in \
          simulated time."
     ))
 }
@@ -148,12 +148,13 @@ fn detections(nights: &[Night]) -> Section {
     let mut seeds: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for (bug, after) in nights.iter().flat_map(|night| &night.detected_after) {
         let (last, most) = seeds.entry(bug).or_default();
-        (*last, *most) = (*after, *after.max(most));
+        *last = *after;
+        *most = *after.max(most);
     }
     let mut seeds: Vec<_> = seeds.into_iter().collect();
     seeds.sort_by_key(|(bug, (_, most))| (Reverse(*most), *bug));
     let row = |(bug, (last, most)): &(&str, (u64, u64))| vec![(*bug).to_owned(), count(*last), count(*most)];
-    let rows = seeds.iter().take(MOST_ROWS).map(row).collect();
+    let rows = seeds.iter().take(MAX_ROWS).map(row).collect();
     Section::of(vec!["injected bug", "latest", "max"], rows)
         .noted("Number of seeds needed to detect each injected bug.")
 }
@@ -164,7 +165,8 @@ fn scenarios(nights: &[Night]) -> Section {
         let all = || nights.iter().filter_map(|night| night.scenarios.get(name));
         let sum = |of: fn(&OfScenario) -> u64| all().map(of).fold(0, u64::saturating_add);
         let run = ago(nights, |night| night.scenarios.contains_key(name));
-        let (seeds, failed) = (sum(|scenario| scenario.seeds), sum(|scenario| scenario.failed));
+        let seeds = sum(|scenario| scenario.seeds);
+        let failed = sum(|scenario| scenario.failed);
         StyledCell::row(
             [name.clone(), count(seeds), count(failed), simulated(sum(|scenario| scenario.simulated_ms))],
             run,

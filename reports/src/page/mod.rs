@@ -1,11 +1,11 @@
 //! The HTML report: one self-contained file that needs no scripts or network. The verdict and failures come first.
 
+mod diagram;
 mod figures;
 mod frame;
 mod history;
 mod scenarios;
 mod search;
-mod story;
 
 use crate::VERSION;
 use crate::curves::Sizing;
@@ -35,14 +35,15 @@ pub(crate) type Attachment = (&'static str, &'static str, String);
 /// A heading and its content.
 type Chapter<'r> = (&'r str, Markup);
 
-/// The page of a report, as HTML.
+/// Renders a report as HTML.
 pub(crate) fn page_of(
     report: &Report<'_>,
     timelines: &[Timeline],
-    beside: &[Attachment],
+    attachments: &[Attachment],
     charts: &mut Charts,
 ) -> String {
-    let ((seeds, passed), scenarios) = (report.seeds_and_passed(), report.scenarios);
+    let (seeds, passed) = report.seeds_and_passed();
+    let scenarios = report.scenarios;
     let (title, words) = match (report.run, scenarios) {
         (Some((plan, outcome)), _) => {
             (format!("{}, seed {}", plan.scenario, plan.seed), verdict_words(outcome, &scenarios[0].totals))
@@ -64,7 +65,7 @@ pub(crate) fn page_of(
         [only] => chapters.extend(of_scenario(only, report.run, charts)),
         many => chapters.push(("Scenarios", folded_scenarios(many, &mut taken, charts))),
     }
-    chapters.push(("Run details", about(report, beside)));
+    chapters.push(("Run details", run_details(report, attachments)));
     let id = |(title, body)| (unused(&mut taken, file_stem(title).to_lowercase()), title, body);
     let chapters: Vec<(String, &str, Markup)> = chapters.into_iter().map(id).collect();
     let body = html! {
@@ -91,7 +92,7 @@ fn folded_scenarios(all: &[ScenarioFacts], taken: &mut BTreeSet<String>, charts:
     html! { @for scenario in sorted { (fold(scenario)) } }
 }
 
-fn about(report: &Report<'_>, beside: &[Attachment]) -> Markup {
+fn run_details(report: &Report<'_>, attachments: &[Attachment]) -> Markup {
     let mut known = vec![("Command", html! { code { (report.command) } })];
     if let Some((plan, outcome)) = report.run {
         known.push(("Schedule seed", html! { (plan.schedule_seed) }));
@@ -103,7 +104,7 @@ fn about(report: &Report<'_>, beside: &[Attachment]) -> Markup {
         (facts(&known))
         h3 { "Output files" }
         dl.facts {
-            @for (name, what, _) in beside { dt { code { (name) } } dd { (what) } }
+            @for (name, what, _) in attachments { dt { code { (name) } } dd { (what) } }
             @if let (Some((_, outcome)), None) = (report.run, report.trace) {
                 dt { code { "trace.json" } }
                 dd { "not written: " (Trace::why_omitted(outcome.events)) }
@@ -134,7 +135,7 @@ fn verdict_words(outcome: &Outcome, totals: &Totals) -> String {
     }
 }
 
-fn simulated(totals: &Totals, run: Option<Run<'_>>) -> Markup {
+fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     let mut known =
         vec![("Simulated", html! { (size(totals)) }), ("Messages", html! { (message_words(totals)) })];
     let findings = overview::findings(totals).into_iter().map(|(label, text)| (capitalised(&label), text));
@@ -142,8 +143,8 @@ fn simulated(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     let overview: Vec<_> = findings.chain(load).collect();
     known.extend(overview.iter().map(|(label, text)| (label.as_str(), html! { (text) })));
     if let Some((plan, outcome)) = run {
-        let (actions, faults) = (plan.actions.len() as u64, plan.faults.len() as u64);
-        let (actions, faults) = (counted(actions, "action"), counted(faults, "fault"));
+        let actions = counted(plan.actions.len() as u64, "action");
+        let faults = counted(plan.faults.len() as u64, "fault");
         let effects = count(outcome.fault_spans.len() as u64);
         known.push(("Plan", html! { (actions) ", " (faults) ", " (effects) " took effect" }));
         if !plan.swarm.is_empty() {
@@ -171,14 +172,15 @@ fn of_scenario<'r>(
     run: Option<Run<'_>>,
     charts: &mut Charts,
 ) -> Vec<Chapter<'r>> {
-    let (totals, outcome) = (&scenario.totals, run.map(|(_, outcome)| outcome));
+    let totals = &scenario.totals;
+    let outcome = run.map(|(_, outcome)| outcome);
     let mut chapters = Vec::new();
     if let Some(run) = run {
         chapters.push(figures::throughput_and_latency(run, charts));
     }
-    chapters.push(("Overview", simulated(totals, run)));
+    chapters.push(("Overview", overview_facts(totals, run)));
     if !totals.broken.is_empty() {
-        chapters.push(("Violated invariants", broken(totals, outcome)));
+        chapters.push(("Violated invariants", violations_table(totals, outcome)));
     }
     if let Some(table) = crate::sections::adjusted::table(totals) {
         chapters.push(("Adjusted settings", section(&table)));
@@ -197,7 +199,7 @@ fn of_scenario<'r>(
 }
 
 /// The first violation of each invariant and, for a single run, a collapsed list of all violations.
-fn broken(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
+fn violations_table(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
     let row = |broken: &Broken| {
         let Broken { invariant, violations, first_seed, first, .. } = broken;
         let first_seed = if outcome.is_none() { format!("seed {first_seed}, ") } else { String::new() };
@@ -221,7 +223,7 @@ fn broken(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
     }
 }
 
-/// The page, as HTML. `repeat` is the command that gives it again.
+/// Renders the HTML report of a sizing experiment. `repeat` is the command that reproduces it.
 pub fn of_sizing(sizing: &Sizing<'_>, repeat: &str) -> String {
     curves_page(sizing, repeat, &mut Charts::default())
 }

@@ -18,8 +18,8 @@ impl Axis {
         let wanted = most.div_ceil(labels.max(2) as u64 - 1).max(1);
         let step = round_numbers().find(|step| *step >= wanted).unwrap_or(wanted);
         let steps = most.max(1).div_ceil(step);
-        let labels = (0..=steps).map(|count| (place(count * step), label(count * step))).collect();
-        Self { from: 0.0, until: place(steps * step), labels }
+        let labels = (0..=steps).map(|count| (to_f64(count * step), label(count * step))).collect();
+        Self { from: 0.0, until: to_f64(steps * step), labels }
     }
 
     /// The decimal logarithm, from a round number at or below `least` to one at or above `most`.
@@ -35,8 +35,8 @@ impl Axis {
 
     /// A vertical axis without labels, on which row `n` from the top covers `n..n + 1`.
     pub(super) fn rows(rows: usize) -> Self {
-        let separators = (0..=rows as u64).map(|row| (place(row), String::new())).collect();
-        Self { from: place(rows as u64), until: 0.0, labels: separators }
+        let separators = (0..=rows as u64).map(|row| (to_f64(row), String::new())).collect();
+        Self { from: to_f64(rows as u64), until: 0.0, labels: separators }
     }
 }
 
@@ -136,12 +136,12 @@ fn round_numbers() -> impl Iterator<Item = u64> {
 
 /// The decimal logarithm for placing a value on an axis.
 pub(super) fn log10(value: u64) -> f64 {
-    place(value.max(1)).log10()
+    to_f64(value.max(1)).log10()
 }
 
 /// A count as a coordinate.
-#[expect(clippy::cast_precision_loss, reason = "places ink")]
-pub(crate) fn place(value: u64) -> f64 {
+#[expect(clippy::cast_precision_loss, reason = "only used for drawing")]
+pub(crate) fn to_f64(value: u64) -> f64 {
     value as f64
 }
 
@@ -169,7 +169,7 @@ mod tests {
         for most in [0, 1, 7, 99, 100, 101, 12_345] {
             let axis = Axis::linear(most, 6, |value| value.to_string());
             let last = axis.labels.last().expect("it has labels").0;
-            assert!(last >= place(most) && (last - axis.until).abs() < 0.1, "{most}: {axis:?}");
+            assert!(last >= to_f64(most) && (last - axis.until).abs() < 0.1, "{most}: {axis:?}");
             assert!((2..=7).contains(&axis.labels.len()), "{most}: {axis:?}");
         }
     }

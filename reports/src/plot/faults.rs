@@ -1,7 +1,7 @@
 //! Shows the faults of a run: behind other charts, and in a chart of their own.
 
 use super::theme::FAULT;
-use super::{Axis, Band, FaultLabel, Plot, place};
+use super::{Axis, Band, FaultLabel, Plot, to_f64};
 use crate::format::counted;
 use crate::sections::span_words;
 use groundhog_sim::outcome::{FaultSpan, Outcome};
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 const LEGEND: &str = "active faults (darker: more at once)";
 
 /// The maximum number of faults in a tooltip.
-const MOST_NAMED: usize = 5;
+const MAX_NAMED: usize = 5;
 
 const ROW_HEIGHT: u32 = 34;
 
@@ -35,7 +35,7 @@ impl<'a> Faults<'a> {
         let mut spans: Vec<_> = outcome.fault_spans.iter().filter(|span| span.from.0 <= until_ns).collect();
         spans.sort_by_key(|span| span.from);
         let label = |span: &&FaultSpan| FaultLabel {
-            at: place(span.from.0),
+            at: to_f64(span.from.0),
             kind: span.kind.replace('-', " "),
             nodes: kinds.get(&span.fault).map(|kind| kind.nodes()).unwrap_or_default(),
         };
@@ -61,9 +61,9 @@ impl<'a> Faults<'a> {
                     name: LEGEND.to_owned(),
                     tooltip: self.tooltip(active),
                     colour: FAULT,
-                    opacity: 0.16 + 0.08 * place(active.len().min(5) as u64),
-                    across: (place(from) * place(self.column_ns), place(until) * place(self.column_ns)),
-                    up: (plot.y.from, plot.y.until),
+                    opacity: 0.16 + 0.08 * to_f64(active.len().min(5) as u64),
+                    x_range: (to_f64(from) * to_f64(self.column_ns), to_f64(until) * to_f64(self.column_ns)),
+                    y_range: (plot.y.from, plot.y.until),
                 });
             }
             from = until;
@@ -73,7 +73,7 @@ impl<'a> Faults<'a> {
 
     fn tooltip(&self, active: &[usize]) -> String {
         let mut lines: Vec<_> =
-            active.iter().take(MOST_NAMED).map(|index| span_words(self.spans[*index])).collect();
+            active.iter().take(MAX_NAMED).map(|index| span_words(self.spans[*index])).collect();
         if active.len() > lines.len() {
             lines.push(format!("and {} more", active.len() - lines.len()));
         }
@@ -102,15 +102,15 @@ impl<'a> Faults<'a> {
                 if bar.others > 0 {
                     tooltip += &format!(", and {}", counted(bar.others, "other fault"));
                 }
-                let across = (place(bar.first.from.0), place(bar.until_ns));
-                let up = (place(row) + 0.92, place(row) + 0.68);
+                let x_range = (to_f64(bar.first.from.0), to_f64(bar.until_ns));
+                let y_range = (to_f64(row) + 0.92, to_f64(row) + 0.68);
                 plot.bands.push(Band {
                     name: String::new(),
                     tooltip,
                     colour: FAULT,
                     opacity: 1.0,
-                    across,
-                    up,
+                    x_range,
+                    y_range,
                 });
             }
         }

@@ -3,7 +3,7 @@
 use super::axis::Scale;
 use super::search::against_varied_key;
 use super::theme::{Colour, FAILED, INK};
-use super::{Axis, Band, Line, Marker, Plot, place};
+use super::{Axis, Band, Line, Marker, Plot, to_f64};
 use crate::format::decimal;
 use crate::sizing::{Metric, Search, SearchReport, Trial};
 
@@ -27,7 +27,7 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
     let mut passed = Vec::new();
     let mut failed = Vec::new();
     for (row, search) in report.searches.iter().enumerate() {
-        let top = place(row as u64);
+        let top = to_f64(row as u64);
         plot.row_captions.push(report.name_of(search));
         let cells = latest_measurements(search, metric);
         let centres: Vec<f64> = cells.iter().map(|(trial, _)| x_scale.coordinate(trial.value)).collect();
@@ -37,8 +37,8 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
             let right = centres.get(index + 1).map_or(f64::MAX, |next| next.midpoint(centre));
             let (name, colour, opacity) = shade(scale.coordinate(value), &thresholds);
             let tooltip = format!("{} at {}", metric.unit.format(value), decimal(trial.value));
-            let up = (top + 1.0, top + CELL_TOP);
-            plot.bands.push(Band { name, tooltip, colour, opacity, across: (left, right), up });
+            let y_range = (top + 1.0, top + CELL_TOP);
+            plot.bands.push(Band { name, tooltip, colour, opacity, x_range: (left, right), y_range });
             let markers = if trial.passed { &mut passed } else { &mut failed };
             markers.push((centre, top + CELL_MIDDLE));
         }
@@ -71,6 +71,6 @@ fn shade(coordinate: f64, thresholds: &[(f64, String)]) -> (String, Colour, f64)
         (Some((_, lower)), None) => format!("over {lower}"),
         (None, None) => String::new(),
     };
-    let share = place(level as u64) / place(thresholds.len().max(1) as u64);
+    let share = to_f64(level as u64) / to_f64(thresholds.len().max(1) as u64);
     (name, Colour::series(0), FAINTEST + share * (STRONGEST - FAINTEST))
 }

@@ -1,4 +1,5 @@
-//! Latency by percentile, both axes logarithmic: the horizontal one in 1 / (1 - percentile), so that the tail has room.
+//! Charts of latency by percentile. Both axes are logarithmic, and the horizontal one shows 1 / (1 -
+//! percentile) to give the tail more room.
 
 use super::axis::log10;
 use super::{Axis, Colour, Line, Plot};
@@ -6,10 +7,11 @@ use crate::format::round_duration;
 use groundhog_sim::latency::{LADDER, SAMPLES_ABOVE};
 use hdrhistogram::Histogram;
 
-/// Points a half distance; the lines are smooth at twice what the files hold.
+/// The number of points for each halving of the distance to 100 %. Twice the resolution of the histogram
+/// files gives smooth lines.
 const TICKS_PER_HALF_DISTANCE: u32 = 10;
 
-/// A line for each histogram, none of which is empty.
+/// A chart with a line for each colour index, name and histogram. No histogram may be empty.
 pub(crate) fn latency(title: &str, histograms: &[(usize, &str, &Histogram<u64>)]) -> Plot {
     let all = || histograms.iter().map(|(_, _, histogram)| histogram);
     let least = all().map(|histogram| histogram.min()).min().unwrap_or(1);
@@ -17,10 +19,10 @@ pub(crate) fn latency(title: &str, histograms: &[(usize, &str, &Histogram<u64>)]
     let samples = all().map(|histogram| histogram.len()).max().unwrap_or(0);
     let until = log10(samples.max(100)) * 1.03;
     let x = move |labels: usize| {
-        let place = |per_100_000: u32| 5.0 - log10(u64::from(100_000 - per_100_000));
-        let steps = LADDER.iter().map(|step| (place(step.per_100_000), step.label.to_owned()));
-        let mut steps: Vec<_> = steps.filter(|(place, _)| *place <= until).collect();
-        // The first ones are the least needed: the axis is there for the tail.
+        let position = |per_100_000: u32| 5.0 - log10(u64::from(100_000 - per_100_000));
+        let steps = LADDER.iter().map(|step| (position(step.per_100_000), step.label.to_owned()));
+        let mut steps: Vec<_> = steps.filter(|(position, _)| *position <= until).collect();
+        // Drop the lowest percentiles first, because the tail matters most.
         steps.drain(..steps.len().saturating_sub(labels));
         Axis { from: 0.0, until, labels: steps }
     };
@@ -28,7 +30,7 @@ pub(crate) fn latency(title: &str, histograms: &[(usize, &str, &Histogram<u64>)]
     Plot { lines, ..Plot::new(title, "percentile", x, Axis::logarithmic(least, most, round_duration)) }
 }
 
-/// It ends where fewer than [`SAMPLES_ABOVE`] samples lie above; the dot is the greatest of all.
+/// A line that ends when fewer than [`SAMPLES_ABOVE`] samples remain above it, and a dot for the maximum.
 fn line(colour: usize, name: &str, histogram: &Histogram<u64>) -> Line {
     let mut below = 0;
     let steps = histogram.iter_quantiles(TICKS_PER_HALF_DISTANCE).take_while(|step| {
@@ -47,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_ends_where_fewer_than_ten_samples_lie_above() {
+    fn a_line_ends_when_fewer_than_ten_samples_remain_above_it() {
         let mut histogram = Histogram::<u64>::new(3).unwrap();
         for value in 1..=1_000_u64 {
             histogram.record(value * 1_000).unwrap();

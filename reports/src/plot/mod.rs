@@ -1,31 +1,31 @@
-//! Charts. Each kind of chart builds a [`Plot`], which [`draw`] renders with plotters.
+//! Charts. Each kind of chart builds a [`Plot`], which [`render`] draws with plotters.
 //!
 //! An HTML report holds each chart in a wide and a narrow layout, so that labels keep their size on a phone.
 
 mod axis;
-mod draw;
+mod categories;
 mod fault_labels;
 mod faults;
 mod heat_map;
 mod latency;
+mod render;
 mod search;
-mod steps;
 mod theme;
 mod time;
 
-pub(crate) use axis::place;
+pub(crate) use axis::to_f64;
+pub(crate) use categories::{by_night, sizing};
 pub(crate) use heat_map::heat_map;
 pub(crate) use latency::latency;
 pub(crate) use search::metric_charts;
-pub(crate) use steps::{by_night, sizing};
 pub(crate) use theme::style_sheet;
 pub(crate) use time::{TimeCharts, messages_over_time, metrics_over_time};
 
 use crate::format::{file_stem, unused};
 use axis::Axis;
-use draw::Layout;
 use fault_labels::FaultLabel;
 use maud::{Markup, html};
+use render::Layout;
 use std::collections::BTreeSet;
 use theme::Colour;
 
@@ -70,8 +70,8 @@ struct Band {
     tooltip: String,
     colour: Colour,
     opacity: f64,
-    across: (f64, f64),
-    up: (f64, f64),
+    x_range: (f64, f64),
+    y_range: (f64, f64),
 }
 
 /// The content of a chart, independent of its size.
@@ -127,12 +127,12 @@ impl Charts {
         let mut stem = words.split('-').filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
         stem.truncate(Self::MAX_STEM);
         let name = format!("{}.svg", unused(&mut self.stems, stem));
-        self.files.push((name, draw::svg(plot, Layout::File).into_string()));
+        self.files.push((name, render::svg(plot, Layout::File).into_string()));
         html! {
             h3 { (plot.title) }
             figure {
-                div.wide { (draw::svg(plot, Layout::Wide)) }
-                div.narrow { (draw::svg(plot, Layout::Narrow)) }
+                div.wide { (render::svg(plot, Layout::Wide)) }
+                div.narrow { (render::svg(plot, Layout::Narrow)) }
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use super::faults::Faults;
 use super::theme::{Colour, FAILED, SERIES};
-use super::{Axis, Band, Line, Marker, Plot, Point, place};
+use super::{Axis, Band, Line, Marker, Plot, Point, to_f64};
 use crate::format::{decimal, round_duration};
 use crate::report::Run;
 use groundhog_sim::figures::{ByName, Figure, Shape};
@@ -113,7 +113,7 @@ impl<'a> Period<'a> {
         let lines = series.keys().zip(&counts).enumerate().map(|(index, (name, counts))| {
             Line::new(name, Colour::series(index), staircase(counts.iter().copied().map(rate), step_ns))
         });
-        let y = Axis::linear(rate(most), 6, |rate| decimal(place(rate) / 1_000.0));
+        let y = Axis::linear(rate(most), 6, |rate| decimal(to_f64(rate) / 1_000.0));
         let mut plots = self.with_lines(&format!("{title} per {unit}"), &y, lines.collect());
         for plot in &mut plots {
             plot.x_title = format!("simulated time, in steps of {}", round_duration(step_ns));
@@ -146,7 +146,7 @@ impl<'a> Period<'a> {
         lines.sort_by_key(|(peak, _)| Reverse(*peak));
         let mut plots = Vec::new();
         for group in lines.chunks(SERIES.len()) {
-            let y = Axis::linear(group[0].0, 6, |share| format!("{} %", place(share) / 10_000.0));
+            let y = Axis::linear(group[0].0, 6, |share| format!("{} %", to_f64(share) / 10_000.0));
             let coloured =
                 group.iter().zip(SERIES).map(|((_, line), colour)| Line { colour, ..line.clone() });
             let title = if plots.is_empty() { "Peak use of limits" } else { "Peak use of further limits" };
@@ -166,8 +166,8 @@ impl<'a> Period<'a> {
                 colour: FAILED,
                 name: figure.title.to_owned(),
                 tooltip: span.label.clone(),
-                across: (place(span.from.0), place(span.until.0)),
-                up: (top * 0.965, top),
+                x_range: (to_f64(span.from.0), to_f64(span.until.0)),
+                y_range: (top * 0.965, top),
                 opacity: 1.0,
             }));
         }
@@ -175,7 +175,7 @@ impl<'a> Period<'a> {
 
     fn nonzero_points(&self, values: &[u64]) -> impl Iterator<Item = Point> {
         let points = values.iter().take(self.slices()).zip(0..).filter(|(value, _)| **value > 0);
-        points.map(|(value, slice)| (place(self.slice_ns) * (place(slice) + 0.5), place(*value)))
+        points.map(|(value, slice)| (to_f64(self.slice_ns) * (to_f64(slice) + 0.5), to_f64(*value)))
     }
 
     /// Draws the lines in front of the faults, in as many charts as it takes to give each line its own colour.
@@ -203,11 +203,11 @@ impl<'a> Period<'a> {
                 }
                 None => (1, Axis::linear(until, labels, round_duration)),
             };
-            let labels = ticks.labels.into_iter().map(|(tick, label)| (tick * place(unit_ns), label));
+            let labels = ticks.labels.into_iter().map(|(tick, label)| (tick * to_f64(unit_ns), label));
             Axis {
                 from: 0.0,
-                until: place(until),
-                labels: labels.filter(|(ns, _)| *ns <= place(until)).collect(),
+                until: to_f64(until),
+                labels: labels.filter(|(ns, _)| *ns <= to_f64(until)).collect(),
             }
         };
         Plot::new(title, "simulated time", x, y)
@@ -259,9 +259,9 @@ fn staircase(values: impl Iterator<Item = u64>, step_ns: u64) -> Vec<Point> {
     let mut points = Vec::new();
     let mut steps = 0;
     for level in values.chunk_by(|one, next| one == next) {
-        points.push((place(steps) * place(step_ns), place(level[0])));
+        points.push((to_f64(steps) * to_f64(step_ns), to_f64(level[0])));
         steps += level.len() as u64;
-        points.push((place(steps) * place(step_ns), place(level[0])));
+        points.push((to_f64(steps) * to_f64(step_ns), to_f64(level[0])));
     }
     points
 }

@@ -1,3 +1,5 @@
+//! Tests of the charts over simulated time.
+
 use super::*;
 use groundhog_sim::figures::LimitUse;
 use groundhog_sim::plan::Crypto;
@@ -6,7 +8,7 @@ use groundhog_sim::units::SimTime;
 
 const SLICE_NS: u64 = NS_PER_S / 10;
 
-/// The charts of a run of 1,000 slices with these figures.
+/// The charts of a run of 1,000 slices with these metrics.
 fn charts(of: fn(Run<'_>) -> TimeCharts, figures: Vec<(&'static str, Shape)>) -> TimeCharts {
     let figures = figures.into_iter().map(|(id, shape)| (id, Figure::new(id, "things", shape))).collect();
     let outcome =

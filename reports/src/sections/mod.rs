@@ -19,7 +19,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use style::{StyledCell, Tone};
 
-/// A table. Its first column names things, the others hold numbers.
+/// A table of results. The first column holds names, and the others hold numbers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Section {
     pub id: &'static str,
@@ -90,7 +90,7 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     sections
 }
 
-/// In how many seeds each kind of fault had which level.
+/// A table of the number of seeds in which each fault kind had each swarm level.
 pub(crate) fn swarm(totals: &Totals) -> Section {
     let row = |(kind, seeds): (&String, &BTreeMap<Level, u64>)| {
         std::iter::once(kind.clone()).chain(seeds.values().map(|seeds| count(*seeds))).collect()
@@ -123,7 +123,7 @@ pub(crate) fn coverage_of(scenario: &ScenarioFacts) -> Section {
     ))
 }
 
-/// The same of one run, which can only reach some of them.
+/// The coverage points that a single run reached, without targets.
 pub(crate) fn coverage_of_run(totals: &Totals) -> Section {
     let reached = totals.coverage.iter().filter(|(_, times)| **times > 0);
     let rows = reached.map(|(point, times)| vec![(*point).to_owned(), count(*times)]).collect();
@@ -131,7 +131,8 @@ pub(crate) fn coverage_of_run(totals: &Totals) -> Section {
         .noted("States that this run reached. Coverage targets are checked only over many seeds.")
 }
 
-/// The figures whose counts are parts of one whole. Others can overlap or have different units, so shares would mean nothing.
+/// The metrics whose counts are parts of one whole. Other counts can overlap or have different units, so they
+/// get no shares.
 const PARTITIONS: [&str; 4] = ["verdicts", "refusals", "refused", "deaths"];
 
 /// Counts without shares, the highest first.
@@ -204,7 +205,7 @@ fn lasted(from: SimTime, until: SimTime) -> String {
     if from == until { "instantaneous".to_owned() } else { duration(until.0 - from.0) }
 }
 
-/// A fault in a line: what, for how long, from when.
+/// Describes a fault in one line, with its duration and start.
 pub(crate) fn span_words(span: &FaultSpan) -> String {
     format!("{}, {} from {}", span.label, lasted(span.from, span.until), span.from)
 }
@@ -235,11 +236,12 @@ pub(crate) fn latency_table(latencies: &ByName<Latency>, side: fn(&Latency) -> &
     Section::of([&["class", "samples"], &labels[..], &["max"]].concat(), all().map(row).collect())
 }
 
-/// A row for each doubling of the size.
+/// Groups sizes into ranges that end at powers of two, with a row for each range.
 fn doublings(sizes: &BTreeMap<u32, u64>) -> Vec<Vec<StyledCell>> {
     let mut doublings: BTreeMap<(u64, u64), u64> = BTreeMap::new();
     for (size, times) in sizes {
-        let (size, until) = (u64::from(*size), u64::from(*size).next_power_of_two());
+        let until = u64::from(*size).next_power_of_two();
+        let size = u64::from(*size);
         *doublings.entry(if size < 3 { (size, size) } else { (until / 2 + 1, until) }).or_default() += times;
     }
     let all = doublings.values().sum();

@@ -30,11 +30,11 @@ pub(crate) fn wrapped_after(used: usize, text: &str, width: usize, indent: usize
     lines.join("\n")
 }
 
-/// Columns of most labels, their indent included.
+/// The usual width of a label column, including its indent.
 pub(crate) const LABEL: usize = 18;
 
-/// A label of `label_width` columns, its indent of two included, and text wrapped beside it; the last line is ended.
-/// The text starts on the next line if the label leaves no gap.
+/// Formats a label in `label_width` columns, including an indent of two, with wrapped text beside it and a
+/// final newline. The text starts on the next line if the label leaves no gap.
 pub fn labelled(label: &str, text: &str, label_width: usize, width: usize) -> String {
     if !text.is_empty() && !label.is_empty() && label.chars().count() + 2 >= label_width {
         return format!("  {label}\n{}", labelled("", text, label_width, width));
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_stands_before_its_text() {
+    fn a_label_precedes_its_wrapped_text() {
         assert_eq!(
             labelled("see", "a page of it", 8, 12),
             "  see   a\n        page\n        of\n        it\n"

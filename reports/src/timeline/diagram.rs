@@ -146,7 +146,7 @@ impl Diagram {
         }
         let rows = self.rows.finish();
         let focus = self.focus(&rows);
-        let (nodes, others) = self.nodes(&rows, layout::most_columns(width));
+        let (nodes, others) = self.nodes(&rows, layout::max_columns(width));
         let mut disks: BTreeSet<NodeId> = self.shown.iter().filter_map(|violation| violation.node).collect();
         disks.extend(&self.wanted);
         let height = match self.until {
@@ -257,7 +257,7 @@ impl Diagram {
 
 /// Whether the columns of a diagram fit `width`.
 pub fn fits(story: &Story, width: usize) -> bool {
-    story.nodes.len() <= layout::most_columns(width)
+    story.nodes.len() <= layout::max_columns(width)
 }
 
 /// Renders a diagram with its legend in `width` columns.

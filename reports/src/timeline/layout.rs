@@ -1,4 +1,4 @@
-//! Draws a sequence diagram in ASCII, for any width from [`LEAST_WIDTH`] up.
+//! Draws a sequence diagram in ASCII, for any width from [`MIN_WIDTH`] up.
 
 use super::rows::Row;
 use crate::story::{Mark, Place, Step, Story};
@@ -6,25 +6,25 @@ use crate::text::wrapped;
 use groundhog_sim::units::{NodeId, SimTime};
 use std::collections::BTreeSet;
 
-/// The narrowest width that a picture is laid out for.
-const LEAST_WIDTH: usize = 40;
+/// The minimum width of a diagram.
+const MIN_WIDTH: usize = 40;
 
 /// The range of column widths that is comfortable to read.
-const LEAST_COLUMN: usize = 20;
-const MOST_COLUMN: usize = 44;
+const MIN_COLUMN_WIDTH: usize = 20;
+const MAX_COLUMN_WIDTH: usize = 44;
 
-/// Columns of the time and of the gap after it.
-const TIME: usize = 13;
+/// The width of the time column, including the gap after it.
+const TIME_WIDTH: usize = 13;
 
 /// The header is repeated after this many lines.
-const LINES_A_HEADER: usize = 100;
+const LINES_PER_HEADER: usize = 100;
 
-/// How many nodes' columns fit.
-pub fn most_columns(width: usize) -> usize {
-    (width.max(LEAST_WIDTH) - TIME) / LEAST_COLUMN
+/// The number of node columns that fit in `width`.
+pub fn max_columns(width: usize) -> usize {
+    (width.max(MIN_WIDTH) - TIME_WIDTH) / MIN_COLUMN_WIDTH
 }
 
-/// How many lines a row takes.
+/// The number of lines that a row takes.
 pub fn lines_of(row: &Row, nodes: &[NodeId], width: usize) -> usize {
     let mut sheet = Sheet::new(nodes, width);
     sheet.step(&row.step(&BTreeSet::new()));
@@ -38,43 +38,44 @@ pub fn text(story: &Story, width: usize) -> String {
     sheet.text
 }
 
-/// A picture that is being laid out, a column for each of `nodes`.
+/// A diagram under construction, with a column for each of `nodes`.
 struct Sheet<'n> {
     nodes: &'n [NodeId],
     width: usize,
+    /// The time that was printed last.
     column: usize,
-    told: Option<SimTime>,
+    last_time: Option<SimTime>,
     text: String,
-    /// Lines since the names of the nodes.
+    /// The number of lines since the last header.
     lines: usize,
 }
 
 impl<'n> Sheet<'n> {
     fn new(nodes: &'n [NodeId], width: usize) -> Self {
-        let width = width.max(LEAST_WIDTH);
-        let column = ((width - TIME) / nodes.len().max(1)).min(MOST_COLUMN);
-        let mut sheet = Self { nodes, width, column, told: None, text: String::new(), lines: 0 };
+        let width = width.max(MIN_WIDTH);
+        let column = ((width - TIME_WIDTH) / nodes.len().max(1)).min(MAX_COLUMN_WIDTH);
+        let mut sheet = Self { nodes, width, column, last_time: None, text: String::new(), lines: 0 };
         sheet.header();
         sheet
     }
 
     fn step(&mut self, step: &Step) {
         self.gap(step.passed);
-        if self.lines > LINES_A_HEADER {
+        if self.lines > LINES_PER_HEADER {
             self.header();
         }
         match step.place {
             Place::Broken(invariant) => {
                 // Show the time unless the previous row did.
-                if self.told != Some(step.at) {
-                    self.row(step.at, self.lines(&step.down));
+                if self.last_time != Some(step.at) {
+                    self.row(step.at, self.lifelines(&step.down));
                 }
-                let said = wrapped(&format!("{invariant}: {}", step.words), self.width - 4, 0);
-                said.lines().for_each(|part| self.push(&format!("!!! {part}")));
+                let description = wrapped(&format!("{invariant}: {}", step.words), self.width - 4, 0);
+                description.lines().for_each(|part| self.push(&format!("!!! {part}")));
             }
             Place::Across => {
                 let time = self.time(step.at);
-                self.push(&format!("{time}{}", wrapped(&step.words, self.width, TIME)));
+                self.push(&format!("{time}{}", wrapped(&step.words, self.width, TIME_WIDTH)));
             }
             Place::At(node, mark) => self.at(step, node, &step.words, mark),
             Place::Between(from, to) => self.arrow(step, from, to),
@@ -83,57 +84,61 @@ impl<'n> Sheet<'n> {
 
     /// The column of a node's lifeline.
     fn line_of(&self, node: NodeId) -> Option<usize> {
-        let place = self.nodes.iter().position(|with_column| *with_column == node)?;
-        Some(TIME + place * self.column)
+        let index = self.nodes.iter().position(|with_column| *with_column == node)?;
+        Some(TIME_WIDTH + index * self.column)
     }
 
     fn header(&mut self) {
         let name = |node: &NodeId| format!("{:<width$}", format!("n{}", node.0), width = self.column);
         let names: String = self.nodes.iter().map(name).collect();
-        self.push(&format!("{:TIME$}{names}", ""));
+        self.push(&format!("{:TIME_WIDTH$}{names}", ""));
         self.lines = 0;
     }
 
     fn gap(&mut self, events: u64) {
         if events > 0 {
-            self.push(&format!("{:TIME$}... {} not shown", "", crate::format::counted(events, "event")));
+            self.push(&format!(
+                "{:TIME_WIDTH$}... {} not shown",
+                "",
+                crate::format::counted(events, "event")
+            ));
         }
     }
 
-    /// The time, where it is not that of the step before.
+    /// The time column, which is blank if the time is the same as in the previous step.
     fn time(&mut self, at: SimTime) -> String {
-        if self.told.replace(at) == Some(at) {
-            return format!("{:TIME$}", "");
+        if self.last_time.replace(at) == Some(at) {
+            return format!("{:TIME_WIDTH$}", "");
         }
         let us = at.as_us();
-        format!("{:>width$} s ", format!("{}.{:06}", us / 1_000_000, us % 1_000_000), width = TIME - 3)
+        format!("{:>width$} s ", format!("{}.{:06}", us / 1_000_000, us % 1_000_000), width = TIME_WIDTH - 3)
     }
 
     /// A row with the lifelines of all running nodes.
-    fn lines(&self, down: &BTreeSet<NodeId>) -> Vec<char> {
+    fn lifelines(&self, down: &BTreeSet<NodeId>) -> Vec<char> {
         let mut letters = vec![' '; self.width];
-        for (place, _) in self.nodes.iter().enumerate().filter(|(_, node)| !down.contains(node)) {
-            letters[TIME + place * self.column] = '|';
+        for (index, _) in self.nodes.iter().enumerate().filter(|(_, node)| !down.contains(node)) {
+            letters[TIME_WIDTH + index * self.column] = '|';
         }
         letters
     }
 
     fn at(&mut self, step: &Step, node: NodeId, text: &str, mark: Mark) {
         let Some(line) = self.line_of(node) else { return };
-        // Words stop before the next line; those of the last column go to the edge.
+        // Text stops before the next lifeline. In the last column it can run to the edge.
         let is_last = self.nodes.last() == Some(&node);
-        let room = if is_last { (self.width - line - 2).min(MOST_COLUMN) } else { self.column - 3 };
+        let room = if is_last { (self.width - line - 2).min(MAX_COLUMN_WIDTH) } else { self.column - 3 };
         let mut time = self.time(step.at);
-        let life = if step.down.contains(&node) { ' ' } else { '|' };
+        let lifeline = if step.down.contains(&node) { ' ' } else { '|' };
         let (mut letter, next) = match mark {
-            Mark::Plain => (life, life),
+            Mark::Plain => (lifeline, lifeline),
             Mark::Death => ('X', ' '),
             Mark::Boot => ('o', '|'),
-            Mark::Fault => ('*', life),
-            Mark::Wrong => ('!', life),
+            Mark::Fault => ('*', lifeline),
+            Mark::Wrong => ('!', lifeline),
         };
         for part in wrapped(text, room, 0).lines() {
-            let mut letters = self.lines(&step.down);
+            let mut letters = self.lifelines(&step.down);
             letters[line] = std::mem::replace(&mut letter, next);
             write_over(&mut letters, line + 2, part);
             write_over(&mut letters, 0, &std::mem::take(&mut time));
@@ -142,7 +147,8 @@ impl<'n> Sheet<'n> {
     }
 
     fn arrow(&mut self, step: &Step, from: NodeId, to: NodeId) {
-        let (label, length) = (&step.words, step.words.chars().count());
+        let label = &step.words;
+        let length = step.words.chars().count();
         let Some(head) = self.line_of(to) else { return };
         let tail = self.line_of(from).filter(|tail| tail.abs_diff(head) >= length + 5);
         // Fall back to text if the label does not fit or the sender has no column.
@@ -150,7 +156,7 @@ impl<'n> Sheet<'n> {
             return self.at(step, to, &format!("<- n{} {label}", from.0), Mark::Plain);
         };
         let (left, right) = (tail.min(head), tail.max(head));
-        let mut letters = self.lines(&step.down);
+        let mut letters = self.lifelines(&step.down);
         letters[left + 1..right].fill('-');
         letters[if head == right { right - 1 } else { left + 1 }] = if head == right { '>' } else { '<' };
         write_over(&mut letters, left + 1 + (right - left - 1 - length) / 2, label);
@@ -170,8 +176,8 @@ impl<'n> Sheet<'n> {
 }
 
 fn write_over(letters: &mut [char], from: usize, text: &str) {
-    for (place, letter) in letters.iter_mut().skip(from).zip(text.chars()) {
-        *place = letter;
+    for (cell, letter) in letters.iter_mut().skip(from).zip(text.chars()) {
+        *cell = letter;
     }
 }
 
@@ -193,7 +199,7 @@ mod tests {
         row(us, Place::Between(NodeId(from), NodeId(to)), label)
     }
 
-    /// Everything that a picture can hold.
+    /// One row of every kind that a diagram can show.
     fn rows() -> Vec<Row> {
         let saw = "node 3 dispatched n0->n3/storage#0 twice (t=0.206189 s, t=0.260000 s)";
         vec![
@@ -228,8 +234,8 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_of_three_nodes_reads_as_it_stands_here() {
-        let told = picture(&rows(), &[NodeId(0), NodeId(1), NodeId(3)], 80);
+    fn a_diagram_of_three_nodes_has_the_expected_layout() {
+        let diagram = picture(&rows(), &[NodeId(0), NodeId(1), NodeId(3)], 80);
         let expected = "\x20            n0                    n1                    n3
   0.004126 s all faults have ended
   0.204627 s | signs and sends     |                     |
@@ -252,32 +258,33 @@ mod tests {
 !!! streams/at-most-once: node 3 dispatched n0->n3/storage#0 twice (t=0.206189
 !!! s, t=0.260000 s)
 ";
-        assert_eq!(told, expected, "\n{told}");
+        assert_eq!(diagram, expected, "\n{diagram}");
     }
 
     #[test]
-    fn no_line_is_wider_than_the_width_and_nothing_is_lost_on_the_way() {
+    fn every_line_fits_the_width_and_the_violation_is_shown() {
         let nodes = [0, 1, 3].map(NodeId);
         for width in 40..=200 {
-            let told = picture(&rows(), &nodes[..nodes.len().min(most_columns(width))], width);
-            let widest = told.lines().map(|line| line.chars().count()).max();
-            assert!(widest <= Some(width), "{width}\n{told}");
-            assert!(told.is_ascii() && told.contains("!!! streams/at-most-once:"), "{told}");
+            let diagram = picture(&rows(), &nodes[..nodes.len().min(max_columns(width))], width);
+            let widest = diagram.lines().map(|line| line.chars().count()).max();
+            assert!(widest <= Some(width), "{width}\n{diagram}");
+            assert!(diagram.is_ascii() && diagram.contains("!!! streams/at-most-once:"), "{diagram}");
         }
-        assert_eq!((most_columns(40), most_columns(80)), (1, 3));
+        assert_eq!((max_columns(40), max_columns(80)), (1, 3));
     }
 
     #[test]
-    fn a_node_that_died_where_nothing_is_shown_has_no_line_until_it_boots() {
+    fn a_hidden_crash_removes_the_lifeline_until_the_next_boot() {
         let rows = [
             at(1, 0, "passed over", Mark::Death),
             at(2, 1, "works", Mark::Plain),
             at(3, 0, "passed over", Mark::Boot),
             at(4, 1, "rests", Mark::Plain),
         ];
-        let told = picture(&rows, &[NodeId(0), NodeId(1)], 60);
-        let line = |word| told.lines().find(|line| line.contains(word)).expect("it is told").to_owned();
-        assert!(!line("works")[TIME..TIME + 1].contains('|'), "{told}");
-        assert!(line("rests")[TIME..TIME + 1].contains('|'), "{told}");
+        let diagram = picture(&rows, &[NodeId(0), NodeId(1)], 60);
+        let line =
+            |word| diagram.lines().find(|line| line.contains(word)).expect("the row is shown").to_owned();
+        assert!(!line("works")[TIME_WIDTH..TIME_WIDTH + 1].contains('|'), "{diagram}");
+        assert!(line("rests")[TIME_WIDTH..TIME_WIDTH + 1].contains('|'), "{diagram}");
     }
 }

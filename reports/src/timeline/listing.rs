@@ -6,9 +6,9 @@ use groundhog_sim::outcome::Violation;
 /// From this width up, continuation lines are aligned with the description.
 const WIDE: usize = 72;
 
-/// Runs of at least `LEAST_DIGEST` hex digits are shortened to `DIGITS`.
-const DIGITS: usize = 6;
-const LEAST_DIGEST: usize = 16;
+/// Runs of at least `MIN_DIGEST_DIGITS` hex digits are shortened to this length.
+const SHORT_DIGEST_DIGITS: usize = 6;
+const MIN_DIGEST_DIGITS: usize = 16;
 
 /// Shortens the digests in a message.
 pub fn abbreviated(saw: &str) -> String {
@@ -16,7 +16,8 @@ pub fn abbreviated(saw: &str) -> String {
         let digits = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
         let ends = word[digits..].chars().all(|letter| !letter.is_ascii_alphanumeric());
         let is_number = word[..digits].bytes().all(|byte| byte.is_ascii_digit());
-        let shown = if digits >= LEAST_DIGEST && ends && !is_number { DIGITS } else { digits };
+        let shown =
+            if digits >= MIN_DIGEST_DIGITS && ends && !is_number { SHORT_DIGEST_DIGITS } else { digits };
         format!("{}{}", &word[..shown], &word[digits..])
     };
     saw.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()).map(short).collect()
@@ -25,8 +26,8 @@ pub fn abbreviated(saw: &str) -> String {
 /// A violation, wrapped and highlighted.
 pub fn violation_lines(violation: &Violation, width: usize, colour: bool) -> String {
     let (on, off) = if colour { ("\x1b[1;31m", "\x1b[0m") } else { ("", "") };
-    let said = format!("{}: {}", violation.invariant, abbreviated(&violation.saw));
-    let lines = wrapped(&said, width.saturating_sub(4), 0);
+    let description = format!("{}: {}", violation.invariant, abbreviated(&violation.saw));
+    let lines = wrapped(&description, width.saturating_sub(4), 0);
     lines.lines().map(|line| format!("{on}!!! {line}{off}\n")).collect()
 }
 
@@ -64,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_invariant_is_marked_on_every_line_and_its_digests_are_short() {
+    fn a_violation_is_marked_on_every_line_and_its_digests_are_short() {
         let saw = "node 3 returned the result of transition 0 computed from batch 1 of record \
                    26077901945eea56cb884075f689debe8900d5cd; a power failure then could leave nothing whole";
         let violation = Violation {

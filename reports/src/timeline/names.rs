@@ -1,4 +1,4 @@
-//! Gives each message one name in events and violations.
+//! Gives each message a single name in events and violations.
 //!
 //! The workload, the engine and the checkers may each have their own name for a message. The run declares these as
 //! aliases. An alias that refers to several messages is not replaced.
@@ -29,7 +29,7 @@ pub struct MessageNames {
     local: BTreeMap<NodeId, BTreeMap<String, (AliasKind, BTreeSet<MessageId>)>>,
 }
 
-/// A text in which every message has its one name.
+/// A text in which each alias is replaced by its message's canonical name.
 pub(super) struct Renamed {
     pub text: String,
     /// The messages that it names.

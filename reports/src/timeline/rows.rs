@@ -163,7 +163,7 @@ impl Rows {
         self.all.push(Row { speaker: violation.node, ..row });
     }
 
-    /// Takes all rows, in order, and gives each message its one name.
+    /// Takes all rows, in order, and replaces message aliases with canonical names.
     pub fn finish(&mut self) -> Vec<Row> {
         let mut details = std::mem::take(&mut self.details).into_iter().peekable();
         let mut rows = Vec::new();

@@ -13,23 +13,23 @@ use serde::{Deserialize, Serialize, Serializer};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Where losses without a known cause are counted among those with one.
+/// The key in `Outcome::losses` for losses without a known cause.
 const UNEXPLAINED: &str = "unexplained";
 
 /// The id of the metric that counts seeds without a delivered message.
 const NOTHING_DELIVERED: &str = "nothing-delivered";
 
-/// Seeds of which the fingerprint is kept, at most.
-pub(crate) const MOST_FINGERPRINTS: usize = 100;
+/// The maximum number of seeds whose fingerprints are kept.
+pub(crate) const MAX_FINGERPRINTS: usize = 100;
 
 /// The violations of one invariant over many seeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Broken {
-    /// Its id.
+    /// The invariant's id.
     pub invariant: &'static str,
     /// The total number of violations.
     pub violations: u64,
-    /// Seeds with at least one.
+    /// The number of seeds with at least one violation.
     pub seeds: u64,
     /// The lowest such seed.
     pub first_seed: u64,
@@ -54,7 +54,7 @@ pub struct CutTotal {
     pub limit: &'static str,
     /// The number of stopped runs.
     pub seeds: u64,
-    /// The lowest of them.
+    /// The lowest stopped seed.
     pub first_seed: u64,
     /// How that seed was stopped.
     pub first: Cut,
@@ -63,13 +63,13 @@ pub struct CutTotal {
 /// The occurrences of a tolerated deviation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeviationUse {
-    /// Its id.
+    /// The deviation's id.
     pub deviation: &'static str,
     /// The total number of occurrences.
     pub times: u64,
     /// The number of seeds in which it occurred.
     pub seeds: u64,
-    /// The most in one seed.
+    /// The maximum number of occurrences in one seed.
     #[serde(rename = "most_in_a_seed")]
     pub most: u64,
     /// The maximum allowed in one seed, if the plans set one.
@@ -95,9 +95,9 @@ pub struct FigureTotal {
 pub struct Totals {
     /// The scenario, as its plans name it.
     pub scenario: String,
-    /// Seeds run.
+    /// The number of seeds that ran.
     pub seeds: u64,
-    /// Seeds that passed.
+    /// The number of seeds that passed.
     #[serde(rename = "seeds_passed")]
     pub passed: u64,
     /// Seeds that failed the determinism check.
@@ -107,16 +107,16 @@ pub struct Totals {
     pub fingerprints: BTreeMap<u64, String>,
     /// The permitted latency increase between versions, in percent, by percentile.
     pub may_rise_percent: BTreeMap<String, u64>,
-    /// Injected bugs that were on.
+    /// The ids of the injected bugs.
     pub bugs: BTreeSet<String>,
-    /// In how many seeds each kind of fault had each level, under swarm; empty without it.
+    /// The number of seeds in which each fault kind had each swarm level. Empty without swarm testing.
     #[serde(default, skip_serializing_if = "PerKind::is_empty")]
     pub swarm: PerKind<BTreeMap<Level, u64>>,
     /// Whether signatures were replaced in any of the runs.
     pub signatures: Crypto,
-    /// The most nodes of a run.
+    /// The maximum number of nodes in a run.
     pub nodes: u64,
-    /// Events in all ledgers.
+    /// The total number of events.
     pub events: u64,
     /// Simulated time, summed.
     #[serde(rename = "simulated_ns")]
@@ -139,7 +139,7 @@ pub struct Totals {
     /// Stopped runs by the id of the limit.
     #[serde(rename = "cut", serialize_with = "listed")]
     pub cuts: BTreeMap<&'static str, CutTotal>,
-    /// Tolerated deviations met.
+    /// The tolerated deviations that occurred, by id.
     #[serde(serialize_with = "listed")]
     pub deviations: BTreeMap<&'static str, DeviationUse>,
     /// Coverage points reached.
@@ -162,7 +162,7 @@ fn listed<T: Serialize, S: Serializer>(all: &BTreeMap<&str, T>, serializer: S) -
     }
 }
 
-/// The name of a cut in reports.
+/// The id of the limit that stopped a run, as shown in reports.
 pub const fn cut_id(cut: &Cut) -> &'static str {
     match cut {
         Cut::Polls { .. } => "polls",
@@ -193,7 +193,8 @@ impl Totals {
         };
         let mut broken = BTreeMap::new();
         for first in &outcome.violations {
-            let (invariant, first_seed) = (first.invariant, plan.seed);
+            let invariant = first.invariant;
+            let first_seed = plan.seed;
             let none = || Broken { invariant, violations: 0, seeds: 1, first_seed, first: first.clone() };
             broken.entry(invariant).or_insert_with(none).violations += 1;
         }
@@ -279,7 +280,7 @@ impl Totals {
         self.passed += more.passed;
         self.differ += more.differ;
         self.fingerprints.extend(more.fingerprints);
-        while self.fingerprints.len() > MOST_FINGERPRINTS {
+        while self.fingerprints.len() > MAX_FINGERPRINTS {
             self.fingerprints.pop_last();
         }
         self.bugs.extend(more.bugs);
@@ -312,10 +313,11 @@ impl Totals {
         }
         for (id, met) in more.deviations {
             let known = self.deviations.entry(id).or_default();
-            // The lowest ceiling is the one that a seed met first.
+            // Report the strictest ceiling of any seed.
             let ceiling = known.ceiling.into_iter().chain(met.ceiling).min();
-            let (times, seeds, most) =
-                (known.times + met.times, known.seeds + met.seeds, known.most.max(met.most));
+            let times = known.times + met.times;
+            let seeds = known.seeds + met.seeds;
+            let most = known.most.max(met.most);
             *known = DeviationUse { deviation: id, times, seeds, most, ceiling };
         }
         sum(&mut self.coverage, &more.coverage);
@@ -338,7 +340,7 @@ impl Totals {
 }
 
 impl FigureTotal {
-    /// Of one seed; `None` of what is only shown over simulated time.
+    /// The total of one seed, or `None` for a metric that is only a time series.
     fn of(figure: &Figure, seed: u64) -> Option<Self> {
         let (shape, seed) = match &figure.shape {
             Shape::Rates(_) | Shape::Longest(_) => return None,
@@ -365,13 +367,15 @@ impl FigureTotal {
             }
             (Shape::Limit { used, .. }, Shape::Limit { used: more, .. }) => {
                 if more.nearness(used).then(self.seed.cmp(seed)).is_gt() {
-                    (*used, self.seed) = (*more, *seed);
+                    *used = *more;
+                    self.seed = *seed;
                 }
             }
             (Shape::Spans(total), Shape::Spans(more)) => {
                 let longest = |spans: &[Span]| spans.iter().map(Span::length_ns).max();
                 if longest(more).cmp(&longest(total)).then(self.seed.cmp(seed)).is_gt() {
-                    (*total, self.seed) = (more.clone(), *seed);
+                    *total = more.clone();
+                    self.seed = *seed;
                 }
                 total.sort_by_key(|span| Reverse(span.length_ns()));
                 total.truncate(1);
@@ -390,7 +394,8 @@ fn sum<K: Copy + Ord>(into: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>) {
 fn add_broken(into: &mut BTreeMap<&'static str, Broken>, from: BTreeMap<&'static str, Broken>) {
     for (invariant, mut broken) in from {
         if let Some(known) = into.remove(invariant) {
-            let (violations, seeds) = (known.violations + broken.violations, known.seeds + broken.seeds);
+            let violations = known.violations + broken.violations;
+            let seeds = known.seeds + broken.seeds;
             let first = if known.first_seed <= broken.first_seed { known } else { broken };
             broken = Broken { violations, seeds, ..first };
         }

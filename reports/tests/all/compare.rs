@@ -1,4 +1,4 @@
-//! Two folders beside each other: what differs, where it begins, and whether it is too much.
+//! Tests of comparisons: what differs, where two runs diverge, and which thresholds are exceeded.
 
 use crate::samples::{held, of_run, plan, scenario};
 use groundhog_reports::{Exit, Failure, Measured, Report, Totals, compare, exit, measured, write};
@@ -10,7 +10,8 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-/// What a folder says that these runs were written to, a scenario each with its runs; a latency's 99th percentile may rise by 5 %.
+/// Writes the outcomes of each scenario to a folder and loads its metrics. Each scenario allows p99 to rise
+/// by 5 %.
 fn campaign(scenarios: &[(&str, &[Outcome])]) -> Vec<Measured> {
     let facts = |(name, outcomes): &(&str, &[Outcome])| {
         let mut totals = Totals::new(name);
@@ -42,7 +43,7 @@ fn run(outcome: &Outcome) -> Vec<Measured> {
     measured(folder.path()).unwrap()
 }
 
-/// The same outcome, but for a message more of this class that took so long, again and again.
+/// Adds `messages` samples of `ns` to the latency of `class`, and changes the fingerprint.
 fn slower(mut outcome: Outcome, class: &str, messages: u64, ns: u64) -> Outcome {
     let Shape::Latency(latencies) = &mut outcome.figures["latency"].shape else { panic!("another shape") };
     (0..messages).for_each(|_| latencies[class].record(ns, ns));
@@ -60,7 +61,7 @@ fn judged(before: &[Measured], after: &[Measured]) -> (Exit, Vec<Failure>) {
 }
 
 #[test]
-fn the_first_line_says_whether_messages_take_longer_and_how_much_differs() {
+fn the_headline_reports_latency_changes_and_differing_scenarios() {
     let both = [held(0), held(1)];
     let before = campaign(&[("a", &both), ("b", &both)]);
     let same = "Not slower: no latency rose (compared: p50, p99).";
@@ -134,12 +135,13 @@ fn costs_are_judged_per_delivered_message_and_deliveries_per_intended_one() {
 }
 
 #[test]
-fn two_sides_with_too_few_messages_are_judged_only_where_nothing_differs() {
+fn sides_with_too_few_messages_pass_only_if_nothing_differs() {
     let mut before = held(7);
     before.figures.shift_remove("latency");
     let mut after = before.clone();
     after.events += 1;
-    let (before, after) = (run(&before), run(&after));
+    let before = run(&before);
+    let after = run(&after);
     let (exit, failures) = judged(&before, &after);
     assert!(exit == Exit::NothingChecked && failures[0].saw.ends_with("run more seeds"), "{failures:?}");
     assert_eq!(judged(&before, &before).0, Exit::Passed);
@@ -167,16 +169,17 @@ fn a_new_metric_is_not_a_difference_but_a_new_violation_is() {
 }
 
 #[test]
-fn where_two_versions_part_is_told_as_far_as_it_is_known() {
-    let told = |before: &[Measured], after: &[Measured]| compare(before, after).0.text(200);
+fn the_point_of_divergence_is_reported_as_precisely_as_it_is_known() {
+    let report_text = |before: &[Measured], after: &[Measured]| compare(before, after).0.text(200);
     let many: Vec<Outcome> = vec![held(0); 101];
     let mut late = many.clone();
     late[100].events += 1;
-    let (before, after) = (campaign(&[("a", &many)]), campaign(&[("a", &late), ("new", &many[..1])]));
-    let text = told(&before, &after);
+    let before = campaign(&[("a", &many)]);
+    let after = campaign(&[("a", &late), ("new", &many[..1])]);
+    let text = report_text(&before, &after);
     assert!(text.contains("\na: the first seed that differs comes after 99\n"), "{text}");
     assert!(text.lines().next().unwrap().ends_with(" Only one side has new."), "{text}");
-    let fewer = told(&campaign(&[("a", &many[..9])]), &campaign(&[("a", &many[..8])]));
+    let fewer = report_text(&campaign(&[("a", &many[..9])]), &campaign(&[("a", &many[..8])]));
     let both = "\na: the common seeds are identical. Totals are not comparable, because the first side ran different seeds:";
     assert!(fewer.contains(both) && fewer.starts_with("Latency cannot be compared: "), "{fewer}");
     let (exit, failures) = judged(&campaign(&[("a", &many[..9])]), &campaign(&[("a", &many[..8])]));
@@ -184,7 +187,7 @@ fn where_two_versions_part_is_told_as_far_as_it_is_known() {
     let mut without_thresholds = campaign(&[("a", &many[..8])]);
     without_thresholds[0].may_rise_percent.clear();
     assert_eq!(judged(&campaign(&[("a", &many[..9])]), &without_thresholds).0, Exit::NothingChecked);
-    let counted = told(&campaign(&[("a", &many[..1])]), &campaign(&[("a", &late[100..])]));
+    let counted = report_text(&campaign(&[("a", &many[..1])]), &campaign(&[("a", &late[100..])]));
     assert!(
         counted.contains("\na: the events are identical, but metrics are computed differently\n"),
         "{counted}"
@@ -192,7 +195,7 @@ fn where_two_versions_part_is_told_as_far_as_it_is_known() {
 }
 
 #[test]
-fn two_runs_part_between_the_checkpoints_that_differ_first() {
+fn the_first_differing_checkpoint_bounds_the_divergence() {
     let before = held(7);
     let mut after = slower(before.clone(), "control", 1, 1);
     after.checkpoints[2] = [2; 8];
@@ -202,7 +205,7 @@ fn two_runs_part_between_the_checkpoints_that_differ_first() {
     assert!(text.contains(head), "{text}");
 }
 
-/// Calls `change` with each number of `value` and where it stands.
+/// Collects the JSON pointer of every unsigned integer in `value`.
 fn numbers(value: &Value, at: &str, found: &mut Vec<String>) {
     match value {
         Value::Object(fields) => {
@@ -213,27 +216,29 @@ fn numbers(value: &Value, at: &str, found: &mut Vec<String>) {
         Value::Array(items) => {
             (0..)
                 .zip(items)
-                .for_each(|(place, item): (u32, _)| numbers(item, &format!("{at}/{place}"), found));
+                .for_each(|(index, item): (u32, _)| numbers(item, &format!("{at}/{index}"), found));
         }
         value => found.extend(value.is_u64().then(|| at.to_owned())),
     }
 }
 
 #[test]
-fn no_figure_of_a_summary_can_change_unseen() {
+fn a_change_of_any_metric_in_a_summary_is_detected() {
     let folder = tempfile::tempdir().unwrap();
     of_run(&plan("one", 7), &crate::samples::failed(7), &[], |report| write(folder.path(), report, false))
         .unwrap();
-    let (path, before) = (folder.path().join("summary.json"), measured(folder.path()).unwrap());
+    let path = folder.path().join("summary.json");
+    let before = measured(folder.path()).unwrap();
     let summary: Value = serde_json::from_str(&fs::read_to_string(&path).unwrap()).unwrap();
     let mut all = Vec::new();
     numbers(&summary, "", &mut all);
-    // Who ran it and how long that took, how an invariant broke first, and which seed came nearest to a limit.
-    let beside = ["/format", "/real_ms", "/exit_code", "/seed", "/schedule_seed", "/violations_listed"];
+    // Skip what is not compared: run metadata, the details of first violations, and the seed that came
+    // nearest to a limit.
+    let ignored = ["/format", "/real_ms", "/exit_code", "/seed", "/schedule_seed", "/violations_listed"];
     all.retain(|at| !at.contains("/first/") && !at.ends_with("/seed"));
     all.retain(|at| {
-        !beside.iter().any(|beside| {
-            at.strip_prefix(beside).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        !ignored.iter().any(|prefix| {
+            at.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         })
     });
     assert!(all.len() > 150, "{}", all.len());
@@ -247,7 +252,7 @@ fn no_figure_of_a_summary_can_change_unseen() {
 }
 
 #[test]
-fn a_folder_that_no_run_wrote_is_named() {
+fn a_missing_or_unsupported_summary_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let error = |folder: &Path| measured(folder).unwrap_err().to_string();
     assert!(error(folder.path()).contains("summary.json: ") && error(folder.path()).contains("run --out"));

@@ -1,4 +1,4 @@
-//! What stands in the folder that a run or a campaign leaves.
+//! Tests of the files that a run or a campaign writes to its output folder.
 
 use crate::samples::{of_run, scenario};
 use groundhog_reports::{
@@ -41,14 +41,14 @@ fn summary(folder: &Path) -> Value {
     serde_json::from_str(&fs::read_to_string(folder.join("summary.json")).unwrap()).unwrap()
 }
 
-fn refers_to_nothing_outside(page: &str) {
+fn assert_self_contained(page: &str) {
     for reference in ["http:", "https:", "src=", "url(", "@import", "<script", "<link", "<iframe", "data:"] {
         assert!(!page.contains(reference), "the page has {reference}");
     }
     assert!(page.split("href=\"").skip(1).all(|link| link.starts_with('#')), "a link leads out of the page");
 }
 
-/// What the list of contents leads to, in its order; each is there once.
+/// The targets of the table of contents, in order. Asserts that each exists exactly once.
 fn contents(page: &str) -> Vec<&str> {
     let links = page.split("href=\"#").skip(1).map(|link| &link[..link.find('"').unwrap()]);
     let links: Vec<&str> = links.collect();
@@ -60,9 +60,10 @@ fn contents(page: &str) -> Vec<&str> {
 }
 
 #[test]
-fn a_run_leaves_page_summary_plan_and_latencies() {
+fn a_run_writes_its_report_summary_plan_and_histograms() {
     let folder = tempfile::tempdir().unwrap();
-    let (plan, outcome) = (crate::samples::plan("crash-mid-batch", 7), crate::samples::failed(7));
+    let plan = crate::samples::plan("crash-mid-batch", 7);
+    let outcome = crate::samples::failed(7);
     let page = write_run(folder.path(), &plan, &outcome, &[failure(Exit::Broken)]).unwrap();
     assert_eq!(page, folder.path().join("report.html"));
     let files =
@@ -114,7 +115,7 @@ fn every_number_of_a_summary_is_an_integer() {
 }
 
 #[test]
-fn equal_outcomes_leave_equal_bytes() {
+fn equal_outcomes_produce_identical_files() {
     let (one, two) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     for folder in [&one, &two] {
         write_run(folder.path(), &crate::samples::plan("a", 3), &crate::samples::held(3), &[]).unwrap();
@@ -127,7 +128,7 @@ fn equal_outcomes_leave_equal_bytes() {
 }
 
 #[test]
-fn the_page_begins_with_how_it_came_to_it_and_refers_to_nothing_outside() {
+fn the_html_report_starts_with_the_failure_and_is_self_contained() {
     let folder = tempfile::tempdir().unwrap();
     let mut plan = crate::samples::plan("crash-mid-batch", 7);
     plan.bugs = vec!["early-release".to_owned()];
@@ -135,7 +136,7 @@ fn the_page_begins_with_how_it_came_to_it_and_refers_to_nothing_outside() {
     let failure = Failure { story: Some(story()), ..failure(Exit::Broken) };
     let page = write_run(folder.path(), &plan, &outcome, &[failure]).unwrap();
     let page = fs::read_to_string(page).unwrap();
-    refers_to_nothing_outside(&page);
+    assert_self_contained(&page);
     let chapters = [
         "throughput-and-latency",
         "overview",
@@ -153,17 +154,19 @@ fn the_page_begins_with_how_it_came_to_it_and_refers_to_nothing_outside() {
         "run-details",
     ];
     assert_eq!(contents(&page), chapters);
-    let place = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text} is missing"));
-    assert!(place("FAILED") < place("A result is returned before its batch is durable."));
-    assert!(place("streams/at-most-once") < place(REPEAT));
-    assert!(place(REPEAT) < place("sends &lt;control#0&gt;") && place("has it twice") < place("<nav"));
+    let position = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text} is missing"));
+    assert!(position("FAILED") < position("A result is returned before its batch is durable."));
+    assert!(position("streams/at-most-once") < position(REPEAT));
+    assert!(
+        position(REPEAT) < position("sends &lt;control#0&gt;") && position("has it twice") < position("<nav")
+    );
     assert_eq!(
         page.matches("class=\"lives\"").count(),
         1 + story().steps.len(),
-        "a part of the picture a step"
+        "one slice of the diagram for the header and for each step"
     );
-    assert!(page.contains("of &lt;record &amp; name&gt; was"), "what an invariant saw is escaped");
-    assert!(page.contains("412 ms elapsed"), "real time is said to be real");
+    assert!(page.contains("of &lt;record &amp; name&gt; was"), "the violation's text is escaped");
+    assert!(page.contains("412 ms elapsed"), "real time is labelled as elapsed");
     let figures = page.matches("<svg role=\"img\"").count();
     assert_eq!(figures, 2 * 6, "two latency plots, three over time and the faults, each for two widths");
     assert_eq!(names(&folder.path().join("charts")).len(), 6, "each chart also has a file");
@@ -172,7 +175,7 @@ fn the_page_begins_with_how_it_came_to_it_and_refers_to_nothing_outside() {
     }
 }
 
-/// A message that is sent, a crash, and what is wrong with it.
+/// A diagram with a message, a crash and a violation.
 fn story() -> Story {
     let [one, two] = [1, 2].map(NodeId);
     let places = [
@@ -194,7 +197,7 @@ fn story() -> Story {
 }
 
 #[test]
-fn a_server_reads_a_case_for_each_thing_that_passed_and_each_cause_of_failure() {
+fn junit_has_a_case_for_each_pass_and_each_cause_of_failure() {
     let folder = tempfile::tempdir().unwrap();
     let failures = [
         failure(Exit::Broken),
@@ -215,7 +218,7 @@ fn a_server_reads_a_case_for_each_thing_that_passed_and_each_cause_of_failure() 
 }
 
 #[test]
-fn a_run_without_anything_has_a_page_too() {
+fn an_empty_run_has_an_html_report() {
     let folder = tempfile::tempdir().unwrap();
     let plan = Plan { actions: Vec::new(), faults: Vec::new(), ..crate::samples::plan("empty", 1) };
     let outcome = Outcome {
@@ -239,7 +242,7 @@ fn a_run_without_anything_has_a_page_too() {
 }
 
 #[test]
-fn the_page_says_why_there_is_no_trace() {
+fn the_html_report_explains_a_missing_trace() {
     let folder = tempfile::tempdir().unwrap();
     let outcome = Outcome { events: 200_001, ..crate::samples::held(1) };
     let page = write_run(folder.path(), &crate::samples::plan("a", 1), &outcome, &[]).unwrap();
@@ -247,7 +250,7 @@ fn the_page_says_why_there_is_no_trace() {
 }
 
 #[test]
-fn nothing_is_written_where_the_folder_cannot_be() {
+fn nothing_is_written_if_the_folder_cannot_be_created() {
     let root = tempfile::tempdir().unwrap();
     let blocker = root.path().join("out");
     fs::write(&blocker, "mine").unwrap();
@@ -260,7 +263,7 @@ fn nothing_is_written_where_the_folder_cannot_be() {
 }
 
 #[test]
-fn a_campaign_leaves_its_verdicts_and_commands() {
+fn a_campaign_writes_its_verdicts_and_commands() {
     let folder = tempfile::tempdir().unwrap();
     let mut totals = Totals::new("crash-mid-batch");
     for seed in [9, 4, 7] {
@@ -269,8 +272,9 @@ fn a_campaign_leaves_its_verdicts_and_commands() {
     }
     let mut other = Totals::new("skewed/clocks");
     other.add(Totals::of_run(&crate::samples::plan("skewed/clocks", 1), &crate::samples::held(1), false));
-    // As many as it takes for every share to be due.
-    (other.seeds, other.passed) = (1_000, 1_000);
+    // Enough seeds for every coverage target to be at least 1.
+    other.seeds = 1_000;
+    other.passed = 1_000;
     other.coverage.remove("death/process/sender/directory-flush");
     let scenarios = [scenario(totals, BTreeMap::new()), scenario(other, crate::samples::coverage())];
     let campaign = Report {
@@ -285,7 +289,7 @@ fn a_campaign_leaves_its_verdicts_and_commands() {
     };
     write(folder.path(), &campaign, false).unwrap();
     let page = fs::read_to_string(folder.path().join("report.html")).unwrap();
-    refers_to_nothing_outside(&page);
+    assert_self_contained(&page);
     assert!(page.contains(REPEAT) && page.contains("regression cases"));
     assert!(page.contains("not reached"));
     assert_eq!(contents(&page), ["summary", "scenarios", "run-details"]);
@@ -330,5 +334,5 @@ fn scenarios_whose_names_make_one_file_name_keep_their_own_files() {
     write(folder.path(), &campaign, false).unwrap();
     assert_eq!(names(&folder.path().join("histograms")).len(), 2 * 9);
     let page = fs::read_to_string(folder.path().join("report.html")).unwrap();
-    assert!(page.contains("id=\"a-b\"") && page.contains("id=\"a-b-again\""), "each has its own place");
+    assert!(page.contains("id=\"a-b\"") && page.contains("id=\"a-b-again\""), "each has its own anchor");
 }

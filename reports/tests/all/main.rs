@@ -1,4 +1,4 @@
-//! What a run leaves behind. One binary for all of these tests, since each costs seconds to link.
+//! Integration tests of the reports. They share one binary, because each binary takes seconds to link.
 
 mod compare;
 mod folder;

@@ -1,4 +1,4 @@
-//! The published schema of `summary.json` says what is written: every field that is there, and none that is not.
+//! Checks that the published schema of `summary.json` lists exactly the fields that are written.
 
 use crate::samples::{coverage, failed, held, of_run, plan, scenario};
 use groundhog_reports::{Exit, Failure, Part, Report, Totals, summary};
@@ -10,37 +10,40 @@ use std::time::Duration;
 
 const SCHEMA: &str = include_str!("../../../docs/summary.schema.json");
 
-/// Reads a schema as far as ours goes, and remembers which of its properties it met.
-struct Reader<'s> {
+/// Validates the subset of JSON Schema that our schema uses, and records which properties occurred.
+struct Validator<'s> {
     root: &'s Value,
     met: BTreeSet<*const Value>,
 }
 
-impl<'s> Reader<'s> {
-    /// Where a value does not fit.
-    fn misfits(&mut self, schema: &'s Value, value: &Value, at: &str) -> Vec<String> {
+impl<'s> Validator<'s> {
+    /// Describes each place where `value` violates `schema`.
+    fn errors(&mut self, schema: &'s Value, value: &Value, at: &str) -> Vec<String> {
         let mut wrong = Vec::new();
-        for (keyword, says) in schema.as_object().expect("a schema is an object") {
+        for (keyword, constraint) in schema.as_object().expect("a schema is an object") {
             let fits = match keyword.as_str() {
                 "$ref" => {
-                    let name =
-                        says.as_str().and_then(|name| name.strip_prefix('#')).expect("it is in the file");
-                    wrong.extend(self.misfits(self.root.pointer(name).expect("it is there"), value, at));
+                    let name = constraint
+                        .as_str()
+                        .and_then(|name| name.strip_prefix('#'))
+                        .expect("it is in the file");
+                    wrong.extend(self.errors(self.root.pointer(name).expect("it is there"), value, at));
                     true
                 }
-                "const" => says == value,
-                "enum" => says.as_array().is_some_and(|all| all.contains(value)),
-                "type" => says
-                    .as_array()
-                    .map_or_else(|| is(says, value), |all| all.iter().any(|one| is(one, value))),
-                "minimum" => value.is_null() || value.as_u64() >= says.as_u64(),
+                "const" => constraint == value,
+                "enum" => constraint.as_array().is_some_and(|all| all.contains(value)),
+                "type" => constraint.as_array().map_or_else(
+                    || has_type(constraint, value),
+                    |all| all.iter().any(|one| has_type(one, value)),
+                ),
+                "minimum" => value.is_null() || value.as_u64() >= constraint.as_u64(),
                 "required" => {
-                    let mut names = says.as_array().into_iter().flatten().filter_map(Value::as_str);
+                    let mut names = constraint.as_array().into_iter().flatten().filter_map(Value::as_str);
                     names.all(|name| value.get(name).is_some())
                 }
                 "items" => {
                     let items = value.as_array().into_iter().flatten();
-                    items.for_each(|item| wrong.extend(self.misfits(says, item, at)));
+                    items.for_each(|item| wrong.extend(self.errors(constraint, item, at)));
                     true
                 }
                 "properties" => true,
@@ -49,22 +52,22 @@ impl<'s> Reader<'s> {
                         let known = schema["properties"].get(name);
                         let at = format!("{at}/{name}");
                         self.met.extend(known.map(std::ptr::from_ref));
-                        match known.or_else(|| says.is_object().then_some(says)) {
-                            Some(says) => wrong.extend(self.misfits(says, field, &at)),
+                        match known.or_else(|| constraint.is_object().then_some(constraint)) {
+                            Some(constraint) => wrong.extend(self.errors(constraint, field, &at)),
                             None => wrong.push(format!("{at}: is not in the schema")),
                         }
                     }
                     true
                 }
                 "oneOf" => {
-                    let all = says.as_array().into_iter().flatten();
-                    all.filter(|one| self.misfits(one, value, at).is_empty()).count() == 1
+                    let all = constraint.as_array().into_iter().flatten();
+                    all.filter(|one| self.errors(one, value, at).is_empty()).count() == 1
                 }
                 "description" => true,
                 keyword => panic!("{keyword} is not read here"),
             };
             if !fits {
-                wrong.push(format!("{at}: {keyword} {says} does not hold for {value:.80}"));
+                wrong.push(format!("{at}: {keyword} {constraint} does not hold for {value:.80}"));
             }
         }
         wrong
@@ -76,13 +79,14 @@ impl<'s> Reader<'s> {
         let mut unmet: Vec<String> =
             fields.flat_map(|(name, part)| self.unmet(part, &format!("{at}/{name}"))).collect();
         let properties = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
-        let missing = properties.filter(|(_, says)| !self.met.contains(&std::ptr::from_ref(*says)));
+        let missing =
+            properties.filter(|(_, constraint)| !self.met.contains(&std::ptr::from_ref(*constraint)));
         unmet.extend(missing.map(|(name, _)| format!("{at}/{name}")));
         unmet
     }
 }
 
-fn is(kind: &Value, value: &Value) -> bool {
+fn has_type(kind: &Value, value: &Value) -> bool {
     match kind.as_str().expect("a type is a word") {
         "object" => value.is_object(),
         "array" => value.is_array(),
@@ -93,7 +97,7 @@ fn is(kind: &Value, value: &Value) -> bool {
     }
 }
 
-/// Summaries that between them have every field.
+/// Summaries that together have every field.
 fn summaries() -> [String; 2] {
     let failure =
         Failure::new(Exit::Broken, "streams/at-most-once", "twice").detail("smallest case", "1 action");
@@ -134,15 +138,15 @@ fn summaries() -> [String; 2] {
 #[test]
 fn the_schema_has_every_field_of_a_summary_and_no_other() {
     let root: Value = serde_json::from_str(SCHEMA).expect("the schema is JSON");
-    let mut reader = Reader { root: &root, met: BTreeSet::new() };
+    let mut validator = Validator { root: &root, met: BTreeSet::new() };
     for text in summaries() {
         let summary: Value = serde_json::from_str(&text).expect("a summary is JSON");
-        // Of the two that a summary may be, so that what is wrong is named.
+        // Validate against the definition for this kind, because `oneOf` would not name the wrong field.
         let kind = &root["$defs"][summary["kind"].as_str().expect("it has a kind")];
-        assert_eq!(reader.misfits(kind, &summary, ""), Vec::<String>::new());
+        assert_eq!(validator.errors(kind, &summary, ""), Vec::<String>::new());
     }
-    let mut unmet = reader.unmet(&root["$defs"], "");
+    let mut unmet = validator.unmet(&root["$defs"], "");
     // The command writes the summaries of `size`, and its tests validate them.
     unmet.retain(|path| !path.starts_with("/size"));
-    assert_eq!(unmet, Vec::<String>::new(), "nothing has these");
+    assert_eq!(unmet, Vec::<String>::new(), "no summary has these properties");
 }

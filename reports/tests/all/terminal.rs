@@ -1,4 +1,4 @@
-//! What a terminal shows.
+//! Tests of the terminal summary.
 
 use crate::samples::{of_run, scenario};
 use groundhog_reports::{Exit, Failure, Look, Part, Report, Totals, terminal};
@@ -20,7 +20,7 @@ fn shown(plan: &Plan, outcome: &Outcome, exit: Exit, look: Look) -> String {
     of_run(plan, outcome, &failures, |report| terminal(report, look))
 }
 
-fn fits(text: &str, width: usize) {
+fn assert_fits(text: &str, width: usize) {
     for line in text.lines().filter(|line| !line.starts_with("fingerprint ")) {
         assert!(line.chars().count() <= width, "{} columns of {width}: {line}", line.chars().count());
         assert_eq!(line, line.trim_end());
@@ -36,7 +36,7 @@ fn the_verdict_is_first_and_every_line_fits_eighty_columns() {
     {
         for verbose in [false, true] {
             let text = shown(&plan, &outcome, exit, Look { verbose, ..LOOK });
-            fits(&text, 80);
+            assert_fits(&text, 80);
             assert!(text.starts_with(&format!("{}   crash-mid-batch   seed ", exit.verdict())), "{text}");
             assert!(text.contains("  injected bugs   early-release\n") && !text.contains('\x1b'));
             assert_eq!(text.contains("coverage"), verbose, "{text}");
@@ -60,7 +60,7 @@ fn a_percentile_without_ten_samples_above_is_a_dash() {
 }
 
 #[test]
-fn lost_messages_without_a_cause_are_cried_out() {
+fn losses_without_a_cause_are_reported() {
     let outcome = Outcome { losses: BTreeMap::from([("link-loss", 1)]), ..crate::samples::held(7) };
     let text = shown(&crate::samples::plan("a", 7), &outcome, Exit::Passed, LOOK);
     assert!(text.contains("not delivered, cause unknown"), "{text}");
@@ -68,7 +68,8 @@ fn lost_messages_without_a_cause_are_cried_out() {
 
 #[test]
 fn colour_changes_nothing_but_colour() {
-    let (plan, outcome) = (crate::samples::plan("a", 7), crate::samples::failed(7));
+    let plan = crate::samples::plan("a", 7);
+    let outcome = crate::samples::failed(7);
     let of = |colour| shown(&plan, &outcome, Exit::Broken, Look { colour, ..LOOK });
     assert_ne!(of(false), of(true));
     assert_eq!(of(true).replace("\x1b[1;31m", "").replace("\x1b[0m", ""), of(false));
@@ -107,7 +108,7 @@ FAILED   6 of 8 seeds of 2 scenarios passed, in 1.00 s of real time
     let narrow = terminal(&report, Look { verbose: false, width: 40, ..LOOK });
     assert!(narrow.contains("  crash-mid-batch\n    FAILED           3 of 4 seeds passed\n"), "{narrow}");
     let text = terminal(&report, LOOK);
-    fits(&text, 80);
+    assert_fits(&text, 80);
     assert!(text.contains("death/process/sender/directory-flush"), "{text}");
 }
 

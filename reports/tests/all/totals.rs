@@ -1,4 +1,4 @@
-//! Many outcomes as one.
+//! Tests of aggregating many outcomes into `Totals`.
 
 use groundhog_reports::{FigureTotal, Standing, Totals};
 use groundhog_sim::figures::{Figure, Shape, Span};
@@ -16,7 +16,7 @@ fn outcomes() -> Vec<(u64, Outcome)> {
     (10..18).map(|seed| (seed, outcome(seed))).collect()
 }
 
-fn absorbed<'a>(outcomes: impl IntoIterator<Item = &'a (u64, Outcome)>) -> Totals {
+fn totals_of<'a>(outcomes: impl IntoIterator<Item = &'a (u64, Outcome)>) -> Totals {
     let mut totals = Totals::new("s");
     for (seed, outcome) in outcomes {
         totals.add(Totals::of_run(&crate::samples::plan("s", *seed), outcome, false));
@@ -29,9 +29,9 @@ fn sum(outcomes: &[(u64, Outcome)], of: impl Fn(&Outcome) -> u64) -> u64 {
 }
 
 #[test]
-fn totals_are_the_sums_of_what_they_absorbed() {
+fn totals_are_the_sums_of_their_outcomes() {
     let outcomes = outcomes();
-    let totals = absorbed(&outcomes);
+    let totals = totals_of(&outcomes);
     assert_eq!((totals.seeds, totals.passed), (8, 4));
     assert_eq!(totals.intended, sum(&outcomes, |outcome| outcome.intended));
     assert_eq!(totals.dispatched, sum(&outcomes, |outcome| outcome.dispatched));
@@ -63,22 +63,22 @@ fn totals_are_the_sums_of_what_they_absorbed() {
 #[test]
 fn the_order_of_seeds_does_not_matter() {
     let outcomes = outcomes();
-    let [forwards, backwards] = [absorbed(&outcomes), absorbed(outcomes.iter().rev())];
+    let [forwards, backwards] = [totals_of(&outcomes), totals_of(outcomes.iter().rev())];
     assert_eq!(forwards.causes, backwards.causes);
     assert_eq!(serde_json::to_value(&forwards).unwrap(), serde_json::to_value(&backwards).unwrap());
 }
 
 #[test]
-fn parts_that_were_written_and_read_back_are_the_whole_when_they_are_added() {
+fn serialized_shards_add_up_to_the_whole() {
     let outcomes = outcomes();
-    let whole = absorbed(&outcomes);
+    let whole = totals_of(&outcomes);
     let mut joined = Totals::new("s");
     for part in [&outcomes[3..], &outcomes[..1], &outcomes[1..3]] {
-        let written = rmp_serde::to_vec_named(&absorbed(part)).unwrap();
+        let written = rmp_serde::to_vec_named(&totals_of(part)).unwrap();
         joined.add(rmp_serde::from_slice(written.leak()).unwrap());
     }
     assert_eq!(serde_json::to_value(&joined).unwrap(), serde_json::to_value(&whole).unwrap());
-    // What people read has no histograms: these have to be equal sample by sample.
+    // JSON omits the histograms, so compare the binary form too.
     assert_eq!(rmp_serde::to_vec_named(&joined).unwrap(), rmp_serde::to_vec_named(&whole).unwrap());
 }
 
@@ -95,15 +95,11 @@ fn the_seed_nearest_to_a_limit_is_kept() {
     }
     let kept = serde_json::to_value(&totals.figures["b"]).unwrap();
     let expected = serde_json::json!({"most": 20, "limit": 100});
-    assert_eq!(
-        (&kept["limit"], &kept["seed"]),
-        (&expected, &3.into()),
-        "of two equally near, the lower seed"
-    );
+    assert_eq!((&kept["limit"], &kept["seed"]), (&expected, &3.into()), "a tie goes to the lower seed");
 }
 
 #[test]
-fn of_spans_the_longest_is_kept_and_the_seed_that_had_it() {
+fn the_longest_span_is_kept_with_its_seed() {
     let mut totals = Totals::new("s");
     for (seed, lengths) in [(5, vec![10, 30]), (4, vec![]), (2, vec![7, 30, 8]), (9, vec![29])] {
         let span = |ns: u64| Span { label: format!("{ns}"), from: SimTime(5), until: SimTime(5 + ns) };
@@ -121,7 +117,7 @@ fn of_spans_the_longest_is_kept_and_the_seed_that_had_it() {
 }
 
 #[test]
-fn what_is_kept_does_not_grow_with_the_seeds() {
+fn totals_have_bounded_size() {
     fn size(value: &Value) -> usize {
         match value {
             Value::Object(fields) => fields.values().map(size).sum(),
@@ -136,7 +132,7 @@ fn what_is_kept_does_not_grow_with_the_seeds() {
         totals.add(Totals::of_run(&crate::samples::plan("s", seed), &outcome, false));
         sizes.insert(seed, size(&serde_json::to_value(&totals).unwrap()));
     }
-    // Of the lowest 100 seeds the fingerprints are kept.
+    // Only the fingerprints grow, and only up to 100 seeds.
     assert_eq!((sizes[&10] + 89, sizes[&99]), (sizes[&99], sizes[&199]));
 }
 
@@ -162,7 +158,7 @@ fn levels_are_counted_seed_by_seed() {
 }
 
 #[test]
-fn a_point_below_its_share_is_missed_and_one_that_was_never_reached_is_named() {
+fn missed_and_unreached_coverage_points_are_listed() {
     let outcome = Outcome {
         coverage: BTreeMap::from([("death/power/receiver/renames", 1)]),
         ..crate::samples::held(1)

@@ -1,4 +1,4 @@
-//! Plans and outcomes as runs give them, for looking at reports and for testing them.
+//! Realistic sample plans and outcomes for the tests.
 
 use groundhog_engine::streams::key::Class;
 use groundhog_reports::{Failure, Report, ScenarioFacts, Totals, exit};
@@ -19,10 +19,10 @@ const SLICES: u64 = 300;
 const SLICE_NS: u64 = 50 * MS;
 const CLASSES: [&str; 4] = ["control", "storage", "e2e", "application"];
 
-/// Numbers that look random and are the same everywhere.
-struct Draw(u64);
+/// A linear congruential generator, which gives the same numbers on every platform.
+struct Rng(u64);
 
-impl Draw {
+impl Rng {
     fn below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % limit
@@ -127,12 +127,12 @@ fn fault(id: u32) -> Fault {
     }
 }
 
-/// An outcome of that plan in which every invariant held.
+/// An outcome of [`plan`] in which every invariant held.
 pub fn held(seed: u64) -> Outcome {
-    let mut draw = Draw(seed);
-    let (traffic, intended) = traffic(&mut draw);
+    let mut rng = Rng(seed);
+    let (traffic, intended) = traffic(&mut rng);
     let losses = BTreeMap::from([
-        ("link-loss", 30 + draw.below(9)),
+        ("link-loss", 30 + rng.below(9)),
         ("sender-crash", 41),
         ("receiver-crash", 77),
         ("caller-gone", 12),
@@ -140,38 +140,38 @@ pub fn held(seed: u64) -> Outcome {
         ("refused", 5),
     ]);
     Outcome {
-        fingerprint: std::array::from_fn(|place| (seed as u8).wrapping_mul(31).wrapping_add(place as u8 * 7)),
+        fingerprint: std::array::from_fn(|index| (seed as u8).wrapping_mul(31).wrapping_add(index as u8 * 7)),
         checkpoints: vec![[1; 8]; 4],
-        events: 184_000 + draw.below(900),
+        events: 184_000 + rng.below(900),
         covered: SimTime(SLICES * SLICE_NS),
         violations: Vec::new(),
-        deviations: BTreeMap::from([("failed-batch-landed", 3 + draw.below(4))]),
+        deviations: BTreeMap::from([("failed-batch-landed", 3 + rng.below(4))]),
         coverage: BTreeMap::from([
             ("death/power/receiver/renames", 2),
-            ("death/process/sender/directory-flush", draw.below(3)),
+            ("death/process/sender/directory-flush", rng.below(3)),
             ("failed-batch-with-another-on-top", 1),
         ]),
-        fault_spans: (0..40).map(|id| span(id, &mut draw)).collect(),
+        fault_spans: (0..40).map(|id| span(id, &mut rng)).collect(),
         intended,
         dispatched: intended - losses.values().sum::<u64>(),
         losses,
         arrived: 18_324,
         slice_ns: SLICE_NS,
-        figures: [("traffic", traffic)].into_iter().chain(figures(&mut draw)).collect(),
+        figures: [("traffic", traffic)].into_iter().chain(figures(&mut rng)).collect(),
         cut: None,
     }
 }
 
-/// A figure of each other shape, and of some more than one.
-fn figures(draw: &mut Draw) -> Vec<(&'static str, Figure)> {
+/// At least one metric of each shape except `Rates`.
+fn figures(rng: &mut Rng) -> Vec<(&'static str, Figure)> {
     let latencies =
-        CLASSES.into_iter().enumerate().map(|(class, name)| (name, latency(class, draw))).collect();
+        CLASSES.into_iter().enumerate().map(|(class, name)| (name, latency(class, rng))).collect();
     let verdicts = [("first", 64), ("advance", 17_950), ("late", 211), ("replay", 96), ("stale", 3)];
     let sizes = (1..90).map(|size| (size, 2_400 / (u64::from(size) * u64::from(size)) + 1)).collect();
     let row = |taken, most| {
         vec![Cell::Count(taken), Cell::Limit(LimitUse { most, limit: 540 }), Cell::Longest { ns: taken * MS }]
     };
-    let rows = [(1, row(49, 55)), (64, row(518 + draw.below(5), 304))].into();
+    let rows = [(1, row(49, 55)), (64, row(518 + rng.below(5), 304))].into();
     let stall = Span {
         label: "node 4 refused 61 deliveries".to_owned(),
         from: SimTime(120 * SLICE_NS),
@@ -204,34 +204,34 @@ fn figures(draw: &mut Draw) -> Vec<(&'static str, Figure)> {
     ]
 }
 
-/// What was used of a limit.
+/// A metric for the use of a limit.
 pub fn limit(title: &'static str, most: u64, limit: u64, over_time: Vec<u64>) -> Figure {
     Figure::new(title, "things", Shape::Limit { used: LimitUse { most, limit }, over_time })
 }
 
-fn traffic(draw: &mut Draw) -> (Figure, u64) {
+fn traffic(rng: &mut Rng) -> (Figure, u64) {
     let mut lines: ByName<Vec<u64>> = CLASSES.into_iter().map(|class| (class, Vec::new())).collect();
     let mut intended = Vec::new();
     for slice in 0..240 {
         let dip = u64::from((90..110).contains(&slice) || (170..176).contains(&slice));
         for (class, line) in (0..).zip(lines.values_mut()) {
-            line.push((22 - 4 * class) * (4 - 3 * dip) / 4 + draw.below(6));
+            line.push((22 - 4 * class) * (4 - 3 * dip) / 4 + rng.below(6));
         }
-        intended.push(70 + draw.below(12));
+        intended.push(70 + rng.below(12));
     }
     let sum = intended.iter().sum();
     lines.insert("intended", intended);
     (Figure::new("Messages intended and dispatched", "messages", Shape::Rates(lines)), sum)
 }
 
-fn latency(class: usize, draw: &mut Draw) -> Latency {
+fn latency(class: usize, rng: &mut Rng) -> Latency {
     let mut latency = Latency::default();
     for _ in 0..[60_000, 12_000, 900, 15][class] {
-        let base = 2 * MS + class as u64 * MS / 2 + draw.below(2 * MS);
-        let tail = match draw.below(1_000) {
-            0 => draw.below(1_500) * MS,
-            1..10 => draw.below(120) * MS,
-            10..100 => draw.below(9) * MS,
+        let base = 2 * MS + class as u64 * MS / 2 + rng.below(2 * MS);
+        let tail = match rng.below(1_000) {
+            0 => rng.below(1_500) * MS,
+            1..10 => rng.below(120) * MS,
+            10..100 => rng.below(9) * MS,
             _ => 0,
         };
         latency.record(base + tail, base + tail / 3);
@@ -239,9 +239,9 @@ fn latency(class: usize, draw: &mut Draw) -> Latency {
     latency
 }
 
-fn span(id: u64, draw: &mut Draw) -> FaultSpan {
-    let from = id * 300 * MS + draw.below(90 * MS);
-    let lasts = if id.is_multiple_of(3) { 0 } else { draw.below(700 * MS) };
+fn span(id: u64, rng: &mut Rng) -> FaultSpan {
+    let from = id * 300 * MS + rng.below(90 * MS);
+    let lasts = if id.is_multiple_of(3) { 0 } else { rng.below(700 * MS) };
     let kind = ["power failure", "process crash", "partition", "failed flush"][id as usize % 4];
     FaultSpan {
         fault: FaultId(id as u32),
@@ -252,7 +252,7 @@ fn span(id: u64, draw: &mut Draw) -> FaultSpan {
     }
 }
 
-/// An outcome in which invariants were broken.
+/// An outcome with violations.
 pub fn failed(seed: u64) -> Outcome {
     let violation = |invariant, at_ms: u64, saw: &str| Violation {
         invariant,
@@ -281,20 +281,20 @@ pub fn coverage() -> BTreeMap<String, u64> {
     ])
 }
 
-/// A scenario whose coverage is judged.
+/// A scenario whose coverage targets are enforced.
 pub fn scenario(totals: Totals, coverage: BTreeMap<String, u64>) -> ScenarioFacts {
     ScenarioFacts { totals, coverage, not_judged: None }
 }
 
-/// What comes of the report on one run that took 412 ms.
+/// Builds the report of one run that took 412 ms, and passes it to `render`.
 pub fn of_run<T>(
     plan: &Plan,
     outcome: &Outcome,
     failures: &[Failure],
-    use_it: impl FnOnce(&Report<'_>) -> T,
+    render: impl FnOnce(&Report<'_>) -> T,
 ) -> T {
     let scenarios = [scenario(Totals::of_run(plan, outcome, false), BTreeMap::new())];
-    use_it(&Report {
+    render(&Report {
         command: "groundhog run crash-mid-batch --seed 7 --set 'nodes=32'",
         real: Duration::from_millis(412),
         scenarios: &scenarios,

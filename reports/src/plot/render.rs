@@ -3,7 +3,7 @@
 use super::axis::Axis;
 use super::fault_labels::{self, Placed};
 use super::theme::{Colour, FAULT, GRID, INK, LABEL, PAPER, style_sheet};
-use super::{Band, Line, Marker, Plot, place};
+use super::{Band, Line, Marker, Plot, to_f64};
 use crate::text::{wrapped, xml_characters};
 use maud::{Markup, PreEscaped, html};
 use plotters::coord::Shift;
@@ -99,8 +99,8 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
 
     let mut band_corners = Vec::new();
     for band in &plot.bands {
-        let (left, bottom) = chart.backend_coord(&(band.across.0, band.up.0));
-        let (right, top) = chart.backend_coord(&(band.across.1, band.up.1));
+        let (left, bottom) = chart.backend_coord(&(band.x_range.0, band.y_range.0));
+        let (right, top) = chart.backend_coord(&(band.x_range.1, band.y_range.1));
         // An instant must stay visible.
         let corners = [(left, top), (right.max(left + 1), bottom)];
         draw_band(&canvas, band, corners)?;
@@ -114,7 +114,7 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
         canvas.draw_text(&label.text, &font(LABEL), (label_left + 3, label_top))?;
     }
     for (row, caption) in plot.row_captions.iter().enumerate() {
-        let (left, top) = chart.backend_coord(&(x.from, place(row as u64)));
+        let (left, top) = chart.backend_coord(&(x.from, to_f64(row as u64)));
         canvas.draw_text(&shortened(caption, room), &font(LABEL), (left + 4, top + 6))?;
     }
     for line in &plot.lines {

@@ -112,7 +112,7 @@ impl<'t> Table<'t> {
         html! {
             tr class=(self.classes(entry).join(" ")) {
                 td { span.same[previous == Some(step.at)] { (step.at) } }
-                td.lives { (lives(step, self.columns)) }
+                td.lives { (lifelines(step, self.columns)) }
                 td { (words(step)) }
             }
         }
@@ -152,13 +152,13 @@ fn words(step: &Step) -> Markup {
 }
 
 /// The lifelines of all nodes during one step, with the step's marker.
-fn lives(step: &Step, nodes: &[NodeId]) -> Markup {
+fn lifelines(step: &Step, nodes: &[NodeId]) -> Markup {
     let across = |place: usize| {
         let per_mille = (2 * place + 1) * 500 / nodes.len();
         format!("{}.{}%", per_mille / 10, per_mille % 10)
     };
     let column = |node: NodeId| nodes.iter().position(|other| *other == node);
-    let life = |node: &NodeId| match step.place {
+    let lifeline = |node: &NodeId| match step.place {
         Place::At(at, Mark::Death) if at == *node => Some(("0", MIDDLE)),
         Place::At(at, Mark::Boot) if at == *node => Some((MIDDLE, "100%")),
         _ => (!step.down.contains(node)).then_some(("0", "100%")),
@@ -169,16 +169,16 @@ fn lives(step: &Step, nodes: &[NodeId]) -> Markup {
         let [tail, head] = [tail, head].map(|place| place.map_or_else(|| "0".to_owned(), across));
         html! {
             line.arrow x1=(tail) x2=(head) y1=(MIDDLE) y2=(MIDDLE) {}
-            (drawn(&head, "arrow", points))
+            (svg_path(&head, "arrow", points))
         }
     };
     html! {
         svg aria-hidden="true" {
-            @for (place, (from, until)) in nodes.iter().enumerate().filter_map(|(place, node)| Some((place, life(node)?))) {
+            @for (place, (from, until)) in nodes.iter().enumerate().filter_map(|(place, node)| Some((place, lifeline(node)?))) {
                 line x1=(across(place)) x2=(across(place)) y1=(from) y2=(until) {}
             }
             @match step.place {
-                Place::At(node, mark) => { @if let Some(place) = column(node) { (marked(&across(place), mark)) } }
+                Place::At(node, mark) => { @if let Some(place) = column(node) { (marker(&across(place), mark)) } }
                 Place::Between(from, to) => { @if column(from).or(column(to)).is_some() { (arrow(from, to)) } }
                 Place::Across => line.across x1="0" x2="100%" y1=(MIDDLE) y2=(MIDDLE) {},
                 Place::Broken(_) => line.broken x1="0" x2="100%" y1=(MIDDLE) y2=(MIDDLE) {},
@@ -187,17 +187,17 @@ fn lives(step: &Step, nodes: &[NodeId]) -> Markup {
     }
 }
 
-fn marked(across: &str, mark: Mark) -> Markup {
+fn marker(across: &str, mark: Mark) -> Markup {
     match mark {
-        Mark::Plain => drawn(across, "plain", "M-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0"),
-        Mark::Death => drawn(across, "death", "M-6-6L6 6M6-6L-6 6"),
-        Mark::Boot => drawn(across, "boot", "M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0"),
-        Mark::Fault => drawn(across, "struck", "M0-7L7 0L0 7L-7 0z"),
-        Mark::Wrong => drawn(across, "wrong", "M0-7L7 6H-7z"),
+        Mark::Plain => svg_path(across, "plain", "M-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0"),
+        Mark::Death => svg_path(across, "death", "M-6-6L6 6M6-6L-6 6"),
+        Mark::Boot => svg_path(across, "boot", "M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0"),
+        Mark::Fault => svg_path(across, "struck", "M0-7L7 0L0 7L-7 0z"),
+        Mark::Wrong => svg_path(across, "wrong", "M0-7L7 6H-7z"),
     }
 }
 
-/// A shape around a point of the row.
-fn drawn(across: &str, class: &str, shape: &str) -> Markup {
+/// Draws an SVG path at a horizontal position in the row.
+fn svg_path(across: &str, class: &str, shape: &str) -> Markup {
     html! { svg.(class) x=(across) y=(MIDDLE) { path d=(shape) {} } }
 }
