@@ -1,14 +1,14 @@
-//! Where every node's group commit stands, by what its engine reported.
+//! Tracks the phase of each node's batches, from the reports of its engine.
 //!
-//! Promise: a batch is in exactly one phase. It is
+//! A batch is in exactly one phase:
 //!
-//! - `Gathering` from the first transition that stages a record into it, or is reported to join it, until it is closed;
-//! - `Temporaries` from its closing until every record that it writes is reported flushed under its temporary name;
-//! - `Renames` from there until every one of these records is reported renamed;
-//! - `DirectoryFlush` from there until it is reported durable (the directory flush itself, and after its return);
-//! - `BeforeRelease` from there until the first result after it is released, or the next batch is durable.
+//! - `Gathering`, from the first transition that stages a record in it or joins it, until it is closed.
+//! - `Temporaries`, until every record that it writes is flushed under its temporary name.
+//! - `Renames`, until all of these records are renamed.
+//! - `DirectoryFlush`, until the batch is reported as durable, which can be later than the end of the flush.
+//! - `BeforeRelease`, until the next result is released or the next batch is durable.
 //!
-//! A batch that writes nothing but removals passes `Temporaries` and `Renames` at its closing.
+//! A batch that only removes records skips `Temporaries` and `Renames`.
 
 use crate::protections::streams::event::Report;
 use crate::protections::streams::model::interning::PerNode;
@@ -16,9 +16,9 @@ use crate::units::NodeId;
 use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use groundhog_engine::streams::events::EngineEvent;
 
-/// Where one batch stands.
+/// The phase of a batch. The [module documentation](self) defines each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "the module's text defines each")]
+#[expect(missing_docs, reason = "the module documentation defines each")]
 pub enum BatchPhase {
     Gathering,
     Temporaries,
@@ -37,17 +37,17 @@ struct Writing {
     renamed: usize,
 }
 
-/// The batches of one node's life.
+/// The batches of one incarnation of a node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeBatches {
     gathering: Option<(BatchNumber, Roles)>,
     writing: Option<Writing>,
     unreleased: Option<Roles>,
-    /// The records of the batch that was closed last; `false` for a removal.
+    /// The records of the latest closed batch, each with `true` for a write and `false` for a removal.
     records: Vec<(RecordName, bool)>,
-    /// Whether another gathered on top of the batch that failed last.
+    /// Whether another batch was gathering when the latest failure occurred.
     failed_with_another: bool,
-    /// Batches that were closed and neither durable nor failed, whatever their number.
+    /// The number of batches that are closed, but neither durable nor failed.
     closed: u32,
 }
 
@@ -55,29 +55,30 @@ pub struct NodeBatches {
 pub type Batches = PerNode<NodeBatches>;
 
 impl Batches {
-    /// The records of the node's last batch that was closed; `false` for one that it was to remove.
+    /// The records of the node's latest closed batch, each with `true` for a write and `false` for a removal.
     pub fn records(&self, node: NodeId) -> &[(RecordName, bool)] {
         self.get(node).map_or(&[], |node| &node.records)
     }
 
-    /// Whether another batch was gathering on top of the node's last one that failed.
+    /// Whether another batch was gathering when the node's latest failed batch failed.
     pub fn failed_with_another(&self, node: NodeId) -> bool {
         self.get(node).is_some_and(|node| node.failed_with_another)
     }
 
-    /// The batches of the node that are closed and neither durable nor failed, and one more if another is gathering.
+    /// The number of the node's unfinished batches: those that are closed but neither durable nor failed,
+    /// plus the one that is gathering, if any.
     pub fn in_hand(&self, node: NodeId) -> u32 {
         self.get(node).map_or(0, |node| node.closed + u32::from(node.gathering.is_some()))
     }
 
-    /// The phase and roles of every batch of the node, the newest last. A gathering one counts only while nothing is being
-    /// written and nothing waits for its release: otherwise the older batch names the place.
+    /// The phase and roles of each of the node's batches, oldest first. A gathering batch is included only if
+    /// no older batch is being written or waiting to release its results.
     pub fn phases(&self, node: NodeId) -> impl Iterator<Item = (BatchPhase, Roles)> + '_ {
         let node = self.get(node);
         let unreleased = node.and_then(|node| Some((BatchPhase::BeforeRelease, node.unreleased?)));
         let writing = node.and_then(|node| node.writing.as_ref()).map(|batch| (batch.phase(), batch.roles));
         let gathering = node.and_then(|node| node.gathering).map(|(_, roles)| (BatchPhase::Gathering, roles));
-        let gathering = gathering.filter(|_| unreleased.is_none() && writing.is_none());
+        let gathering = if unreleased.is_none() && writing.is_none() { gathering } else { None };
         unreleased.into_iter().chain(writing).chain(gathering)
     }
 
@@ -103,7 +104,8 @@ impl Batches {
 }
 
 impl NodeBatches {
-    /// Told by the transition and by its step: which roles are served matters, not how often.
+    /// A transition and its commit step both report this, so the counts in `Roles` show only whether a role
+    /// is present.
     fn gather(&mut self, batch: BatchNumber, more: Roles) {
         match &mut self.gathering {
             Some((gathering, roles)) if *gathering == batch => {
@@ -135,7 +137,7 @@ impl NodeBatches {
         }
     }
 
-    /// Reported twice, by the batch and by its step: the first counts.
+    /// Both `BatchDurable` and the step `BeforeRelease` report this. The second call does nothing.
     fn durable(&mut self, batch: BatchNumber) {
         if let Some(written) = self.writing.take_if(|writing| writing.batch == batch) {
             self.unreleased = Some(written.roles);
@@ -143,7 +145,7 @@ impl NodeBatches {
         }
     }
 
-    /// Reported after the undo: the gathering batch, if any, was undone with it.
+    /// A failure is reported after the rollback, which also discards the gathering batch.
     fn failed(&mut self, batch: BatchNumber) {
         self.failed_with_another = self.gathering.take().is_some();
         if self.writing.take_if(|writing| writing.batch == batch).is_none() {

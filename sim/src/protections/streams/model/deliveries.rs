@@ -10,27 +10,27 @@ use crate::ledger::deliveries::{PerMessage, tally};
 use crate::protections::streams::event::transaction::MailGone;
 use groundhog_engine::streams::window::Digest;
 
-/// Where the copy that came furthest is.
+/// The furthest stage that any copy of a message has reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     #[default]
     Unknown,
-    /// With its sender: intended, reserved or signed.
+    /// At its sender: intended, reserved or signed.
     Sender,
-    /// On its way.
+    /// In flight, or stored as mail.
     Network,
     /// At a relay or its destination: waiting, being verified or admitted, or admitted and not dispatched.
     Receiver,
     Dispatched,
 }
 
-/// One message so far.
+/// The delivery state of one message.
 #[derive(Clone, Copy, Debug, Default)]
-struct Fate {
+struct MessageState {
     stage: Stage,
-    /// Whether the holder still has it in its hands: not answered, not given up.
+    /// Whether `holder` still has it in memory, so that a crash would lose it.
     held: bool,
-    /// Whether a carrier keeps it.
+    /// Whether a carrier stores it as mail.
     stored: bool,
     /// Whether it was dispatched after a replayed chunk had completed it. That event does not name the message.
     completed_by_replay: bool,
@@ -38,23 +38,24 @@ struct Fate {
     reassembled: bool,
     /// The dispatches and losses that events have reported.
     reported: Ending,
-    /// Who holds it, at stages `Sender` and `Receiver`; who dispatched it first, at `Dispatched`.
+    /// The node that holds it at the stages `Sender` and `Receiver`, or that first dispatched it at
+    /// `Dispatched`.
     holder: NodeId,
     life: Life,
 }
 
-/// The fates of all messages of one plan.
+/// The delivery state of every message of one plan.
 #[derive(Clone, Debug)]
 pub struct Fates {
-    fates: PerMessage<Fate>,
-    /// The life that each node is in; `None` while it is down.
-    lives: PerNode<Option<Life>>,
+    fates: PerMessage<MessageState>,
+    /// Each node's current incarnation, or `None` while it is down.
+    incarnations: PerNode<Option<Life>>,
     /// The message of each transaction, if the plan has chunks.
     by_digest: Option<BTreeMap<Digest, MessageId>>,
 }
 
 impl Fates {
-    /// For the messages of `plan`'s bursts.
+    /// Creates an entry for each message in the bursts of `plan`.
     pub fn new(plan: &Plan) -> Self {
         let mut fates = PerMessage::default();
         for action in &plan.actions {
@@ -66,7 +67,7 @@ impl Fates {
         }
         Self {
             fates,
-            lives: PerNode::default(),
+            incarnations: PerNode::default(),
             by_digest: plan.config.links.chunks.map(|_| BTreeMap::new()),
         }
     }
@@ -76,56 +77,57 @@ impl Fates {
     pub fn event(&mut self, event: &Event<'_>) -> bool {
         self.follow_replayed_chunks(event);
         match *event {
-            Event::World(World::Booted { node, life, .. }) => *self.lives.at(node) = Some(life),
-            Event::World(World::Died { node, .. }) => *self.lives.at(node) = None,
+            Event::World(World::Booted { node, life, .. }) => *self.incarnations.at(node) = Some(life),
+            Event::World(World::Died { node, .. }) => *self.incarnations.at(node) = None,
             Event::World(World::Intended { message, node, .. }) => {
                 // A closed loop sends more messages than its action's `count`.
                 self.fates.entry(message);
-                self.moved(Some(message), Stage::Sender, node, self.life(node));
+                self.advance(Some(message), Stage::Sender, node, self.life(node));
             }
             Event::Seen(Seen::ReserveAnswered { message, node, life, .. })
             | Event::Seen(Seen::Exposed { message, node, life, .. }) => {
-                self.moved(Some(message), Stage::Sender, node, Some(life));
+                self.advance(Some(message), Stage::Sender, node, Some(life));
             }
-            Event::World(World::NotSent { message, cause, .. }) => self.given_up(Some(message), cause),
+            Event::World(World::NotSent { message, cause, .. }) => self.discard(Some(message), cause),
             Event::World(World::FrameSent { message, from, .. }) => {
-                self.moved(message, Stage::Network, from, None);
+                self.advance(message, Stage::Network, from, None);
             }
             Event::World(World::FrameLost { message, cause, .. }) => self.lost(message, cause),
             Event::World(World::FrameDelivered { message, to, .. }) => {
-                self.moved(message, Stage::Receiver, to, self.life(to));
+                self.advance(message, Stage::Receiver, to, self.life(to));
             }
             Event::Seen(Seen::Relayed { message, node, .. }) => {
-                // A relay let go of a copy: it is on its way again.
-                let at_relay = |fate: &&mut Fate| fate.stage == Stage::Receiver && fate.holder == node;
-                if let Some(fate) = self.fate(message).filter(at_relay) {
+                // The relay has forwarded its copy, which is in flight again.
+                let at_relay =
+                    |fate: &&mut MessageState| fate.stage == Stage::Receiver && fate.holder == node;
+                if let Some(fate) = self.state_mut(message).filter(at_relay) {
                     fate.stage = Stage::Network;
                 }
             }
-            Event::Seen(Seen::Unverified { message, .. }) => self.given_up(message, LossCause::UNVERIFIED),
+            Event::Seen(Seen::Unverified { message, .. }) => self.discard(message, LossCause::UNVERIFIED),
             Event::Seen(Seen::Arrived { message, node, life, .. }) => {
-                self.moved(message, Stage::Receiver, node, Some(life));
+                self.advance(message, Stage::Receiver, node, Some(life));
             }
             Event::Seen(Seen::Answered { message, answer, .. }) => match answer {
                 Answer::Verdict(verdict) if verdict.dispatches() => {}
-                Answer::Verdict(_) => self.given_up(message, LossCause::VERDICT),
-                Answer::Refused(_) => self.given_up(message, LossCause::REFUSED),
-                Answer::FailedBatch => self.given_up(message, LossCause::FAILED_BATCH),
-                Answer::Unscheduled => self.given_up(message, LossCause::RECEIVER_CRASH),
+                Answer::Verdict(_) => self.discard(message, LossCause::VERDICT),
+                Answer::Refused(_) => self.discard(message, LossCause::REFUSED),
+                Answer::FailedBatch => self.discard(message, LossCause::FAILED_BATCH),
+                Answer::Unscheduled => self.discard(message, LossCause::RECEIVER_CRASH),
             },
             Event::Seen(Seen::AdmissionAbandoned { message, .. }) => {
-                self.given_up(message, LossCause::CALLER_GONE)
+                self.discard(message, LossCause::CALLER_GONE)
             }
             Event::Seen(Seen::Link { event: LinkEvent::Dropped { message }, .. }) => {
-                self.given_up(message, LossCause::DROP_AFTER_ADMISSION);
+                self.discard(message, LossCause::DROP_AFTER_ADMISSION);
             }
             Event::Seen(Seen::Link { event: LinkEvent::Chunk { message, outcome, .. }, .. }) => {
                 self.chunk(message, outcome);
             }
             Event::Seen(Seen::Mail { message, step, .. }) => self.mail(message, step),
             Event::Seen(Seen::Dispatched { message, node, life, .. }) => {
-                self.moved(message, Stage::Dispatched, node, Some(life));
-                return self.fate(message).is_some_and(|fate| fate.reported.dispatch());
+                self.advance(message, Stage::Dispatched, node, Some(life));
+                return self.state_mut(message).is_some_and(|fate| fate.reported.dispatch());
             }
             _ => {}
         }
@@ -141,7 +143,7 @@ impl Fates {
             }
             Event::Seen(Seen::Dispatched { message: None, transaction, .. }) => {
                 let message = by_digest.get(&transaction.digest).copied();
-                if let Some(fate) = self.fate(message) {
+                if let Some(fate) = self.state_mut(message) {
                     fate.completed_by_replay = true;
                 }
             }
@@ -149,16 +151,16 @@ impl Fates {
         }
     }
 
-    /// The node and life that first dispatched the message, if any did.
+    /// The node and incarnation that first dispatched the message, if any.
     pub fn dispatched_by(&self, message: MessageId) -> Option<(NodeId, Life)> {
         let fate = self.fates.get(message)?;
         (fate.stage == Stage::Dispatched).then_some((fate.holder, fate.life))
     }
 
-    /// The life that a node is in; `None` while it is down.
+    /// The node's current incarnation, or `None` while it is down.
     #[inline]
     pub fn life(&self, node: NodeId) -> Option<Life> {
-        self.lives.get(node).copied().flatten()
+        self.incarnations.get(node).copied().flatten()
     }
 
     /// What became of one message if the run ended now.
@@ -171,12 +173,13 @@ impl Fates {
         self.fates.iter().map(|(message, fate)| (message, self.ending_of(fate)))
     }
 
-    /// How many messages were dispatched, and how many lost by each cause; those without one under `unexplained`.
+    /// The number of dispatched messages, and the number of lost messages by cause. Messages without a known
+    /// cause count as `unexplained`.
     pub fn tally(&self) -> (u64, BTreeMap<&'static str, u64>) {
         tally(self.endings().map(|(_, ending)| ending))
     }
 
-    fn ending_of(&self, fate: &Fate) -> Ending {
+    fn ending_of(&self, fate: &MessageState) -> Ending {
         let holder_crashed = || fate.held && self.life(fate.holder) != Some(fate.life);
         let mut ending = match fate.stage {
             Stage::Unknown => return Ending::NotIntended,
@@ -193,36 +196,38 @@ impl Fates {
     }
 
     #[inline]
-    fn fate(&mut self, message: Option<MessageId>) -> Option<&mut Fate> {
+    fn state_mut(&mut self, message: Option<MessageId>) -> Option<&mut MessageState> {
         self.fates.get_mut(message?)
     }
 
     /// Records that a copy reached a stage, unless another copy is already further along.
     #[inline]
-    fn moved(&mut self, message: Option<MessageId>, stage: Stage, node: NodeId, life: Option<Life>) {
-        if let Some(fate) = self.fate(message)
+    fn advance(&mut self, message: Option<MessageId>, stage: Stage, node: NodeId, life: Option<Life>) {
+        if let Some(fate) = self.state_mut(message)
             && fate.stage <= stage
             && fate.stage != Stage::Dispatched
         {
-            *fate = Fate { stage, held: true, holder: node, life: life.unwrap_or_default(), ..*fate };
+            *fate = MessageState { stage, held: true, holder: node, life: life.unwrap_or_default(), ..*fate };
         }
     }
 
     /// If an attacker's copy of a chunk completes the message first, the original is rejected as a replay by reassembly.
     fn chunk(&mut self, message: Option<MessageId>, outcome: &str) {
-        let Some(fate) = self.fate(message) else { return };
+        let Some(fate) = self.state_mut(message) else { return };
         fate.reassembled |= outcome == "complete";
         if outcome == "already-complete" && !fate.reassembled {
-            self.given_up(message, LossCause::VERDICT);
+            self.discard(message, LossCause::VERDICT);
         }
     }
 
-    /// Carriers keep it, or do not any more.
+    /// Records that carriers have started or stopped storing the message.
     fn mail(&mut self, message: Option<MessageId>, step: MailStep) {
-        let Some(fate) = self.fate(message) else { return };
+        let Some(fate) = self.state_mut(message) else { return };
         match step {
             MailStep::Held { .. } if fate.stage != Stage::Dispatched => {
-                (fate.stage, fate.held, fate.stored) = (Stage::Network, false, true);
+                fate.stage = Stage::Network;
+                fate.held = false;
+                fate.stored = true;
             }
             MailStep::Gone { why } => {
                 fate.stored = false;
@@ -238,16 +243,16 @@ impl Fates {
         }
     }
 
-    /// Its holder has done with a copy.
-    fn given_up(&mut self, message: Option<MessageId>, cause: LossCause) {
-        if let Some(fate) = self.fate(message) {
+    /// Records that the holder has discarded its copy.
+    fn discard(&mut self, message: Option<MessageId>, cause: LossCause) {
+        if let Some(fate) = self.state_mut(message) {
             fate.held = false;
         }
         self.lost(message, cause);
     }
 
     fn lost(&mut self, message: Option<MessageId>, cause: LossCause) {
-        if let Some(fate) = self.fate(message) {
+        if let Some(fate) = self.state_mut(message) {
             fate.reported.lose(cause);
         }
     }

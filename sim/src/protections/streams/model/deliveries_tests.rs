@@ -16,8 +16,9 @@ const PASSAGE: Passage = Passage { honest: true, copy: 0, link: None };
 fn boot(node: NodeId, life: u32) -> Event<'static> {
     Event::World(World::Booted { node, life: Life(life), wall: WallMs(0) })
 }
-fn death(node: NodeId, life: u32) -> Event<'static> {
-    let (life, death) = (Life(life), Death::Process);
+fn crash(node: NodeId, life: u32) -> Event<'static> {
+    let life = Life(life);
+    let death = Death::Process;
     Event::World(World::Died { node, life, death, during: None, gathering: false, fault: None })
 }
 fn intended() -> Event<'static> {
@@ -29,7 +30,8 @@ fn intended() -> Event<'static> {
     })
 }
 fn sent(copy: u32) -> Event<'static> {
-    let (frame, message) = (FrameNumber(u64::from(copy)), Some(message(0)));
+    let frame = FrameNumber(u64::from(copy));
+    let message = Some(message(0));
     let class = STREAM.class;
     Event::World(World::FrameSent {
         frame,
@@ -54,7 +56,9 @@ fn delivered(to: NodeId) -> Event<'static> {
     })
 }
 fn answered(answer: Answer) -> Event<'static> {
-    let (message, transaction, record) = (Some(message(0)), &TRANSACTION, RECORD);
+    let message = Some(message(0));
+    let transaction = &TRANSACTION;
+    let record = RECORD;
     Event::Seen(Seen::Answered {
         message,
         node: RECEIVER,
@@ -79,7 +83,7 @@ fn dispatched(life: u32) -> Event<'static> {
 const FIRST: Answer = Answer::Verdict(VerdictKind::First);
 const REPLAY: Answer = Answer::Verdict(VerdictKind::Replay);
 
-/// The ending of message 0 after both nodes booted and these events.
+/// The ending of message 0 after all three nodes have booted and `events` have occurred.
 fn ending(events: &[Event<'_>]) -> Ending {
     let mut fates = Fates::new(&read(plan(3, 2, vec![])));
     [boot(SENDER, 0), boot(RECEIVER, 0), boot(NodeId(2), 0)].iter().chain(events).for_each(|event| {
@@ -90,20 +94,20 @@ fn ending(events: &[Event<'_>]) -> Ending {
 }
 
 #[test]
-fn a_message_is_dispatched_by_any_copy_and_then_for_good() {
+fn a_dispatch_of_any_copy_is_final() {
     assert_eq!(ending(&[]), Ending::NotIntended);
     assert_eq!(ending(&[intended()]), Ending::Unexplained);
-    let way = [intended(), sent(0), delivered(RECEIVER), answered(FIRST), dispatched(0)];
-    assert_eq!(ending(&way), Ending::Dispatched);
+    let path = [intended(), sent(0), delivered(RECEIVER), answered(FIRST), dispatched(0)];
+    assert_eq!(ending(&path), Ending::Dispatched);
     let second =
         [intended(), sent(0), lost(LossCause::LINK_LOSS), sent(1), delivered(RECEIVER), dispatched(0)];
     assert_eq!(ending(&second), Ending::Dispatched);
-    let after = [&way[..], &[answered(REPLAY), death(RECEIVER, 0), lost(LossCause::PARTITION)]].concat();
+    let after = [&path[..], &[answered(REPLAY), crash(RECEIVER, 0), lost(LossCause::PARTITION)]].concat();
     assert_eq!(ending(&after), Ending::Dispatched);
 }
 
 #[test]
-fn of_several_causes_the_one_that_explains_the_others_counts() {
+fn the_root_cause_of_a_loss_takes_precedence() {
     let cases: [(&[Event<'_>], LossCause); 7] = [
         (&[sent(0), lost(LossCause::LINK_LOSS)], LossCause::LINK_LOSS),
         (&[sent(0), lost(LossCause::LINK_LOSS), sent(1), lost(LossCause::PARTITION)], LossCause::LINK_LOSS),
@@ -138,38 +142,39 @@ fn of_several_causes_the_one_that_explains_the_others_counts() {
 }
 
 #[test]
-fn what_a_life_holds_when_it_ends_is_lost_to_that_crash() {
-    let (sender, receiver) = (Ending::Lost(LossCause::SENDER_CRASH), Ending::Lost(LossCause::RECEIVER_CRASH));
-    assert_eq!(ending(&[intended(), death(SENDER, 0)]), sender);
-    assert_eq!(ending(&[intended(), death(SENDER, 0), boot(SENDER, 1)]), sender);
-    assert_eq!(ending(&[intended(), death(RECEIVER, 0)]), Ending::Unexplained);
-    assert_eq!(ending(&[intended(), sent(0), death(SENDER, 0)]), Ending::Unexplained);
-    assert_eq!(ending(&[intended(), sent(0), delivered(RECEIVER), death(RECEIVER, 0)]), receiver);
-    let answered_first = [intended(), sent(0), delivered(RECEIVER), answered(FIRST), death(RECEIVER, 0)];
+fn a_crash_loses_the_messages_that_the_node_holds() {
+    let sender = Ending::Lost(LossCause::SENDER_CRASH);
+    let receiver = Ending::Lost(LossCause::RECEIVER_CRASH);
+    assert_eq!(ending(&[intended(), crash(SENDER, 0)]), sender);
+    assert_eq!(ending(&[intended(), crash(SENDER, 0), boot(SENDER, 1)]), sender);
+    assert_eq!(ending(&[intended(), crash(RECEIVER, 0)]), Ending::Unexplained);
+    assert_eq!(ending(&[intended(), sent(0), crash(SENDER, 0)]), Ending::Unexplained);
+    assert_eq!(ending(&[intended(), sent(0), delivered(RECEIVER), crash(RECEIVER, 0)]), receiver);
+    let answered_first = [intended(), sent(0), delivered(RECEIVER), answered(FIRST), crash(RECEIVER, 0)];
     assert_eq!(ending(&answered_first), receiver);
 }
 
 #[test]
-fn what_a_life_has_answered_is_not_lost_when_it_ends() {
+fn a_crash_is_not_blamed_for_messages_already_discarded() {
     let refused =
-        [intended(), sent(0), delivered(RECEIVER), answered(Answer::Refused("full")), death(RECEIVER, 0)];
+        [intended(), sent(0), delivered(RECEIVER), answered(Answer::Refused("full")), crash(RECEIVER, 0)];
     assert_eq!(ending(&refused), Ending::Lost(LossCause::REFUSED));
-    let given_up =
+    let cancelled =
         Event::World(World::NotSent { message: message(0), node: SENDER, cause: LossCause::CALLER_GONE });
-    assert_eq!(ending(&[intended(), given_up, death(SENDER, 0)]), Ending::Lost(LossCause::CALLER_GONE));
+    assert_eq!(ending(&[intended(), cancelled, crash(SENDER, 0)]), Ending::Lost(LossCause::CALLER_GONE));
 }
 
 #[test]
 fn a_relay_that_sent_a_message_on_no_longer_holds_it() {
     let relay = NodeId(2);
     let held = [intended(), sent(0), delivered(relay)];
-    assert_eq!(ending(&[&held[..], &[death(relay, 0)]].concat()), Ending::Lost(LossCause::RECEIVER_CRASH));
+    assert_eq!(ending(&[&held[..], &[crash(relay, 0)]].concat()), Ending::Lost(LossCause::RECEIVER_CRASH));
     let relayed = Event::Seen(Seen::Relayed { message: Some(message(0)), node: relay, life: Life(0) });
-    assert_eq!(ending(&[&held[..], &[relayed, death(relay, 0)]].concat()), Ending::Unexplained);
+    assert_eq!(ending(&[&held[..], &[relayed, crash(relay, 0)]].concat()), Ending::Unexplained);
 }
 
 #[test]
-fn each_message_is_tallied_once_and_the_first_dispatch_is_told() {
+fn each_message_is_tallied_once_and_its_first_dispatch_is_reported() {
     let mut fates = Fates::new(&read(plan(2, 3, vec![])));
     let events = [boot(SENDER, 0), boot(RECEIVER, 0), intended()];
     assert!(events.iter().all(|event| !fates.event(event)));

@@ -1,21 +1,22 @@
-//! Fair claims on the pool, as far as they can be judged from outside.
+//! Checks each slot's fair share of the pool (its *claim*) against the bounds of the slot model.
 //!
-//! Promise: a claim is called passed only by what was surely charged before the transaction arrived, and a refusal wrong only
-//! where everything that may have been charged leaves the slot within its claim, and the pool and the table with room.
+//! Both checks are conservative. A claim counts as used up only if the streams certainly charged before the
+//! arrival fill it. A refusal counts as wrong only if all possibly charged streams leave the slot within its
+//! claim, and leave room in the pool and the table.
 
 use super::prelude::*;
 use super::reference_slots::{ReferenceSlots, RefusedNew};
 use std::fmt;
 
-/// An introducer that had its claim when a new stream arrived through it.
+/// An introducer that had already used up its claim when a new stream arrived through it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OverClaim {
     introducer: Introducer,
-    /// Streams that were surely charged to it.
+    /// The number of streams that were certainly charged to it.
     charged: u64,
-    /// Introducers that surely were above their floors, this one included.
+    /// The number of introducers that were certainly above their floors, including this one.
     over_floor: u32,
-    /// What each of them may have above its floor at most.
+    /// The most streams that each of them may have above its floor.
     claim: u32,
 }
 
@@ -41,7 +42,8 @@ pub(crate) fn sum_of_shares(limits: &SlotLimits) -> u64 {
     u64::from(limits.slots) * u64::from(limits.floor) + shared
 }
 
-/// How many streams an introducer has before it draws on the pool; `None` for who never does.
+/// The number of streams that an introducer may have before it uses the pool, or `None` if it never uses the
+/// pool.
 pub(crate) fn floor_of(introducer: Introducer, limits: &SlotLimits) -> Option<u64> {
     match introducer {
         Introducer::Slot(slot) => (slot.get() < limits.slots).then_some(limits.floor.into()),
@@ -51,26 +53,27 @@ pub(crate) fn floor_of(introducer: Introducer, limits: &SlotLimits) -> Option<u6
 }
 
 impl ReferenceSlots {
-    /// Whether the introducer of an arriving stream that is new, or spent, has its claim already: then it may not begin.
+    /// Returns `Some` if the introducer has certainly used up its claim, so that it may not start a stream or
+    /// restart a spent one.
     pub(crate) fn over_claim(&mut self, introducer: Introducer, limits: &SlotLimits) -> Option<OverClaim> {
         let floor = floor_of(introducer, limits)?;
         self.settle();
-        let surely = self.surely();
-        let charged = surely.get(&introducer).copied().unwrap_or(0);
+        let certain = self.surely();
+        let charged = certain.get(&introducer).copied().unwrap_or(0);
         if charged < floor {
             return None;
         }
         let above = |(introducer, charged): &(&Introducer, &u64)| {
             floor_of(**introducer, limits).is_some_and(|floor| **charged > floor)
         };
-        let over_floor = surely.iter().filter(above).count() + usize::from(charged == floor);
+        let over_floor = certain.iter().filter(above).count() + usize::from(charged == floor);
         let over_floor = u32::try_from(over_floor).expect("slots have 16 bits");
         let claim = fair_share(limits, over_floor);
         (charged - floor >= claim.into()).then_some(OverClaim { introducer, charged, over_floor, claim })
     }
 
-    /// Whether a refusal was wrong although the introducer may have been above its floor: it was within its claim for sure,
-    /// and neither the pool nor the table can have been full. Says what it had.
+    /// Describes the introducer's usage if a refusal was wrong: the introducer was certainly within its
+    /// claim, and neither the pool nor the table can have been full.
     pub(crate) fn refused_within_claim(
         &self,
         refused: &RefusedNew,
@@ -80,11 +83,14 @@ impl ReferenceSlots {
         let RefusedNew { introducer, most, .. } = *refused;
         let floor = floor_of(introducer, limits)?;
         let above = most.saturating_sub(floor);
-        // Alone it would have all of the pool. Who had what when it was refused is not known where streams have moved since.
+        // The largest claim is the whole pool. If streams have moved since the refusal, the charges at that
+        // time are unknown.
         if above >= limits.pool.into() || capacity < sum_of_shares(limits) || refused.moved > 0 {
             return None;
         }
-        let (mut over_floor, mut pooled, mut total) = (0, 0, 0);
+        let mut over_floor = 0;
+        let mut pooled = 0;
+        let mut total = 0;
         for (introducer, most) in self.at_most() {
             total += most;
             let above = floor_of(introducer, limits).map_or(0, |floor| most.saturating_sub(floor));

@@ -8,11 +8,11 @@ use groundhog_engine::streams::events::Decision;
 use indexmap::IndexSet;
 use std::marker::PhantomData;
 
-/// What a vector can be indexed by.
+/// A dense index.
 pub trait Number: Copy {
-    /// As an index.
+    /// Converts the number to a vector index.
     fn index(self) -> usize;
-    /// The number of this index.
+    /// Converts a vector index to a number.
     fn nth(index: usize) -> Self;
 }
 
@@ -28,7 +28,7 @@ macro_rules! numbers {
             }
 
             fn nth(index: usize) -> Self {
-                Self(u32::try_from(index).expect("a run names fewer things than there are numbers"))
+                Self(u32::try_from(index).expect("a run has fewer than 2^32 streams, records or transactions"))
             }
         }
     )*};
@@ -53,7 +53,7 @@ impl Number for NodeId {
     }
 }
 
-/// One value for each number, made when it is first asked for.
+/// A map from dense indices to values, which are created with their default on first access.
 #[derive(Clone, Debug, Default)]
 pub struct Each<N, T>(Vec<T>, PhantomData<N>);
 
@@ -61,7 +61,7 @@ pub struct Each<N, T>(Vec<T>, PhantomData<N>);
 pub type PerNode<T> = Each<NodeId, T>;
 
 impl<N: Number, T: Default> Each<N, T> {
-    /// The value of a number.
+    /// The value for `number`, which is created if necessary.
     #[inline]
     pub fn at(&mut self, number: N) -> &mut T {
         if self.0.len() <= number.index() {
@@ -70,7 +70,7 @@ impl<N: Number, T: Default> Each<N, T> {
         &mut self.0[number.index()]
     }
 
-    /// The value of a number, if it or one of a later number was ever asked for.
+    /// The value for `number`, or `None` if the map has not grown that far.
     #[inline]
     pub fn get(&self, number: N) -> Option<&T> {
         self.0.get(number.index())
@@ -82,15 +82,15 @@ impl<N: Number, T: Default> Each<N, T> {
     }
 }
 
-/// What one event names.
+/// The stream, record and transaction that one event refers to.
 #[derive(Clone, Copy, Debug, Default)]
-struct Named {
+struct EventIndices {
     stream: Option<StreamNumber>,
     record: Option<RecordNumber>,
     transaction: Option<TransactionNumber>,
 }
 
-/// See the module.
+/// The indices assigned so far, and those that the current event refers to.
 #[derive(Debug, Default)]
 pub struct Numbers {
     streams: IndexSet<StreamKey, FxBuildHasher>,
@@ -100,7 +100,7 @@ pub struct Numbers {
     receiver_records: PerNode<Vec<(RecordNumber, StreamNumber)>>,
     by_name: FxHashMap<(NodeId, RecordName), RecordNumber>,
     transactions: FxHashMap<(NodeId, DigestKey), (StreamNumber, RecordNumber, TransactionNumber)>,
-    named: Named,
+    named: EventIndices,
 }
 
 impl Numbers {
@@ -110,7 +110,7 @@ impl Numbers {
         records.map(|(record, stream)| (*record, self.key(*stream)))
     }
 
-    /// Reads one event: what it names is asked for until the next.
+    /// Assigns indices to what the event refers to, and makes them current until the next event.
     #[inline]
     pub(crate) fn event(&mut self, event: &Event<'_>) {
         self.named = match event {
@@ -127,18 +127,18 @@ impl Numbers {
                 EngineEvent::Transition { stream, decision: Decision::Reserved { .. }, .. } => {
                     self.of_record(*node, Table::Sender, stream)
                 }
-                _ => Named::default(),
+                _ => EventIndices::default(),
             },
-            _ => Named::default(),
+            _ => EventIndices::default(),
         };
     }
 
     /// The run has ended, so there is no current event.
     pub(crate) fn forget_event(&mut self) {
-        self.named = Named::default();
+        self.named = EventIndices::default();
     }
 
-    fn received(&mut self, node: NodeId, transaction: &Transaction) -> Named {
+    fn received(&mut self, node: NodeId, transaction: &Transaction) -> EventIndices {
         let key = (node, DigestKey::of(&transaction.digest));
         let (stream, record, transaction) = self.transactions.get(&key).copied().unwrap_or_else(|| {
             let (stream, record) = self.intern_record(node, Table::Receiver, &transaction.stream);
@@ -146,12 +146,12 @@ impl Numbers {
             self.transactions.insert(key, numbers);
             numbers
         });
-        Named { stream: Some(stream), record: Some(record), transaction: Some(transaction) }
+        EventIndices { stream: Some(stream), record: Some(record), transaction: Some(transaction) }
     }
 
-    fn of_record(&mut self, node: NodeId, table: Table, key: &StreamKey) -> Named {
+    fn of_record(&mut self, node: NodeId, table: Table, key: &StreamKey) -> EventIndices {
         let (stream, record) = self.intern_record(node, table, key);
-        Named { stream: Some(stream), record: Some(record), transaction: None }
+        EventIndices { stream: Some(stream), record: Some(record), transaction: None }
     }
 
     pub(super) fn intern_record(
@@ -177,7 +177,7 @@ impl Numbers {
     /// The stream that the event names.
     ///
     /// # Panics
-    /// When it names none; [`Numbers::record`] and [`Numbers::transaction`] likewise.
+    /// If the event names no stream. [`Numbers::record`] and [`Numbers::transaction`] panic likewise.
     pub fn stream(&self) -> StreamNumber {
         self.named.stream.expect("the event names a stream")
     }

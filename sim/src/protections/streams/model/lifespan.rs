@@ -1,8 +1,8 @@
-//! When transactions are spent, and which streams a node may have forgotten because they are.
+//! Computes when transactions are spent, and which streams a node may therefore have retired.
 //!
-//! Promise: this is reckoned from what is signed and from what clocks showed, and shares no code with the engine's reckoning.
-//! A node may forget a stream only at an admission, and only when its clock then is past the last instant at which
-//! anything that the stream admitted could be delivered.
+//! It uses only signed fields and clock readings, and shares no code with the engine. A node may retire a
+//! stream only during an admission, and only if its clock is then past the last instant at which any
+//! transaction that the stream admitted could be delivered.
 
 use super::prelude::*;
 
@@ -21,19 +21,19 @@ pub const fn spent(transaction: &Transaction) -> WallMs {
     }
 }
 
-/// What clocks showed at admissions, and when what was accepted is spent.
+/// Each node's clock readings at admissions, and the spent time of each receiver record.
 #[derive(Debug, Default)]
 pub struct Lifespans {
     latest: PerNode<WallMs>,
     latest_since_boot: PerNode<WallMs>,
-    /// When each receiver's record is spent, as far as it was told what the record holds.
-    told: Each<RecordNumber, Option<WallMs>>,
-    /// The same when each transaction first arrived.
+    /// The spent time of each receiver record, according to the admissions answered so far.
+    spent_times: Each<RecordNumber, Option<WallMs>>,
+    /// The spent time of each transaction's record when the transaction first arrived.
     at_arrival: Each<TransactionNumber, Option<WallMs>>,
 }
 
 impl Lifespans {
-    /// A transaction comes to its admission.
+    /// Records the node's wall clock at an admission.
     #[inline]
     pub fn arrived(&mut self, node: NodeId, wall: WallMs) {
         for latest in [self.latest.at(node), self.latest_since_boot.at(node)] {
@@ -50,16 +50,16 @@ impl Lifespans {
         self.latest_since_boot.get(node).copied().unwrap_or_default()
     }
 
-    /// A transaction was accepted into a record.
+    /// Extends the spent time of `record` to cover an accepted transaction.
     #[inline]
     pub fn accepted(&mut self, record: RecordNumber, transaction: &Transaction) {
-        let told = self.told.at(record);
-        *told = (*told).max(Some(spent(transaction)));
+        let until = self.spent_times.at(record);
+        *until = (*until).max(Some(spent(transaction)));
     }
 
     /// A fault has changed the record. `spent` is from the version that was restored, if any.
     pub(super) fn restore(&mut self, record: RecordNumber, spent: Option<WallMs>) {
-        *self.told.at(record) = spent;
+        *self.spent_times.at(record) = spent;
     }
 
     pub(crate) fn note_arrival(&mut self, transaction: TransactionNumber, record: RecordNumber) {
@@ -73,7 +73,7 @@ impl Lifespans {
         self.at_arrival.get(transaction).copied().flatten()
     }
 
-    /// The node's latest reading at an admission.
+    /// The node's highest wall clock reading at any admission.
     pub fn latest(&self, node: NodeId) -> WallMs {
         self.latest.get(node).copied().unwrap_or_default()
     }
@@ -83,12 +83,12 @@ impl Lifespans {
         self.latest(node) > spent
     }
 
-    /// When the record is spent; `None` where nothing was told of what it holds.
+    /// The record's spent time, or `None` if no answer has shown what it holds.
     pub fn of(&self, record: RecordNumber) -> Option<WallMs> {
-        self.told.get(record).copied().flatten()
+        self.spent_times.get(record).copied().flatten()
     }
 
-    /// Whether the node may have retired the record: one of which nothing was told may be of any age.
+    /// Whether the node may have retired the record. A record with unknown contents may be arbitrarily old.
     pub fn may_be_retired(&self, node: NodeId, record: Option<RecordNumber>) -> bool {
         self.is_past(node, record.and_then(|record| self.of(record)).unwrap_or_default())
     }
@@ -101,12 +101,13 @@ mod tests {
 
     fn expiring(class: Class, expires: u64) -> Transaction {
         let mut transaction = transaction(1, 3, 0, 0);
-        (transaction.stream.class, transaction.expires) = (class, WallMs(expires));
+        transaction.stream.class = class;
+        transaction.expires = WallMs(expires);
         transaction
     }
 
     #[test]
-    fn mail_may_come_seven_days_later() {
+    fn application_transactions_are_spent_seven_days_later() {
         for class in [Class::Control, Class::Storage, Class::E2e] {
             assert_eq!(spent(&expiring(class, 1_000)), WallMs(4_000));
         }
@@ -114,20 +115,22 @@ mod tests {
     }
 
     #[test]
-    fn a_record_may_be_retired_once_a_reading_is_past_all_that_it_accepted() {
-        let (node, mut lifespans) = (NodeId(3), Lifespans::default());
-        let (told, untold) = (RecordNumber(1), RecordNumber(2));
-        lifespans.accepted(told, &expiring(Class::E2e, 2_000));
-        lifespans.accepted(told, &expiring(Class::E2e, 1_000));
-        assert!(!lifespans.may_be_retired(node, Some(untold)), "no clock was read");
+    fn a_record_may_be_retired_once_the_clock_has_passed_its_spent_time() {
+        let node = NodeId(3);
+        let mut lifespans = Lifespans::default();
+        let known = RecordNumber(1);
+        let unknown = RecordNumber(2);
+        lifespans.accepted(known, &expiring(Class::E2e, 2_000));
+        lifespans.accepted(known, &expiring(Class::E2e, 1_000));
+        assert!(!lifespans.may_be_retired(node, Some(unknown)), "no clock was read");
         for (wall, retired) in [(5_000, false), (5_001, true), (1, true)] {
             lifespans.arrived(node, WallMs(wall));
-            assert_eq!(lifespans.may_be_retired(node, Some(told)), retired, "{wall}");
+            assert_eq!(lifespans.may_be_retired(node, Some(known)), retired, "{wall}");
         }
-        assert!(lifespans.may_be_retired(node, Some(untold)), "nobody knows what it holds");
-        assert!(lifespans.may_be_retired(node, None), "nor what one holds that no event has named");
-        lifespans.accepted(told, &expiring(Class::E2e, 9_000));
-        assert!(!lifespans.may_be_retired(node, Some(told)));
-        assert!(!lifespans.may_be_retired(NodeId(4), Some(told)), "another node, another clock");
+        assert!(lifespans.may_be_retired(node, Some(unknown)), "its contents are unknown");
+        assert!(lifespans.may_be_retired(node, None), "no event has named the record");
+        lifespans.accepted(known, &expiring(Class::E2e, 9_000));
+        assert!(!lifespans.may_be_retired(node, Some(known)));
+        assert!(!lifespans.may_be_retired(NodeId(4), Some(known)), "another node, another clock");
     }
 }

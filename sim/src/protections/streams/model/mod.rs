@@ -45,11 +45,11 @@ use stores::{BadRecord, Store};
 pub struct Known {
     /// The plan: limits, links, faults.
     pub plan: Arc<Plan>,
-    /// Which account is which node's.
+    /// Maps accounts to nodes.
     pub names: Names,
     /// What the plan does to stores. Only coverage points read this: an act may have no effect.
     pub acts: StoreActs,
-    /// What the event names, by number.
+    /// The indices of the stream, record and transaction that the current event refers to.
     pub numbers: Numbers,
     /// The nodes that had opened their engines before the event.
     pub ready: BTreeSet<NodeId>,
@@ -59,25 +59,26 @@ pub struct Known {
     pub is_first_dispatch: bool,
     /// Every node's batches.
     pub batches: Batches,
-    /// The stalls that are on.
+    /// The active stalls.
     pub stalls: Vec<(FaultId, Stall)>,
-    /// Clocks at admissions, and when what was accepted is spent; as they were before the event.
+    /// Clock readings at admissions and the spent times of records, as they were before the event.
     pub lifespans: Lifespans,
     /// Mail in custody, as it was before the event.
     pub custody: CustodyBook,
-    /// What the event says of charges.
+    /// What the event reveals about slot charges.
     pub told: Option<Told>,
-    /// The connection whose window in memory judges the event's transaction, if one does.
+    /// The connection whose in-memory window judges the event's transaction, if it is link-local.
     pub link: Option<u32>,
-    /// The same of what was answered last at each node: its dispatch follows at once.
-    answered_by: PerNode<Option<u32>>,
-    /// How the reference answers where an engine asks its quota: why not, if so; `None` where that is not known.
+    /// The value of `link` at each node's latest answer. The dispatch follows its answer immediately.
+    last_answer_link: PerNode<Option<u32>>,
+    /// The expected result if the event is a quota charge: `Some(None)` for success, or the reason for a
+    /// refusal. `None` if it is unknown.
     pub quota_answer: Option<Option<&'static str>>,
-    /// Each node's quota as the reference keeps it, the event included.
+    /// The reference model of each node's quota, including the current event.
     pub quotas: PerNode<ReferenceQuota>,
     /// The limits of every node's table.
     pub limits: SlotLimits,
-    /// Who is charged with what at each node, the event included.
+    /// Bounds on each node's slot charges, including the current event.
     pub slots: PerNode<ReferenceSlots>,
     /// What each node's current admission must be charged, according to the wire.
     pub(super) due_charges: PerNode<Option<DueCharge>>,
@@ -88,7 +89,7 @@ pub struct Known {
 }
 
 impl Known {
-    /// Of a run that has not begun.
+    /// Creates the state for the start of a run.
     pub fn new(plan: Arc<Plan>, names: Names) -> Self {
         Self {
             acts: store_acts::of_run(&plan, &names),
@@ -102,7 +103,7 @@ impl Known {
             custody: CustodyBook::default(),
             told: None,
             link: None,
-            answered_by: PerNode::default(),
+            last_answer_link: PerNode::default(),
             quota_answer: None,
             quotas: PerNode::default(),
             limits: plan.config.slot_limits(),
@@ -117,14 +118,15 @@ impl Known {
         }
     }
 
-    /// What is to be known when monitors read the event.
+    /// Applies the updates that monitors must see together with the event.
     #[inline]
     pub(super) fn before(&mut self, event: &Event<'_>, view: &dyn View) {
         self.numbers.event(event);
         self.budget.event(event);
         self.signers.event(event, &self.numbers);
         self.is_first_dispatch = self.fates.event(event);
-        (self.told, self.link) = (None, None);
+        self.told = None;
+        self.link = None;
         match event {
             Event::Engine { node, event, .. } => {
                 if let Report::Commit(CommitEvent::Opened { .. }) = event {
@@ -139,7 +141,7 @@ impl Known {
                 // The previous incarnation's memory is gone.
                 *self.batches.at(*node) = NodeBatches::default();
                 self.stores.at(*node).booted(*life);
-                self.charge(*node, event);
+                self.update_slots(*node, event);
             }
             Event::World(World::Ready { node, .. }) => self.load_store(*node, view),
             Event::World(World::FaultBegan { fault }) => {
@@ -152,16 +154,16 @@ impl Known {
             Event::World(World::FaultEnded { fault }) => self.stalls.retain(|(stall, _)| stall != fault),
             Event::Seen(Seen::Arrived { node, passage, .. }) => {
                 self.link = passage.link;
-                self.charge(*node, event);
+                self.update_slots(*node, event);
             }
             Event::Seen(Seen::Answered { node, passage, .. }) => {
                 self.link = passage.link;
-                *self.answered_by.at(*node) = passage.link;
-                self.charge(*node, event);
+                *self.last_answer_link.at(*node) = passage.link;
+                self.update_slots(*node, event);
             }
-            Event::Seen(Seen::Dispatched { node, .. }) => self.link = *self.answered_by.at(*node),
+            Event::Seen(Seen::Dispatched { node, .. }) => self.link = *self.last_answer_link.at(*node),
             Event::Seen(Seen::ConnectionAdmitted { node, .. })
-            | Event::Seen(Seen::ConnectionRetired { node, .. }) => self.charge(*node, event),
+            | Event::Seen(Seen::ConnectionRetired { node, .. }) => self.update_slots(*node, event),
             _ => {}
         }
     }
@@ -199,13 +201,13 @@ impl Known {
         }
     }
 
-    fn charge(&mut self, node: NodeId, event: &Event<'_>) {
+    fn update_slots(&mut self, node: NodeId, event: &Event<'_>) {
         if self.link.is_none() {
             self.told = self.slots.at(node).event(event, &self.limits, &self.numbers);
         }
     }
 
-    /// What is known once monitors have read it.
+    /// Applies the updates that must wait until the monitors have read the event.
     #[inline]
     pub(super) fn after(&mut self, at: SimTime, event: &Event<'_>) {
         self.custody.observe(event, &self.numbers);
@@ -259,7 +261,7 @@ impl Known {
         self.stores.get(node).is_some_and(|store| store.is_removed(node, view))
     }
 
-    /// A record in words, by its stream if an event has named that.
+    /// Describes a record for a violation message, by its stream if that is known.
     pub(crate) fn record_title(&self, node: NodeId, name: RecordName) -> String {
         let Some(record) = self.numbers.of_name(node, name) else { return format!("record {name}") };
         let (table, stream) = self.numbers.identity(record);
@@ -278,7 +280,7 @@ impl Known {
         self.acts.values().filter(|touch| touch.has_begun && touch.forgets(node, stream, table)).count()
     }
 
-    /// How often a transaction of this [`DigestKey::word`] has arrived, anywhere.
+    /// How often the transaction with this [`DigestKey::word`] has arrived, at any node.
     pub fn arrivals(&self, word: u64) -> u32 {
         self.arrivals.get(&word).copied().unwrap_or(0)
     }
@@ -293,15 +295,15 @@ impl Known {
         self.numbers.transaction()
     }
 
-    /// A fault of the plan.
+    /// Looks up a fault of the plan.
     pub fn fault(&self, id: FaultId) -> Option<&Fault> {
         self.plan.faults.iter().find(|fault| fault.id == id)
     }
 
-    /// The burst that a message is of, and its sender.
+    /// The sender of a message and the burst that it belongs to.
     pub fn burst(&self, message: MessageId) -> Option<(NodeId, &Burst)> {
-        let place = self.plan.actions.binary_search_by_key(&message.action, |action| action.id).ok()?;
-        let action = &self.plan.actions[place];
+        let index = self.plan.actions.binary_search_by_key(&message.action, |action| action.id).ok()?;
+        let action = &self.plan.actions[index];
         if let Act::Send(burst) = &action.act { Some((action.node, burst)) } else { None }
     }
 }

@@ -1,4 +1,4 @@
-//! What most models and monitors need.
+//! The imports that most models and monitors need.
 
 pub(crate) use super::lifespan::spent;
 pub(crate) use super::names::{DigestKey, Ends, Names};

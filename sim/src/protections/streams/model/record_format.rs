@@ -73,6 +73,7 @@ pub fn storage_key(table: Table, stream: &StreamKey) -> String {
     String::from_utf8(text).expect("hex digits are ASCII")
 }
 
+/// Decodes the value of a record file.
 pub fn parse(value: &[u8]) -> Result<Stored, Defect> {
     let mut parser = Parser(value);
     let record = match parser.byte()? {

@@ -4,13 +4,13 @@
 use super::interning::Numbers;
 use super::prelude::*;
 
-/// The limit of custody.
+/// The most mails that one record can hold in custody, and the default limit for a node.
 pub const CUSTODY_MAX: usize = 64;
 
-/// Whether the record that a delivery is in custody with is still what it was.
+/// Whether a fault has changed the record that holds a delivery in custody.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Memory {
-    /// Nobody has touched it.
+    /// No fault has changed it.
     #[default]
     Kept,
     /// It may or may not hold the delivery. Only [`CustodyBook::event`] sets this.
@@ -19,54 +19,56 @@ pub enum Memory {
     Gone,
 }
 
-/// What is known of one delivery.
+/// The custody state of one mail at its destination.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Delivery {
     /// Its stream.
     pub stream: StreamNumber,
-    /// Whether what its node knew of it is still known.
+    /// Whether a fault has changed its record.
     pub memory: Memory,
     /// The last instant at which it can be delivered.
     pub spent: WallMs,
-    /// The clock at its last arrival out of the inbox.
+    /// The node's wall clock at the mail's latest arrival from the inbox.
     pub wall: WallMs,
-    /// The clock at its first.
+    /// The node's wall clock at the mail's first arrival from the inbox.
     pub first_wall: WallMs,
-    /// It was dispatched out of the inbox: it is in custody until it is taken or spent.
+    /// Whether it was dispatched from the inbox. It is then in custody until it is taken or spent.
     pub dispatched: bool,
-    /// Its last arrival is not answered yet.
+    /// Whether its latest arrival has no answer yet.
     pub pending: bool,
-    /// An earlier arrival out of the inbox was never answered, as far as is known: it may be in custody.
+    /// Whether an earlier arrival from the inbox was never answered, and so may have entered custody.
     pub unanswered: bool,
-    /// Its batch failed in this life, and in custody it is only if that landed and the life is over.
+    /// The incarnation in which its batch failed. It can be in custody only in a later incarnation, and only
+    /// if the batch reached the disk anyway.
     pub failed_in: Option<Life>,
-    /// Somebody began to take it: it may have left.
+    /// Whether the application has started to take it, so that it may have left custody.
     pub taking: bool,
-    /// It was taken.
+    /// Whether the application has taken it.
     pub taken: bool,
 }
 
 impl Delivery {
-    /// Whether it is certain to be in custody at this clock.
+    /// Whether it is certainly in custody when the node's clock shows `now`.
     pub fn is_held(&self, now: WallMs) -> bool {
         self.dispatched && !self.taking && now <= self.spent && self.memory == Memory::Kept
     }
 
-    /// Whether it may be in custody in this life at this clock, also by an arrival that is not answered yet.
+    /// Like [`Self::may_be_held`], but also counts an arrival that has no answer yet.
     pub fn may_have_entered(&self, life: Life, now: WallMs) -> bool {
         self.may_be_held(life, now) || (self.pending && !self.taken && now <= self.spent)
     }
 
-    /// Whether it may be in custody in this life at this clock, by what came of earlier arrivals.
+    /// Whether earlier arrivals may have left it in custody in incarnation `life`, when the clock shows
+    /// `now`.
     pub fn may_be_held(&self, life: Life, now: WallMs) -> bool {
         let landed = self.failed_in.is_some_and(|failed_in| failed_in < life);
         let entered_unseen = self.unanswered || landed;
-        let may = match self.memory {
+        let is_possible = match self.memory {
             Memory::Kept => (self.dispatched || entered_unseen) && !self.taken,
             Memory::Unsure => self.dispatched && !self.taken || entered_unseen,
             Memory::Gone => entered_unseen,
         };
-        may && now <= self.spent
+        is_possible && now <= self.spent
     }
 
     /// The node has restored a record that a fault had changed. What was answered before no longer counts.
@@ -86,9 +88,13 @@ impl Delivery {
         self.pending = matches!(answer, Answer::Unscheduled);
         match answer {
             Answer::Verdict(verdict) if verdict.dispatches() => {
-                (self.dispatched, self.unanswered, self.failed_in) = (true, false, None);
+                self.dispatched = true;
+                self.unanswered = false;
+                self.failed_in = None;
                 if self.memory != Memory::Kept {
-                    (self.memory, self.taking, self.taken) = (Memory::Kept, false, false);
+                    self.memory = Memory::Kept;
+                    self.taking = false;
+                    self.taken = false;
                 }
             }
             // Neither answer shows whether an earlier arrival entered custody.
@@ -102,11 +108,12 @@ impl Delivery {
     }
 }
 
-/// See the module.
+/// The custody state of every mail that has arrived from a relay inbox, by node.
 #[derive(Debug, Default)]
 pub struct CustodyBook {
     nodes: PerNode<FxHashMap<TransactionNumber, Delivery>>,
-    /// What came another way than out of an inbox, and may have been admitted there.
+    /// Whether each transaction has also arrived by a path other than the inbox, and so may have been
+    /// admitted without custody.
     pub other_way: Each<TransactionNumber, bool>,
 }
 
@@ -119,11 +126,14 @@ impl CustodyBook {
                     return *self.other_way.at(numbers.transaction()) = true;
                 }
                 let delivery = self.nodes.at(*node).entry(numbers.transaction()).or_insert_with(|| {
-                    let (stream, spent, first_wall) = (numbers.stream(), spent(transaction), *wall);
+                    let stream = numbers.stream();
+                    let spent = spent(transaction);
+                    let first_wall = *wall;
                     Delivery { stream, spent, first_wall, ..Delivery::default() }
                 });
                 delivery.unanswered |= delivery.pending;
-                (delivery.wall, delivery.pending) = (*wall, true);
+                delivery.wall = *wall;
+                delivery.pending = true;
             }
             Event::Seen(Seen::Answered { node, life, passage, answer, .. }) if passage.is_from_inbox() => {
                 if let Some(delivery) = self.nodes.at(*node).get_mut(&numbers.transaction()) {
@@ -140,7 +150,7 @@ impl CustodyBook {
         }
     }
 
-    /// In no particular order.
+    /// The node's deliveries, in no particular order.
     pub(crate) fn deliveries_mut(
         &mut self,
         node: NodeId,
@@ -148,12 +158,12 @@ impl CustodyBook {
         self.nodes.at(node).iter_mut()
     }
 
-    /// What is known of a delivery to a node.
+    /// The state of one delivery to a node.
     pub fn get(&self, node: NodeId, transaction: TransactionNumber) -> Option<&Delivery> {
         self.nodes.get(node)?.get(&transaction)
     }
 
-    /// Everything that came out of a node's inbox, in no order that means anything.
+    /// Every mail that has arrived from the node's inbox, in no particular order.
     pub fn of_node(&self, node: NodeId) -> impl Iterator<Item = &Delivery> {
         self.nodes.get(node).into_iter().flat_map(FxHashMap::values)
     }

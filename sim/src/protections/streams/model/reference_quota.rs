@@ -1,7 +1,7 @@
-//! The quota of one node as a reference keeps it: plain token buckets, over what was released.
+//! A reference model of one node's quota, as exact token buckets that are rolled back with failed batches.
 //!
-//! Promise: it follows from the events that an engine reports about its transitions and batches, and from nothing that the
-//! engine computed. Where it cannot know which batch a transition waited for, it says so until the node's next life.
+//! It follows the engine's reports of transitions and batches, but uses none of the engine's arithmetic. If
+//! it cannot determine which batch a transition waits for, its state is unknown until the node restarts.
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
@@ -11,7 +11,7 @@ use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 /// The specified minimum charge of a message whose message limit is delegated.
 const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 
-/// Parts of a token, which a rate of one a second gains in a nanosecond each.
+/// Buckets count in billionths of a token, so a rate of one token per second adds one part per nanosecond.
 const PARTS: u128 = 1_000_000_000;
 
 /// The inputs of the quota for one admission. A node shows this to the checkers before the admission.
@@ -22,7 +22,7 @@ pub(crate) struct DueCharge {
     pub is_delegated: bool,
 }
 
-/// Buckets as they were at one instant, in parts of a token.
+/// The contents of an origin's two buckets at `last_refill`, in parts of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Buckets {
     last_refill: u64,
@@ -30,74 +30,76 @@ struct Buckets {
     bytes: u128,
 }
 
-/// Why a quota refuses, if it does.
+/// The reason for a refusal, or `None` if the charge succeeds.
 type Refusal = Option<&'static str>;
 
-/// What one charge changed: records as they were before it.
-type Before = Vec<(StreamKey, Option<Buckets>)>;
+/// The previous values of the records that one charge has changed.
+type UndoLog = Vec<(StreamKey, Option<Buckets>)>;
 
-/// See the module.
+/// The token buckets of one node, with the undo logs of its unfinished batches.
 #[derive(Clone, Debug, Default)]
 pub struct ReferenceQuota {
     records: BTreeMap<StreamKey, Buckets>,
-    /// A charge whose transition has not said yet what it waits for.
-    open: Option<(TransitionNumber, Before)>,
-    /// What each charge changed that waits for the batch in flight, if there is one.
-    in_flight: Option<Vec<Before>>,
-    /// The same of the batch that gathers.
-    gathering: Option<Vec<Before>>,
-    /// A batch has failed, and the next one may gather what it left suspect without telling.
-    suspects: bool,
-    unknown: bool,
+    /// A charge whose transition has not been reported yet, so that its batch is not known.
+    unattached: Option<(TransitionNumber, UndoLog)>,
+    /// The undo logs of the charges that wait for the batch in flight, if there is one.
+    in_flight: Option<Vec<UndoLog>>,
+    /// The undo logs of the charges that wait for the gathering batch, if there is one.
+    gathering: Option<Vec<UndoLog>>,
+    /// Whether a batch has failed since the last one was closed. The engine may then start a batch to rewrite
+    /// the affected records without reporting it.
+    is_after_failure: bool,
+    is_unknown: bool,
 }
 
 impl ReferenceQuota {
-    /// What an engine reports; where it asked its quota, how the reference answers: why not, if so.
+    /// Reads one report of the engine. For a quota charge, returns the expected result: `Some(None)` for
+    /// success, or the reason for a refusal. Returns `None` for other reports, and if the state is unknown.
     pub fn event(&mut self, event: &Report<'_>, limits: &Quota) -> Option<Refusal> {
         match *event {
             Report::Commit(CommitEvent::Opened { .. }) => *self = Self::default(),
             Report::Own(EngineEvent::Quota { transition, stream, charge }) => {
-                let (answer, before) = self.ask(&stream, &charge, limits);
-                self.open = Some((transition, before));
-                return (!self.unknown).then_some(answer);
+                let (answer, undo) = self.try_charge(&stream, &charge, limits);
+                self.unattached = Some((transition, undo));
+                return (!self.is_unknown).then_some(answer);
             }
             Report::Own(EngineEvent::Retired { .. }) => _ = self.gathering.get_or_insert_default(),
             Report::Own(EngineEvent::Transition { transition, staged, .. }) => {
                 if staged.is_some() {
                     self.gathering.get_or_insert_default();
                 }
-                self.waits(transition);
+                self.attach_to_batch(transition);
             }
-            Report::Own(EngineEvent::LinkLocal { transition, .. }) => self.waits(transition),
+            Report::Own(EngineEvent::LinkLocal { transition, .. }) => self.attach_to_batch(transition),
             Report::Commit(CommitEvent::BatchClosed { .. }) => {
                 self.in_flight = Some(self.gathering.take().unwrap_or_default());
-                self.suspects = false;
+                self.is_after_failure = false;
             }
             Report::Commit(CommitEvent::BatchDurable { .. }) => self.in_flight = None,
-            Report::Commit(CommitEvent::BatchFailed { .. }) => self.failed(),
+            Report::Commit(CommitEvent::BatchFailed { .. }) => self.roll_back(),
             _ => {}
         }
         None
     }
 
-    /// Every record as an engine's digest takes it; `None` where they are not known.
+    /// Every record, encoded as for the engine's state digest. `None` if the state is unknown.
     pub fn encoded(&self) -> Option<impl Iterator<Item = Vec<u8>>> {
-        (!self.unknown).then(|| self.records.iter().map(|(stream, buckets)| digest_input(stream, buckets)))
+        (!self.is_unknown).then(|| self.records.iter().map(|(stream, buckets)| digest_input(stream, buckets)))
     }
 
-    /// A transition is decided: what it charged is taken back with the latest batch that is pending.
-    fn waits(&mut self, transition: TransitionNumber) {
-        let Some((_, before)) = self.open.take_if(|(open, _)| *open == transition) else { return };
+    /// Attaches the transition's charge to the newest unfinished batch, whose failure would roll it back.
+    fn attach_to_batch(&mut self, transition: TransitionNumber) {
+        let Some((_, undo)) = self.unattached.take_if(|(number, _)| *number == transition) else { return };
         if let Some(gathering) = &mut self.gathering {
-            gathering.push(before);
-        } else if self.suspects && !before.is_empty() {
-            self.unknown = true;
+            gathering.push(undo);
+        } else if self.is_after_failure && !undo.is_empty() {
+            self.is_unknown = true;
         } else if let Some(in_flight) = &mut self.in_flight {
-            in_flight.push(before);
+            in_flight.push(undo);
         }
     }
 
-    fn failed(&mut self) {
+    fn roll_back(&mut self) {
         let undone = [self.gathering.take(), self.in_flight.take()].into_iter().flatten();
         for (stream, buckets) in undone.flat_map(|charges| charges.into_iter().rev()).flatten() {
             match buckets {
@@ -105,14 +107,15 @@ impl ReferenceQuota {
                 None => self.records.remove(&stream),
             };
         }
-        self.suspects = true;
+        self.is_after_failure = true;
     }
 
-    fn ask(&mut self, stream: &StreamKey, charge: &QuotaCharge, limits: &Quota) -> (Refusal, Before) {
+    /// Attempts a charge, and returns its result and its undo log.
+    fn try_charge(&mut self, stream: &StreamKey, charge: &QuotaCharge, limits: &Quota) -> (Refusal, UndoLog) {
         let now = charge.at.0;
         let known = self.records.get(stream).copied();
         let held = known.map_or_else(|| Some(full(now, limits)), |buckets| refilled(buckets, now, limits));
-        let Some(held) = held else { return (Some("quota-clock-regressed"), Before::new()) };
+        let Some(held) = held else { return (Some("quota-clock-regressed"), UndoLog::new()) };
         let (messages, bytes) = match charge.limit {
             MessageLimit::Enforced => (PARTS, charge.data_bytes),
             MessageLimit::Delegated => (0, charge.data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
@@ -125,30 +128,31 @@ impl ReferenceQuota {
         } else {
             None
         };
-        let mut before = Before::new();
+        let mut undo = UndoLog::new();
         match (known, refused) {
-            (None, Some(_)) => return (refused, before),
+            (None, Some(_)) => return (refused, undo),
             (None, None) if self.of_class(stream.class).count() >= limits.records as usize => {
                 let Some(victim) = self.victim(stream.class, now, limits) else {
-                    return (Some("quota-table-capacity-exhausted"), before);
+                    return (Some("quota-table-capacity-exhausted"), undo);
                 };
-                before.push((victim, self.records.remove(&victim)));
+                undo.push((victim, self.records.remove(&victim)));
             }
             _ => {}
         }
-        before.insert(0, (*stream, known));
+        undo.insert(0, (*stream, known));
         let kept = match refused {
             Some(_) => held,
             None => Buckets { messages: held.messages - messages, bytes: held.bytes - bytes, ..held },
         };
         self.records.insert(*stream, kept);
-        (refused, before)
+        (refused, undo)
     }
 
     fn of_class(&self, class: Class) -> impl Iterator<Item = (&StreamKey, &Buckets)> {
         self.records.iter().filter(move |(stream, _)| stream.class == class)
     }
 
+    /// The record to evict: the least recently refilled among those whose buckets are full by now.
     fn victim(&self, class: Class, now: u64, limits: &Quota) -> Option<StreamKey> {
         let is_full = |buckets: Buckets| refilled(buckets, now, limits) == Some(full(now, limits));
         let full = self.of_class(class).filter(|(_, buckets)| is_full(**buckets));

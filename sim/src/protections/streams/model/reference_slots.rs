@@ -1,8 +1,11 @@
-//! Who is charged with what, as far as it can be seen from outside: bounds from above and from below.
+//! Upper and lower bounds on the number of streams that are charged to each introducer.
 //!
-//! Promise: read from arrivals and answers alone. A stream is *surely* charged once its first admission was told, until an
-//! admission's clock is past all that it accepted. It *may* be charged from the arrival that may have begun it, until long
-//! after that: nobody sees when an engine lets go of what is spent.
+//! The model reads arrivals, answers and connection changes, but not the engine's reports, so it cannot see
+//! when a spent stream is retired. It therefore tracks two sets:
+//!
+//! - A stream is *certainly* charged from the answer to its first admission, until the clock at some
+//!   admission is past the spent time of everything that it accepted.
+//! - A stream is *possibly* charged from the arrival that may have started it, until long after it is spent.
 
 use super::fair_claim::OverClaim;
 use super::interning::Numbers;
@@ -10,138 +13,151 @@ use super::prelude::*;
 use groundhog_engine::streams::slots::SlotIndex;
 use smallvec::SmallVec;
 
-/// What is spent may still be there for so long: admissions retire a few at a time, and clocks may be set back.
+/// How long a spent stream may remain in the table. Each admission retires only a few, and clocks can be set
+/// back.
 const MAY_LINGER_MS: u64 = 600_000;
 
-/// An arrival that was not answered yet.
-struct Open {
+/// An arrival that has no answer yet.
+struct PendingArrival {
     sequence: u64,
     word: u64,
     passage: Passage,
     introducer: Introducer,
-    /// Whom else the stream was charged to when it arrived, or since.
-    also: SmallVec<[Introducer; 1]>,
-    /// Who brought the same bytes and was answered: that answer may have been this one's.
-    or: SmallVec<[Introducer; 1]>,
+    /// Other introducers that the stream was charged to at the arrival or since.
+    also_charged: SmallVec<[Introducer; 1]>,
+    /// Introducers of identical copies that were already answered. Such an answer may have belonged to this
+    /// copy.
+    duplicates_from: SmallVec<[Introducer; 1]>,
     spent: WallMs,
     wall: WallMs,
     /// Whether an earlier admission's clock was ahead of this one's.
-    behind: bool,
-    /// Why a new stream could not be admitted when it arrived, for sure.
+    is_clock_behind: bool,
+    /// Set if the introducer had certainly used up its fair share at the arrival, so that a new stream must
+    /// be refused.
     over: Option<OverClaim>,
-    /// Streams that had moved when it arrived.
+    /// The value of `ReferenceSlots::moved` at the arrival.
     moved: u64,
 }
 
-/// Streams by spent instant. A stream's present place may be earlier than it belongs, never later: it is put right when it
-/// comes first, so that an admission does not pay for the streams beside it.
+/// Stream indices, ordered by spent time. A stream's key may be earlier than its real spent time, but never
+/// later. It is corrected only when it has passed, so that extending a stream does not have to update the
+/// set.
 type SpentSet = BTreeSet<(WallMs, usize)>;
 
-/// What is known of one stream.
+/// The charge state of one stream.
 #[derive(Default)]
-struct Known {
-    /// Whom it is charged to, as far as was told, and when it is spent.
+struct StreamCharge {
+    /// Its introducer and spent time, according to the answers so far.
     charged: Option<(Introducer, WallMs)>,
-    /// Its place among what may be charged to that introducer, and among what surely is.
-    may_at: Option<WallMs>,
-    sure_at: Option<WallMs>,
-    open: SmallVec<[Open; 1]>,
-    /// When it is spent by what was told while others of it were not: its own first may be among them.
-    told_ahead: Option<WallMs>,
-    /// It may have begun anew without anybody being told: who else it may be charged to since.
-    unsure: BTreeSet<Introducer>,
+    /// Its key in the introducer's set of possibly charged streams.
+    possible_key: Option<WallMs>,
+    /// Its key in the set of certainly charged streams.
+    certain_key: Option<WallMs>,
+    pending: SmallVec<[PendingArrival; 1]>,
+    /// The latest spent time among admissions that were answered while others were pending. The stream's
+    /// first admission may be among the pending ones.
+    spent_answered_early: Option<WallMs>,
+    /// Other introducers that it may be charged to, because it may have restarted without an answer that
+    /// shows it.
+    possible_introducers: BTreeSet<Introducer>,
 }
 
-/// A refusal for lack of room, and what may have been charged to its introducer then.
+/// A refusal of a new stream for lack of room, with upper bounds on its introducer's charges at that time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RefusedNew {
-    /// Through whom the stream came.
+    /// The introducer of the refused stream.
     pub introducer: Introducer,
-    /// Streams that may have been charged to it, spent ones included.
+    /// An upper bound on the streams charged to the introducer, including spent ones.
     pub most: u64,
-    /// Of these, those that were not spent by the clock at the admission; `None` where the clock was set back.
+    /// The same bound without the streams that were spent at the admission. `None` if the clock had been set
+    /// back.
     pub most_unspent: Option<u64>,
-    /// New streams that the slot's present connection brought; as many as can be for who has no slot.
+    /// The number of streams that the slot's current connection has started. `u64::MAX` if the introducer is
+    /// not a slot.
     pub own: u64,
-    /// Streams that went from one introducer to another while nobody knew of the refusal: counted above, wherever they went.
+    /// The number of streams that changed introducer between the arrival and the answer. Both bounds include
+    /// them, whichever introducers were involved.
     pub moved: u64,
 }
 
-/// What an answer says of charges.
+/// What an arrival or an answer reveals about slot charges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Told {
     /// A new stream was refused.
     Refused(RefusedNew),
-    /// A new stream was admitted, though its slot had its claim already when it arrived.
+    /// A new stream was admitted, although its slot had already used up its fair share when it arrived.
     BegunBeyond(OverClaim),
-    /// A connection was put on a slot that has so many streams of its floor, though another is free and surely has fewer:
-    /// which, and how many at most. One that nothing ever came through has no number.
+    /// A connection was given a slot, although another free slot certainly had fewer streams.
     OnDirtySlot {
-        /// The slot that it got.
+        /// The slot that the connection was given.
         slot: SlotIndex,
-        /// Its streams, up to its floor.
+        /// The number of streams certainly charged to that slot, capped at the floor.
         charged: u64,
-        /// The other.
+        /// The better slot, and an upper bound on its streams. The index is `None` for a slot that was never
+        /// used.
         cleaner: (Option<SlotIndex>, u64),
     },
 }
 
-/// Charges of one node.
+/// Bounds on the slot charges of one node.
 #[derive(Default)]
 pub struct ReferenceSlots {
-    streams: IndexMap<RecordNumber, Known, FxBuildHasher>,
-    open_of: FxHashMap<Introducer, u64>,
-    /// What may be charged, told or not.
-    may: FxHashMap<Introducer, SpentSet>,
-    /// What surely is.
-    sure: SpentSet,
-    sure_of: BTreeMap<Introducer, u64>,
-    /// The clock of the latest admission.
+    streams: IndexMap<RecordNumber, StreamCharge, FxBuildHasher>,
+    /// The number of pending arrivals that may add to each introducer's charges.
+    pending_counts: FxHashMap<Introducer, u64>,
+    /// The streams that are possibly charged to each introducer.
+    possible: FxHashMap<Introducer, SpentSet>,
+    /// The streams that are certainly charged.
+    certain: SpentSet,
+    certain_counts: BTreeMap<Introducer, u64>,
+    /// The highest wall clock reading at any admission.
     pub(crate) latest: WallMs,
-    /// Streams that began anew through somebody else than before.
+    /// The number of streams that have restarted under a different introducer.
     moved: u64,
+    /// The slots that have a connection.
     taken: BTreeSet<SlotIndex>,
-    /// Connections that came and went since the last arrival, whose clock tells which streams still count: the slot, and
-    /// whether it was taken.
+    /// The slots that were taken (`true`) or freed (`false`) since the last arrival. They are applied at the
+    /// next arrival, because its clock reading determines which streams still count.
     changes: Vec<(SlotIndex, bool)>,
-    /// New streams of each slot since its connection was admitted.
+    /// The number of streams that each slot's current connection has started.
     own: FxHashMap<Introducer, u64>,
 }
 
 impl ReferenceSlots {
-    /// Reads one event of the node, whose slots are held to these limits.
+    /// Reads one event of the node, and returns what it reveals about charges.
     pub fn event(&mut self, event: &Event<'_>, limits: &SlotLimits, numbers: &Numbers) -> Option<Told> {
         match event {
             Event::World(World::Booted { .. }) => self.booted(),
             Event::Seen(Seen::Arrived { wall, transaction, passage, introducer, .. }) => {
-                let behind = *wall < self.latest;
+                let is_clock_behind = *wall < self.latest;
                 self.latest = self.latest.max(*wall);
-                let told = self.connections(limits);
+                let finding = self.apply_connection_changes(limits);
                 let entry = self.streams.entry(numbers.record());
                 let stream = entry.index();
                 entry.or_default();
                 let may_begin = self.streams[stream].charged.is_none_or(|(_, spent)| spent < self.latest);
                 let over = if may_begin { self.over_claim(*introducer, limits) } else { None };
-                let known = &mut self.streams[stream];
-                let also = known.charged.map(|(charged, _)| charged).filter(|charged| charged != introducer);
-                let also: SmallVec<[Introducer; 1]> = also.into_iter().collect();
-                for introducer in [*introducer].iter().chain(&also) {
-                    *self.open_of.entry(*introducer).or_default() += 1;
+                let state = &mut self.streams[stream];
+                let also_charged =
+                    state.charged.map(|(charged, _)| charged).filter(|charged| charged != introducer);
+                let also_charged: SmallVec<[Introducer; 1]> = also_charged.into_iter().collect();
+                for introducer in [*introducer].iter().chain(&also_charged) {
+                    *self.pending_counts.entry(*introducer).or_default() += 1;
                 }
-                known.open.push(Open {
+                state.pending.push(PendingArrival {
                     sequence: transaction.sequence.0,
                     word: DigestKey::word(&transaction.digest),
                     passage: *passage,
                     introducer: *introducer,
-                    also,
-                    or: SmallVec::new(),
+                    also_charged,
+                    duplicates_from: SmallVec::new(),
                     spent: spent(transaction),
                     wall: *wall,
-                    behind,
+                    is_clock_behind,
                     over,
                     moved: self.moved,
                 });
-                return told;
+                return finding;
             }
             Event::Seen(Seen::Answered { transaction, passage, answer, .. }) => {
                 return self.answered(numbers.record(), transaction, *passage, *answer);
@@ -153,24 +169,24 @@ impl ReferenceSlots {
         None
     }
 
-    /// An admission read this clock, so streams that are spent by it may be gone.
+    /// Records an admission's clock reading. Streams that are spent by then may be gone.
     pub(crate) fn saw_clock(&mut self, wall: WallMs) {
         self.latest = self.latest.max(wall);
     }
 
-    /// Takes in the connections that came and went.
-    fn connections(&mut self, limits: &SlotLimits) -> Option<Told> {
-        let mut told = None;
+    /// Applies the queued connection changes. Returns the first wrong choice of a slot, if any.
+    fn apply_connection_changes(&mut self, limits: &SlotLimits) -> Option<Told> {
+        let mut finding = None;
         for (slot, is_taken) in std::mem::take(&mut self.changes) {
             if is_taken {
-                told = told.or_else(|| self.cleaner_than(slot, limits));
+                finding = finding.or_else(|| self.find_less_used_slot(slot, limits));
                 self.taken.insert(slot);
                 self.own.insert(Introducer::Slot(slot), 0);
             } else {
                 self.taken.remove(&slot);
             }
         }
-        told
+        finding
     }
 
     /// The node has restored a record that a fault had changed. `charge` is its introducer and when it is spent.
@@ -180,80 +196,84 @@ impl ReferenceSlots {
         let entry = self.streams.entry(record);
         let stream = entry.index();
         entry.or_default();
-        self.is_not_sure(stream);
-        let known = std::mem::take(&mut self.streams[stream]);
-        if let (Some(at), Some((introducer, _))) = (known.may_at, known.charged) {
-            self.may.entry(introducer).or_default().remove(&(at, stream));
+        self.mark_uncertain(stream);
+        let state = std::mem::take(&mut self.streams[stream]);
+        if let (Some(at), Some((introducer, _))) = (state.possible_key, state.charged) {
+            self.possible.entry(introducer).or_default().remove(&(at, stream));
         }
         self.streams[stream].charged = charge;
-        self.streams[stream].unsure.extend(charge.map(|(introducer, _)| introducer));
-        self.stands(stream);
+        self.streams[stream].possible_introducers.extend(charge.map(|(introducer, _)| introducer));
+        self.list_as_possible(stream);
     }
 
     /// The record's stream is no longer certain to be charged.
     pub(crate) fn doubt(&mut self, record: RecordNumber) {
         if let Some(stream) = self.streams.get_index_of(&record) {
-            self.is_not_sure(stream);
+            self.mark_uncertain(stream);
         }
     }
 
-    fn is_not_sure(&mut self, stream: usize) {
-        let known = &mut self.streams[stream];
-        if let (Some(at), Some((introducer, _))) = (known.sure_at.take(), known.charged) {
-            self.sure.remove(&(at, stream));
-            *self.sure_of.entry(introducer).or_default() -= 1;
+    fn mark_uncertain(&mut self, stream: usize) {
+        let state = &mut self.streams[stream];
+        if let (Some(at), Some((introducer, _))) = (state.certain_key.take(), state.charged) {
+            self.certain.remove(&(at, stream));
+            *self.certain_counts.entry(introducer).or_default() -= 1;
         }
     }
 
-    /// What was not answered may have become durable all the same.
+    /// Resets the volatile state. Arrivals that were never answered may still have become durable.
     fn booted(&mut self) {
         self.taken.clear();
         self.changes.clear();
         self.own.clear();
-        self.open_of.clear();
+        self.pending_counts.clear();
         for stream in 0..self.streams.len() {
-            self.streams[stream].told_ahead = None;
-            let opens = std::mem::take(&mut self.streams[stream].open);
-            opens.iter().for_each(|open| self.may_have_landed(stream, open));
+            self.streams[stream].spent_answered_early = None;
+            let arrivals = std::mem::take(&mut self.streams[stream].pending);
+            arrivals.iter().for_each(|arrival| self.may_have_landed(stream, arrival));
         }
     }
 
-    /// What nobody was told of, or what failed, may be on the disk and be found there by the next life.
-    fn may_have_landed(&mut self, stream: usize, open: &Open) {
-        for introducer in [open.introducer].iter().chain(&open.also).chain(&open.or) {
-            self.may_be_charged(stream, *introducer, open.spent);
+    /// An unanswered or failed admission may have reached the disk, where the next incarnation will find it.
+    fn may_have_landed(&mut self, stream: usize, arrival: &PendingArrival) {
+        for introducer in
+            [arrival.introducer].iter().chain(&arrival.also_charged).chain(&arrival.duplicates_from)
+        {
+            self.may_be_charged(stream, *introducer, arrival.spent);
         }
-        for introducer in [open.introducer].iter().chain(&open.or) {
+        for introducer in [arrival.introducer].iter().chain(&arrival.duplicates_from) {
             self.may_have_begun(stream, *introducer);
         }
     }
 
-    /// A first admission of the stream may be durable and untold: it is charged to nobody for sure until one is told.
+    /// Notes that a first admission through `introducer` may be durable without an answer. The stream's
+    /// charge is then uncertain until another first admission is answered.
     fn may_have_begun(&mut self, stream: usize, introducer: Introducer) {
-        let known = &mut self.streams[stream];
-        if known.charged.is_some_and(|(charged, _)| charged == introducer) {
+        let state = &mut self.streams[stream];
+        if state.charged.is_some_and(|(charged, _)| charged == introducer) {
             return;
         }
-        known.unsure.insert(introducer);
-        self.is_not_sure(stream);
+        state.possible_introducers.insert(introducer);
+        self.mark_uncertain(stream);
     }
 
-    /// One entry more beside the stream's own place, which must not be taken for it.
+    /// Adds an extra entry for the stream to the introducer's possible charges. The stream's own key is
+    /// corrected first, so that the extra entry is not mistaken for it.
     fn may_be_charged(&mut self, stream: usize, introducer: Introducer, spent: WallMs) {
-        self.put_right(stream);
-        self.may.entry(introducer).or_default().insert((spent, stream));
+        self.refresh_key(stream);
+        self.possible.entry(introducer).or_default().insert((spent, stream));
     }
 
-    /// Puts the stream where it belongs among what may be charged.
-    fn put_right(&mut self, stream: usize) {
-        let known = &mut self.streams[stream];
-        if let (Some((introducer, spent)), Some(at)) = (known.charged, known.may_at)
+    /// Updates the stream's key among the possible charges to its real spent time.
+    fn refresh_key(&mut self, stream: usize) {
+        let state = &mut self.streams[stream];
+        if let (Some((introducer, spent)), Some(at)) = (state.charged, state.possible_key)
             && at != spent
         {
-            let may = self.may.entry(introducer).or_default();
-            may.remove(&(at, stream));
-            may.insert((spent, stream));
-            known.may_at = Some(spent);
+            let possible = self.possible.entry(introducer).or_default();
+            possible.remove(&(at, stream));
+            possible.insert((spent, stream));
+            state.possible_key = Some(spent);
         }
     }
 
@@ -264,173 +284,187 @@ impl ReferenceSlots {
         passage: Passage,
         answer: Answer,
     ) -> Option<Told> {
-        let (sequence, word) = (transaction.sequence.0, DigestKey::word(&transaction.digest));
-        let (stream, _, Known { open: opens, .. }) = self.streams.get_full_mut(&record)?;
-        let is_this = |open: &Open| (open.sequence, open.word, open.passage) == (sequence, word, passage);
-        let place = opens.iter().position(is_this)?;
-        let open = opens.remove(place);
-        // Two may have brought the same bytes: nobody sees which of them this answers.
-        let mut others = open.or.clone();
-        for other in opens.iter_mut().filter(|other| is_this(other) && other.introducer != open.introducer) {
+        let sequence = transaction.sequence.0;
+        let word = DigestKey::word(&transaction.digest);
+        let (stream, _, StreamCharge { pending: arrivals, .. }) = self.streams.get_full_mut(&record)?;
+        let matches_answer = |arrival: &PendingArrival| {
+            (arrival.sequence, arrival.word, arrival.passage) == (sequence, word, passage)
+        };
+        let index = arrivals.iter().position(matches_answer)?;
+        let arrival = arrivals.remove(index);
+        // If two introducers delivered identical copies, the answer may belong to either.
+        let mut others = arrival.duplicates_from.clone();
+        for other in arrivals
+            .iter_mut()
+            .filter(|other| matches_answer(other) && other.introducer != arrival.introducer)
+        {
             others.push(other.introducer);
-            other.or.push(open.introducer);
-            *self.open_of.entry(open.introducer).or_default() += 1;
+            other.duplicates_from.push(arrival.introducer);
+            *self.pending_counts.entry(arrival.introducer).or_default() += 1;
         }
-        for introducer in [open.introducer].iter().chain(&open.also).chain(&open.or) {
-            *self.open_of.entry(*introducer).or_default() -= 1;
+        for introducer in
+            [arrival.introducer].iter().chain(&arrival.also_charged).chain(&arrival.duplicates_from)
+        {
+            *self.pending_counts.entry(*introducer).or_default() -= 1;
         }
         match answer {
             Answer::Verdict(VerdictKind::First) => {
-                self.began(stream, &open, &others);
+                self.record_start(stream, &arrival, &others);
                 self.settle();
-                return open.over.filter(|_| others.is_empty()).map(Told::BegunBeyond);
+                return if others.is_empty() { arrival.over.map(Told::BegunBeyond) } else { None };
             }
-            Answer::Verdict(verdict) if verdict.dispatches() => self.went_on(stream, &open),
+            Answer::Verdict(verdict) if verdict.dispatches() => self.record_continuation(stream, &arrival),
             Answer::Refused(super::refusals::CAPACITY) if others.is_empty() => {
-                return Some(Told::Refused(self.refused(&open)));
+                return Some(Told::Refused(self.refused(&arrival)));
             }
-            Answer::FailedBatch | Answer::Unscheduled => self.may_have_landed(stream, &open),
+            Answer::FailedBatch | Answer::Unscheduled => self.may_have_landed(stream, &arrival),
             Answer::Verdict(_) | Answer::Refused(_) => {}
         }
         None
     }
 
-    /// It is charged to who brought this, or to one of `others` who brought the same.
-    fn began(&mut self, stream: usize, open: &Open, others: &[Introducer]) {
-        self.is_not_sure(stream);
-        let known = &mut self.streams[stream];
-        known.unsure.clear();
-        // Of one batch, an advance may be told before the first that it follows.
-        let spent = known.told_ahead.take().map_or(open.spent, |ahead| ahead.max(open.spent));
-        if let (Some(at), Some((introducer, _))) = (known.may_at.take(), known.charged) {
-            self.may.entry(introducer).or_default().remove(&(at, stream));
-            self.moved += u64::from(introducer != open.introducer);
+    /// Records a stream's first admission. The stream is charged to the arrival's introducer, or to one of
+    /// `others`, which delivered identical copies.
+    fn record_start(&mut self, stream: usize, arrival: &PendingArrival, others: &[Introducer]) {
+        self.mark_uncertain(stream);
+        let state = &mut self.streams[stream];
+        state.possible_introducers.clear();
+        // Within one batch, a later admission can be answered before the stream's first.
+        let spent = state.spent_answered_early.take().map_or(arrival.spent, |ahead| ahead.max(arrival.spent));
+        if let (Some(at), Some((introducer, _))) = (state.possible_key.take(), state.charged) {
+            self.possible.entry(introducer).or_default().remove(&(at, stream));
+            self.moved += u64::from(introducer != arrival.introducer);
         }
-        known.charged = Some((open.introducer, spent));
-        self.stands_in_both(stream);
-        // What is not answered yet may already have made it last longer.
-        for untold in &mut self.streams[stream].open {
-            if untold.introducer != open.introducer && !untold.also.contains(&open.introducer) {
-                untold.also.push(open.introducer);
-                *self.open_of.entry(open.introducer).or_default() += 1;
+        state.charged = Some((arrival.introducer, spent));
+        self.list_as_certain(stream);
+        // Pending arrivals may already have extended the stream's lifetime.
+        for unanswered in &mut self.streams[stream].pending {
+            if unanswered.introducer != arrival.introducer
+                && !unanswered.also_charged.contains(&arrival.introducer)
+            {
+                unanswered.also_charged.push(arrival.introducer);
+                *self.pending_counts.entry(arrival.introducer).or_default() += 1;
             }
         }
         for introducer in others {
             self.may_be_charged(stream, *introducer, spent);
             self.may_have_begun(stream, *introducer);
         }
-        for introducer in std::iter::once(&open.introducer).chain(others) {
+        for introducer in std::iter::once(&arrival.introducer).chain(others) {
             if let Some(own) = self.own.get_mut(introducer) {
                 *own += 1;
             }
         }
     }
 
-    fn went_on(&mut self, stream: usize, open: &Open) {
-        let until = open.spent;
-        for introducer in self.streams[stream].unsure.clone() {
+    /// Records an admission to an existing stream, which may extend its lifetime.
+    fn record_continuation(&mut self, stream: usize, arrival: &PendingArrival) {
+        let until = arrival.spent;
+        for introducer in self.streams[stream].possible_introducers.clone() {
             self.may_be_charged(stream, introducer, until);
         }
-        let known = &mut self.streams[stream];
-        let is_alone = known.open.is_empty();
-        known.told_ahead = (!is_alone).then(|| known.told_ahead.map_or(until, |ahead| ahead.max(until)));
-        let Some((_, spent)) = &mut known.charged else { return };
-        // What was spent when this arrived has begun anew since, by a first that is not told yet, or had been told less.
-        let is_sure = is_alone || *spent >= open.wall;
+        let state = &mut self.streams[stream];
+        let is_alone = state.pending.is_empty();
+        state.spent_answered_early =
+            (!is_alone).then(|| state.spent_answered_early.map_or(until, |ahead| ahead.max(until)));
+        let Some((_, spent)) = &mut state.charged else { return };
+        // If the stream seemed spent at this arrival, a pending arrival has either restarted or extended it.
+        let is_certain = is_alone || *spent >= arrival.wall;
         *spent = until.max(*spent);
-        if known.unsure.is_empty() && is_sure {
-            self.stands_in_both(stream);
+        if state.possible_introducers.is_empty() && is_certain {
+            self.list_as_certain(stream);
             return;
         }
-        self.is_not_sure(stream);
-        self.stands(stream);
+        self.mark_uncertain(stream);
+        self.list_as_possible(stream);
     }
 
-    /// The stream has a place among what may be charged, and among what surely is.
-    fn stands_in_both(&mut self, stream: usize) {
-        self.stands(stream);
-        let known = &mut self.streams[stream];
-        if let (None, Some((introducer, spent))) = (known.sure_at, known.charged) {
-            self.sure.insert((spent, stream));
-            known.sure_at = Some(spent);
-            *self.sure_of.entry(introducer).or_default() += 1;
+    /// Lists the stream as both possibly and certainly charged.
+    fn list_as_certain(&mut self, stream: usize) {
+        self.list_as_possible(stream);
+        let state = &mut self.streams[stream];
+        if let (None, Some((introducer, spent))) = (state.certain_key, state.charged) {
+            self.certain.insert((spent, stream));
+            state.certain_key = Some(spent);
+            *self.certain_counts.entry(introducer).or_default() += 1;
         }
     }
 
-    fn stands(&mut self, stream: usize) {
-        let known = &mut self.streams[stream];
-        if let (None, Some((introducer, spent))) = (known.may_at, known.charged) {
-            self.may.entry(introducer).or_default().insert((spent, stream));
-            known.may_at = Some(spent);
+    fn list_as_possible(&mut self, stream: usize) {
+        let state = &mut self.streams[stream];
+        if let (None, Some((introducer, spent))) = (state.possible_key, state.charged) {
+            self.possible.entry(introducer).or_default().insert((spent, stream));
+            state.possible_key = Some(spent);
         }
     }
 
-    fn refused(&mut self, open: &Open) -> RefusedNew {
-        let pending = self.open_of.get(&open.introducer).copied().unwrap_or(0);
-        let own = self.own.get(&open.introducer).copied().unwrap_or(u64::MAX);
-        self.put_right_and_forget(open.introducer);
-        let may = self.may.entry(open.introducer).or_default();
-        let unspent = may.iter().rev().take_while(|(spent, _)| *spent >= open.wall).count();
-        // It was refused some time before this was told.
-        let moved = self.moved - open.moved;
+    fn refused(&mut self, arrival: &PendingArrival) -> RefusedNew {
+        let pending = self.pending_counts.get(&arrival.introducer).copied().unwrap_or(0);
+        let own = self.own.get(&arrival.introducer).copied().unwrap_or(u64::MAX);
+        self.refresh_and_prune(arrival.introducer);
+        let possible = self.possible.entry(arrival.introducer).or_default();
+        let unspent = possible.iter().rev().take_while(|(spent, _)| *spent >= arrival.wall).count();
+        // The refusal was decided before this answer, and streams may have moved in between.
+        let moved = self.moved - arrival.moved;
         RefusedNew {
-            introducer: open.introducer,
-            most: may.len() as u64 + pending + moved,
+            introducer: arrival.introducer,
+            most: possible.len() as u64 + pending + moved,
             own,
-            most_unspent: (!open.behind).then_some(unspent as u64 + pending + moved),
+            most_unspent: (!arrival.is_clock_behind).then_some(unspent as u64 + pending + moved),
             moved,
         }
     }
 
-    /// What may be charged to the introducer stands where it belongs, as far as it is spent, and is forgotten long after.
-    fn put_right_and_forget(&mut self, introducer: Introducer) {
+    /// Corrects the introducer's keys that have passed, and drops the entries that were spent more than
+    /// `MAY_LINGER_MS` ago.
+    fn refresh_and_prune(&mut self, introducer: Introducer) {
         let latest = self.latest;
-        let may = self.may.entry(introducer).or_default();
-        let before: Vec<_> = may.range(..(latest, usize::MIN)).copied().collect();
+        let possible = self.possible.entry(introducer).or_default();
+        let before: Vec<_> = possible.range(..(latest, usize::MIN)).copied().collect();
         for (at, stream) in before {
-            if self.streams[stream].may_at == Some(at) {
-                self.put_right(stream);
+            if self.streams[stream].possible_key == Some(at) {
+                self.refresh_key(stream);
             }
         }
-        let may = self.may.entry(introducer).or_default();
-        while let Some((spent, stream)) = may.first().copied()
+        let possible = self.possible.entry(introducer).or_default();
+        while let Some((spent, stream)) = possible.first().copied()
             && spent.plus_ms(MAY_LINGER_MS) < latest
         {
-            may.pop_first();
-            let known = &mut self.streams[stream];
-            let is_its_place = known.charged.is_some_and(|(charged, _)| charged == introducer);
-            known.may_at = known.may_at.filter(|at| !is_its_place || *at != spent);
+            possible.pop_first();
+            let state = &mut self.streams[stream];
+            let is_own_entry = state.charged.is_some_and(|(charged, _)| charged == introducer);
+            state.possible_key = state.possible_key.filter(|at| !is_own_entry || *at != spent);
         }
     }
 
-    /// What surely is charged, by introducer, as of the last stream that began.
+    /// The number of streams certainly charged to each introducer, as of the latest stream that started.
     pub const fn surely(&self) -> &BTreeMap<Introducer, u64> {
-        &self.sure_of
+        &self.certain_counts
     }
 
-    /// What is spent by now is surely charged no more.
+    /// Removes the streams that are now spent from the certain charges.
     pub(crate) fn settle(&mut self) {
-        while let Some((at, stream)) = self.sure.first().copied()
+        while let Some((at, stream)) = self.certain.first().copied()
             && at < self.latest
         {
-            self.sure.pop_first();
-            let known = &mut self.streams[stream];
-            let (introducer, spent) = known.charged.expect("what surely is charged is charged to somebody");
+            self.certain.pop_first();
+            let state = &mut self.streams[stream];
+            let (introducer, spent) = state.charged.expect("a certainly charged stream has an introducer");
             if spent < self.latest {
-                known.sure_at = None;
-                *self.sure_of.entry(introducer).or_default() -= 1;
+                state.certain_key = None;
+                *self.certain_counts.entry(introducer).or_default() -= 1;
             } else {
-                known.sure_at = Some(spent);
-                self.sure.insert((spent, stream));
+                state.certain_key = Some(spent);
+                self.certain.insert((spent, stream));
             }
         }
     }
 
-    /// Whether a free slot surely is cleaner than this one, which is about to be taken.
-    fn cleaner_than(&mut self, slot: SlotIndex, limits: &SlotLimits) -> Option<Told> {
+    /// Looks for a free slot that certainly has fewer streams than `slot`, which is about to be taken.
+    fn find_less_used_slot(&mut self, slot: SlotIndex, limits: &SlotLimits) -> Option<Told> {
         self.settle();
         let floor = u64::from(limits.floor);
-        let charged = self.sure_of.get(&Introducer::Slot(slot)).copied()?.min(floor);
+        let charged = self.certain_counts.get(&Introducer::Slot(slot)).copied()?.min(floor);
         if charged == 0 {
             return None;
         }
@@ -447,12 +481,15 @@ impl ReferenceSlots {
         Some(Told::OnDirtySlot { slot, charged, cleaner: (Some(other), most) })
     }
 
-    /// The most streams that may be charged to each introducer that any ever came through, in no order.
+    /// An upper bound on the streams charged to each introducer seen so far, in no particular order.
     pub(crate) fn at_most(&self) -> impl Iterator<Item = (Introducer, u64)> {
-        let of = |introducer| self.open_of.get(introducer).copied().unwrap_or(0);
-        let known =
-            self.may.iter().map(move |(introducer, may)| (*introducer, may.len() as u64 + of(introducer)));
-        let new = self.open_of.iter().filter(|(introducer, _)| !self.may.contains_key(introducer));
-        known.chain(new.map(|(introducer, open)| (*introducer, *open)))
+        let of = |introducer| self.pending_counts.get(introducer).copied().unwrap_or(0);
+        let state = self
+            .possible
+            .iter()
+            .map(move |(introducer, possible)| (*introducer, possible.len() as u64 + of(introducer)));
+        let new =
+            self.pending_counts.iter().filter(|(introducer, _)| !self.possible.contains_key(introducer));
+        state.chain(new.map(|(introducer, arrival)| (*introducer, *arrival)))
     }
 }

@@ -1,29 +1,29 @@
-//! Stalled handlers and channels.
+//! Describes the faults that stall a handler or a channel.
 
 use super::prelude::*;
 use crate::plan::{Fault, FaultKind, LinkFault};
 use crate::protections::streams::OwnFault;
 
-/// What a stall holds up while it lasts.
+/// What a stall blocks while it lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stall {
     /// The handler of a class at a node.
     Handler(NodeId, Class),
     /// A channel between two nodes, in one direction or both.
     Channel {
-        /// One of them.
+        /// The sending node.
         from: NodeId,
-        /// The other.
+        /// The receiving node.
         to: NodeId,
-        /// Whether only in this direction.
+        /// Whether only the direction from `from` to `to` is stalled.
         one_way: bool,
-        /// Which.
+        /// The index of the channel.
         channel: u8,
     },
 }
 
 impl Stall {
-    /// The stall that a fault is, if it is one.
+    /// The stall that `fault` causes, if any.
     pub fn of(plan: &Plan, fault: &Fault) -> Option<Self> {
         match fault.kind {
             FaultKind::Link {
@@ -40,13 +40,15 @@ impl Stall {
         }
     }
 
-    /// The channel that it holds up from one node to another, on a link with this many channels.
+    /// The channel from `sender` to `receiver` that the stall blocks, if any, on a link with `channels`
+    /// channels.
     pub fn channel(self, sender: NodeId, receiver: NodeId, channels: usize) -> Option<usize> {
         match self {
             Self::Handler(node, class) => (node == receiver).then_some(class.index() % channels),
             Self::Channel { from, to, one_way, channel } => {
-                let there = (from, to) == (sender, receiver) || !one_way && (to, from) == (sender, receiver);
-                there.then_some(channel.into())
+                let applies =
+                    (from, to) == (sender, receiver) || !one_way && (to, from) == (sender, receiver);
+                applies.then_some(channel.into())
             }
         }
     }

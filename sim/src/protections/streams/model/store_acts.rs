@@ -5,28 +5,28 @@
 use super::prelude::*;
 use crate::protections::streams::RecordOf;
 
-/// One act.
+/// One act on a node's store.
 #[derive(Clone, Debug)]
 pub struct Touch {
-    /// Whose store.
+    /// The node that owns the store.
     pub node: NodeId,
-    /// What is done.
+    /// The act itself.
     pub act: StoreAct,
-    /// Whether the node runs meanwhile.
+    /// Whether the node keeps running during the act.
     pub while_it_runs: bool,
-    /// The records that it names; none where it touches all, or none.
+    /// The records that the act names. Empty if it affects all records or none.
     pub records: Vec<(RecordName, StreamKey, Table)>,
     /// Whether it has begun.
     pub has_begun: bool,
 }
 
 impl Touch {
-    /// Whether every record of the node is gone.
+    /// Whether the act removes all of the node's records.
     pub const fn is_of_all(&self) -> bool {
         matches!(self.act, StoreAct::RemoveStore)
     }
 
-    /// Whether what the records hold is another thing afterwards.
+    /// Whether the act changes the contents of records.
     pub const fn changes_records(&self) -> bool {
         !matches!(
             self.act,
@@ -34,7 +34,7 @@ impl Touch {
         )
     }
 
-    /// Whether this stream begins again in a table of the node.
+    /// Whether the act makes `node` forget `stream` in `table`, so that the stream starts again.
     pub fn forgets(&self, node: NodeId, stream: &StreamKey, table: Table) -> bool {
         self.node == node && self.act.forgets() && (self.is_of_all() || self.names(stream, table))
     }
@@ -45,10 +45,10 @@ impl Touch {
     }
 }
 
-/// The acts of one plan, by the faults that they are.
+/// The store acts of one plan, by fault id.
 pub type StoreActs = BTreeMap<FaultId, Touch>;
 
-/// Those of a run that has not begun.
+/// Collects the store acts of `plan`, none of which has begun.
 pub fn of_run(plan: &Plan, names: &Names) -> StoreActs {
     let accounts = plan.accounts();
     let key = |of: &RecordOf| -> Option<(RecordName, StreamKey, Table)> {

@@ -6,12 +6,13 @@ use super::record_format::{parse, storage_key};
 use groundhog_engine::store::name::record_name;
 use groundhog_engine::streams::window::Window;
 
-/// Slots of a window.
+/// The number of sequences that a window covers.
 pub const WINDOW_SLOTS: u64 = 32;
 
-/// A stream's window: the highest sequence, and which digest holds each of the last 32.
+/// A stream's window: the highest sequence, and the digests accepted among the 32 sequences up to it.
 ///
-/// A slot lies at its sequence modulo 32, and holds a digest's [`super::names::DigestKey::word`], or 0.
+/// The slot of a sequence is at that sequence modulo 32. It holds the [`super::names::DigestKey::word`] of a
+/// digest, or 0 if it is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReferenceWindow {
     high: Option<u64>,
@@ -19,7 +20,8 @@ pub struct ReferenceWindow {
 }
 
 impl ReferenceWindow {
-    /// A window from its highest sequence and its digests, the oldest first; the last is `high`'s.
+    /// Builds a window from its highest sequence and its digest words, oldest first. The last word belongs to
+    /// `high`.
     pub fn of(high: u64, accepted: &[u64; WINDOW_SLOTS as usize]) -> Self {
         let mut slots = [0; WINDOW_SLOTS as usize];
         for (back, word) in accepted.iter().rev().enumerate() {
@@ -30,7 +32,7 @@ impl ReferenceWindow {
         Self { high: Some(high), slots }
     }
 
-    /// The same window as a record holds it.
+    /// Converts a window that was decoded from a record.
     pub fn read(window: &Window) -> Self {
         Self::of(window.high().0, &window.slots().map(|digest| digest.map_or(0, DigestKey::word)))
     }
@@ -39,7 +41,7 @@ impl ReferenceWindow {
         (sequence % WINDOW_SLOTS) as usize
     }
 
-    /// The highest sequence; `None` where no stream is retained.
+    /// The highest sequence, or `None` if the stream has no window.
     pub const fn high(&self) -> Option<u64> {
         self.high
     }
@@ -49,19 +51,19 @@ impl ReferenceWindow {
         self.high.unwrap_or(0).saturating_sub(WINDOW_SLOTS - 1)
     }
 
-    /// The digest at a sequence inside the window.
+    /// The digest word accepted at `sequence`, or `None` if the slot is empty or outside the window.
     pub fn at(&self, sequence: u64) -> Option<u64> {
         let inside = self.high.is_some_and(|high| sequence <= high) && sequence >= self.lowest();
         Some(self.slots[Self::slot(sequence)]).filter(|word| inside && *word != 0)
     }
 
-    /// Every sequence inside the window that is taken, with its digest, in order.
+    /// The accepted sequences in the window with their digest words, in ascending order.
     pub fn taken(&self) -> impl Iterator<Item = (u64, u64)> + '_ {
         let span = self.high.map(|high| self.lowest()..=high);
         span.into_iter().flatten().filter_map(|sequence| Some((sequence, self.at(sequence)?)))
     }
 
-    /// How a transaction stands to the window.
+    /// The verdict for a transaction. Does not change the window.
     pub fn classify(&self, sequence: u64, word: u64) -> VerdictKind {
         let Some(high) = self.high else { return VerdictKind::First };
         if sequence > high {
@@ -77,7 +79,7 @@ impl ReferenceWindow {
         }
     }
 
-    /// Takes a transaction in, where its verdict allows that, and says the verdict.
+    /// Returns the verdict for a transaction, and adds it to the window if it is admitted.
     pub fn observe(&mut self, sequence: u64, word: u64) -> VerdictKind {
         let verdict = self.classify(sequence, word);
         match verdict {
@@ -106,13 +108,13 @@ pub fn record_name_of(table: Table, stream: &StreamKey) -> RecordName {
     record_name(&storage_key(table, stream))
 }
 
-/// What a record's image holds; `None` where there is no whole record.
+/// Decodes the image of a record file. Returns `None` unless it is complete and valid.
 pub fn read_record(image: &RecordImage) -> Option<Stored> {
     let RecordImage::Whole { value, .. } = image else { return None };
     parse(value).ok()
 }
 
-/// Whether the image is a whole record of this name.
+/// Whether the image is a valid record that belongs under `name`.
 pub fn is_in_place(name: RecordName, image: &RecordImage) -> bool {
     read_record(image).is_some_and(|read| record_name_of(read.table(), read.key()) == name)
 }
@@ -145,7 +147,7 @@ mod tests {
     use groundhog_engine::units::Sequence;
 
     #[test]
-    fn the_engines_records_are_read_as_they_were_written() {
+    fn records_encoded_by_the_engine_are_decoded_correctly() {
         let stream = crate::protections::streams::invariants::fake::stream(1, 3);
         let whole = |value| RecordImage::Whole { generation: 1, value };
         let lease = whole(encode_sender(&stream, Sequence(63)));
@@ -165,10 +167,10 @@ mod tests {
     }
 
     #[test]
-    fn the_edges_of_the_window_are_the_seeds() {
+    fn a_window_covers_exactly_32_sequences() {
         let mut window = ReferenceWindow::default();
         assert_eq!(window.observe(40, 1), VerdictKind::First);
-        assert_eq!(window.observe(9, 2), VerdictKind::Late, "the 31 below a first are late");
+        assert_eq!(window.observe(9, 2), VerdictKind::Late, "the 31 sequences below the first are late");
         assert_eq!(window.observe(8, 3), VerdictKind::Stale);
         assert_eq!(window.observe(40, 1), VerdictKind::Replay);
         assert_eq!(window.observe(40, 9), VerdictKind::Fork);
@@ -182,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_low_window_is_never_stale() {
+    fn nothing_is_stale_until_the_window_passes_sequence_31() {
         let mut window = ReferenceWindow::default();
         assert_eq!(window.observe(3, 1), VerdictKind::First);
         assert_eq!(window.observe(0, 2), VerdictKind::Late);
@@ -193,14 +195,16 @@ mod tests {
     }
 
     #[test]
-    fn a_window_is_the_same_however_it_came_about() {
+    fn a_constructed_window_equals_an_observed_one() {
         let mut accepted = [0; 32];
-        (accepted[31], accepted[30], accepted[0]) = (3, 2, 1);
+        accepted[31] = 3;
+        accepted[30] = 2;
+        accepted[0] = 1;
         let mut observed = ReferenceWindow::default();
         for (sequence, word) in [(9, 1), (39, 2), (40, 3)] {
             observed.observe(sequence, word);
         }
         assert_eq!(observed, ReferenceWindow::of(40, &accepted));
-        assert_eq!(ReferenceWindow::of(1, &accepted).taken().count(), 2, "no slot lies below sequence 0");
+        assert_eq!(ReferenceWindow::of(1, &accepted).taken().count(), 2, "there is no slot below sequence 0");
     }
 }

@@ -11,7 +11,7 @@ use groundhog_engine::store::name::FileName;
 #[derive(Clone, Debug)]
 pub(crate) struct BadRecord {
     pub why: &'static str,
-    /// The effect of a fault that made it so, if any.
+    /// The effect of the fault that damaged it, if any.
     pub damage: Option<Effect>,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Store {
     /// The node's latest incarnation that has booted.
     pub life: Life,
     pub open: Open,
-    /// As of the latest open.
+    /// The records that the latest open could not restore.
     pub bad: BTreeMap<RecordName, BadRecord>,
     opened_in: Option<Life>,
     ready_at: Option<SimTime>,
@@ -50,8 +50,8 @@ impl Store {
         self.open = Open::default();
     }
 
-    /// Takes in what the current boot has read, once. Returns the records that may differ from what the node had answered
-    /// before, because a fault has touched them.
+    /// Loads what the current boot has read, unless that is already done. Returns the records that a fault
+    /// has touched, which may therefore contradict the node's earlier answers.
     pub(super) fn load(&mut self, node: NodeId, view: &dyn View) -> BTreeSet<RecordName> {
         let previous_life = self.opened_in.replace(self.life);
         if previous_life == Some(self.life) {
