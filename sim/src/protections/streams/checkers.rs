@@ -32,7 +32,7 @@ use std::sync::Arc;
 
 /// The invariants of durable windows. They skip messages decided by a connection's in-memory window, which
 /// `streams/link-local` checks.
-const OF_DURABLE_WINDOWS: &[&str] = &[
+const DURABLE_WINDOW_INVARIANTS: &[&str] = &[
     AtMostOnce::ID,
     OldOrNew::ID,
     Verdict::ID,
@@ -57,7 +57,7 @@ impl MonitorChecker {
         let delegates =
             plan.config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
         let skips_link_local =
-            OF_DURABLE_WINDOWS.contains(&invariant) || delegates && invariant == OriginRate::ID;
+            DURABLE_WINDOW_INVARIANTS.contains(&invariant) || delegates && invariant == OriginRate::ID;
         let reads = if monitor.begin(plan) { monitor.reads() } else { EventMask::NONE };
         Self { monitor, reads, skips_link_local, found: Found::new(invariant) }
     }
@@ -79,7 +79,7 @@ impl MonitorChecker {
     }
 }
 
-/// A violation that names no subject is about the record that its event names.
+/// The default subject of a violation: the record that the current event refers to.
 fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
     Some(Subject::of(node, now.numbers.named_record()?, now).since_previous_boot())
 }
@@ -211,8 +211,9 @@ mod tests {
     use crate::protections::streams::{Config, NamespacePlan};
     use groundhog_engine::streams::window::VerdictKind;
 
-    /// What an invariant of the durable window sees of two dispatches by way of these connections.
-    fn seen(links: [Option<u32>; 2]) -> usize {
+    /// Counts the violations of `streams/at-most-once` if one transaction is dispatched twice. Each element
+    /// is the connection whose in-memory window admits it, or `None` for the durable window.
+    fn violations(links: [Option<u32>; 2]) -> usize {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| {
             config.links.namespace = Some(NamespacePlan { delegates_message_limit: false })
@@ -227,7 +228,10 @@ mod tests {
     }
 
     #[test]
-    fn an_invariant_of_the_durable_window_sees_only_what_that_judged() {
-        assert_eq!((seen([None, None]), seen([Some(1), None]), seen([Some(1), Some(1)])), (1, 0, 0));
+    fn durable_window_invariants_skip_link_local_traffic() {
+        assert_eq!(
+            (violations([None, None]), violations([Some(1), None]), violations([Some(1), Some(1)])),
+            (1, 0, 0)
+        );
     }
 }

@@ -71,7 +71,7 @@ pub struct Found {
     pub(super) at: SimTime,
     /// The violations from the current event, each with its subject if it names one.
     pub(super) pending: Vec<(Violation, Option<Subject>)>,
-    /// The deviations that were tolerated during the current event.
+    /// The number of deviations that were tolerated during the current event.
     pub(super) excused: u64,
     pub(super) deviations: BTreeMap<&'static str, u64>,
     pub(super) cases: CaseCounts,
@@ -107,7 +107,7 @@ impl Found {
         self.cases.count(can_judge)
     }
 
-    /// Reports a violation, optionally at a node. Does nothing if `saw` is `None`.
+    /// Reports a violation with the description `saw`, optionally at a node. Does nothing if `saw` is `None`.
     pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: impl Into<Option<String>>) {
         if let Some(saw) = saw.into() {
             self.pending
@@ -144,8 +144,8 @@ impl Found {
 
     /// Counts a coverage point if the condition holds.
     #[inline]
-    pub fn reached_if(&mut self, is_so: bool, point: CoveragePoint) {
-        self.reached[point as usize] += u64::from(is_so);
+    pub fn reached_if(&mut self, condition: bool, point: CoveragePoint) {
+        self.reached[point as usize] += u64::from(condition);
     }
 
     /// How often each coverage point was reached; those never reached are absent.

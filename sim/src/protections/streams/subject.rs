@@ -12,7 +12,7 @@ use groundhog_engine::store::name::FileName;
 pub(crate) struct Subject {
     pub node: NodeId,
     pub record: RecordName,
-    /// Effects before this incarnation matter only if they still last.
+    /// Effects of faults before this incarnation matter only if they persist into it.
     pub since: Life,
 }
 
@@ -27,6 +27,7 @@ impl Subject {
         Self { since: Life(self.since.0.saturating_sub(1)), ..self }
     }
 
+    /// Describes what faults did to the record, its marker, its temporary file and the store's directory.
     pub fn explain(self, known: &Known, view: &dyn View, now: SimTime) -> Explanation {
         let Self { node, record, since } = self;
         let title = known.record_title(node, record);

@@ -82,7 +82,7 @@ impl Audit {
             return;
         }
         self.has_unreported.store(false, Relaxed);
-        for (invariant, node, saw) in self.unreported.lock().expect("no holder panics").drain(..) {
+        for (invariant, node, saw) in self.unreported.lock().expect("the lock is not poisoned").drain(..) {
             violations.push(Violation { invariant, at, node: Some(node), saw });
         }
     }
@@ -157,7 +157,7 @@ impl Auditor {
         }
         let node = self.node;
         let saw = format!("at {node}, {difference}");
-        self.audit.unreported.lock().expect("no holder panics").push((tally.invariant, node, saw));
+        self.audit.unreported.lock().expect("the lock is not poisoned").push((tally.invariant, node, saw));
         self.audit.has_unreported.store(true, Relaxed);
     }
 

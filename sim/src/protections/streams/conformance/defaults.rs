@@ -15,6 +15,7 @@ use groundhog_engine::streams::{
     self, Storage, StreamsConfig, Tuning, inbox, lanes, references, transaction,
 };
 
+/// Compares every default and fixed limit of the engine with its documented value.
 pub fn check(auditor: &Auditor) {
     check_configuration(&StreamsConfig::new(NetworkId(1), Did([0; 20])), Tuning::default(), auditor);
     auditor.compare("the default reassembly limit", ReassemblyLimits::SEED, specified::REASSEMBLY);

@@ -8,6 +8,7 @@ use groundhog_engine::streams::node::Step;
 use groundhog_engine::streams::{AdmitError, Refusal};
 use groundhog_engine::units::WallMs;
 
+/// The result of a pass's attempt to deliver one mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
     None,
@@ -33,6 +34,7 @@ impl DrainedMail {
         Self { bytes, is_untaken, attempt: Attempt::None, is_deleted: false }
     }
 
+    /// Records the result of a step that the engine reports for this mail.
     pub const fn note(&mut self, step: &Step<'_>) {
         self.attempt = match step {
             Step::Rejected(_) => Attempt::Delete,

@@ -1,6 +1,7 @@
-//! Coverage points of five kinds of fault that meet honest traffic, and each other, at one node at one time.
+//! Coverage points for five kinds of fault that coincide with honest traffic, and with each other, at one
+//! node.
 //!
-//! They are counted from what the node was seen to do, and only in plans with both a flood and a crash.
+//! They are counted from observed events, and only in plans with both a flood and a crash.
 
 use crate::invariants;
 use crate::plan::FaultKind;
@@ -63,9 +64,9 @@ points! {
         "A node crashed during a batch while honest traffic met clock skew, a stalled lane, an origin flood and a custody stall there.";
 }
 
-/// The times are those of the latest arrivals in the node's current incarnation.
+/// The conditions at one node. The times are those of the latest arrivals in its current incarnation.
 #[derive(Default)]
-struct Node {
+struct NodeConditions {
     honest: Option<SimTime>,
     skewed: Option<SimTime>,
     flood: Option<SimTime>,
@@ -74,9 +75,10 @@ struct Node {
     holding: BTreeSet<FaultId>,
 }
 
+/// Counts the points in `POINTS`.
 #[derive(Default)]
 pub struct Combined {
-    nodes: PerNode<Node>,
+    nodes: PerNode<NodeConditions>,
     reached: [u64; POINTS.len()],
 }
 
@@ -176,7 +178,10 @@ impl Monitor for Combined {
                 }
                 // Only custody is durable.
                 let state = self.nodes.at(node);
-                *state = Node { is_custody_stalled: state.is_custody_stalled, ..Node::default() };
+                *state = NodeConditions {
+                    is_custody_stalled: state.is_custody_stalled,
+                    ..NodeConditions::default()
+                };
             }
             _ => {}
         }

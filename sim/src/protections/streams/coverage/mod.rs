@@ -241,18 +241,19 @@ coverage! {
 }
 
 impl CoveragePoint {
-    /// That of a death. These stand first, by kind, role and phase.
-    pub(super) const fn of_death(death: Death, is_receiver: bool, phase: BatchPhase) -> Self {
+    /// The coverage point of a crash during a batch. These points come first in the list, ordered by kind of
+    /// crash, role and phase.
+    pub(super) const fn of_crash(death: Death, is_receiver: bool, phase: BatchPhase) -> Self {
         let phases = BatchPhase::BeforeRelease as usize + 1;
         Self::ALL[(death as usize * 2 + is_receiver as usize) * phases + phase as usize]
     }
 }
 
-/// What counts coverage points in one run.
+/// Creates the monitors that count coverage points in one run.
 pub(super) fn monitors() -> Vec<Box<dyn Monitor>> {
     vec![
         Box::new(single_events::SingleEvents),
-        Box::new(restarts::Lives::default()),
+        Box::new(restarts::Restarts::default()),
         Box::new(windows::Windows::default()),
         Box::new(slots::Slots::default()),
         Box::new(stores::Stores::default()),

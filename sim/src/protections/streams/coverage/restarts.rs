@@ -6,20 +6,20 @@
 use crate::plan::{ClockFault, FaultKind};
 use crate::protections::streams::invariants::prelude::*;
 
-/// What is known of a node.
+/// The membership and clock history of one node.
 #[derive(Default)]
-pub struct Node {
+pub struct NodeHistory {
     left: bool,
     boot_wall: Option<WallMs>,
-    /// Whether this life's boot clock still waits for its correction.
+    /// Whether this incarnation booted with a wrong clock that has not been corrected yet.
     boot_clock_is_wrong: bool,
     clock_fault_at: Option<SimTime>,
 }
 
-/// See the module.
-pub type Lives = PerNode<Node>;
+/// Counts the coverage points of crashes, boots, rejoins and failed batches.
+pub type Restarts = PerNode<NodeHistory>;
 
-impl Monitor for Lives {
+impl Monitor for Restarts {
     reads!(World { Booted Died ClockSet FaultBegan FaultEnded } Seen { Joined Left } Commit { BatchFailed });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
@@ -27,14 +27,14 @@ impl Monitor for Lives {
             Event::World(World::Booted { node, wall, .. }) => {
                 let state = self.at(node);
                 let earlier = state.boot_wall.replace(wall);
-                let of_plan = now.plan.nodes.get(node.index());
-                state.boot_clock_is_wrong = of_plan.is_some_and(|node| node.clock.wrong_at_boot_ms != 0);
+                let node_plan = now.plan.nodes.get(node.index());
+                state.boot_clock_is_wrong = node_plan.is_some_and(|node| node.clock.wrong_at_boot_ms != 0);
                 found.reached_if(earlier > Some(wall), Point::BootBeforeEarlierLife);
             }
             Event::World(World::Died { node, death, .. }) => {
                 for (phase, roles) in now.batches.phases(node) {
-                    found.reached_if(roles.leases > 0, Point::of_death(death, false, phase));
-                    found.reached_if(roles.windows > 0, Point::of_death(death, true, phase));
+                    found.reached_if(roles.leases > 0, Point::of_crash(death, false, phase));
+                    found.reached_if(roles.windows > 0, Point::of_crash(death, true, phase));
                 }
                 found.reached_if(!now.ready.contains(&node), Point::DeathWhileOpening);
                 let is_untaken = now.custody.of_node(node).any(|delivery| delivery.is_held(delivery.wall));
@@ -59,7 +59,7 @@ impl Monitor for Lives {
             }
             Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { batch, .. }), .. } => {
                 found.reached_if(now.batches.failed_with_another(node), Point::FailedWithAnother);
-                // The store is looked at as it is after the failure.
+                // The view shows the store after the failure.
                 let has_landed = now.batches.records(node).iter().any(|(record, _)| {
                     let image = now.view.visible_image(node, *record);
                     matches!(image, RecordImage::Whole { generation, .. } if generation == batch.0)

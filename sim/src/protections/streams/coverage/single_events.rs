@@ -1,4 +1,4 @@
-//! Coverage points that one event shows by itself.
+//! Coverage points that can be recognised from a single event.
 
 use crate::protections::streams::event::Freed;
 use crate::protections::streams::invariants::prelude::*;
@@ -6,10 +6,10 @@ use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::events::{CustodyChange, CustodyStall};
 use groundhog_engine::streams::slots::CapacityLimit;
 
-/// The reason of `Event::Seen { event: &Seen::Unverified }` for a delegation that has expired by the verifier's clock.
+/// The `reason` in `Seen::Unverified` if a delegation has expired by the verifier's clock.
 pub const DELEGATION_EXPIRED: &str = "delegation-expired";
 
-/// See the module.
+/// Maps each event to the coverage points that it reaches.
 #[derive(Default)]
 pub struct SingleEvents;
 
@@ -29,16 +29,17 @@ impl Monitor for SingleEvents {
             Event::World(World::FrameLost { cause: LossCause::REFERENCE_MISS, .. }) => Point::ReferenceMissed,
             Event::World(_) => return,
             Event::Seen(event) => match event {
-                Seen::Link { event, .. } => return of_link(event, found),
+                Seen::Link { event, .. } => return count_link_event(event, found),
                 Seen::Routed { hops, stale, .. } => {
                     found.reached_if(*stale, Point::StaleHop);
                     return found.reached_if(*hops == 4, Point::RelayedThrice);
                 }
                 Seen::Arrived { message, introducer, .. } => {
                     let has_namespace = now.plan.config.links.namespace.is_some() && now.link.is_none();
-                    let burst = message.filter(|_| has_namespace).and_then(|message| now.burst(message));
-                    let of_namespace = burst.is_some_and(|(_, burst)| burst.envelopes > 0);
-                    found.reached_if(of_namespace, Point::LinkLocalRelayed);
+                    let burst =
+                        if has_namespace { message.and_then(|message| now.burst(message)) } else { None };
+                    let is_namespace_traffic = burst.is_some_and(|(_, burst)| burst.envelopes > 0);
+                    found.reached_if(is_namespace_traffic, Point::LinkLocalRelayed);
                     return found.reached_if(*introducer == Introducer::Own, Point::SelfCharged);
                 }
                 Seen::Unverified { reason: DELEGATION_EXPIRED, .. } => Point::DelegationExpired,
@@ -75,7 +76,8 @@ impl Monitor for SingleEvents {
                     CapacityLimit::Table { .. } => Point::TableFull,
                     CapacityLimit::Inbox { .. } => Point::InboxShareMet,
                     _ if *introducer == Introducer::Own => Point::SelfShareMet,
-                    // A slot alone at its claim has filled the pool, and only a node without one has nothing above the floors.
+                    // The other limits have no point: a slot that is alone at its claim has filled the pool,
+                    // and a floor is the limit only if there is no pool.
                     _ => return,
                 },
                 _ => return,
@@ -84,7 +86,7 @@ impl Monitor for SingleEvents {
     }
 }
 
-fn of_link(event: &LinkEvent, found: &mut Found) {
+fn count_link_event(event: &LinkEvent, found: &mut Found) {
     found.reached(match *event {
         LinkEvent::Acted { refused: Some("already-acted"), .. } => Point::SecondActRefused,
         LinkEvent::Acted { refused: Some("other-epoch"), .. } => Point::OtherEpochRefused,

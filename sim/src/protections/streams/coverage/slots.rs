@@ -1,18 +1,18 @@
-//! Coverage points of slots and quotas: whose charges and records others met.
+//! Coverage points for slot charges and the eviction of quota records.
 
 use crate::protections::streams::invariants::prelude::*;
 
-/// What is known of a node.
+/// The slot and quota usage of one node.
 #[derive(Default)]
-pub struct Node {
-    /// Slots above their floors when they were last looked at.
+pub struct NodeUsage {
+    /// The slots that were above their floors after the latest new stream.
     over: BTreeSet<Introducer>,
-    /// Streams that were charged to quotas in this life, by class.
+    /// The streams that were charged to quotas in this incarnation, by class.
     charged: [FxHashSet<StreamKey>; 4],
 }
 
-/// See the module.
-pub type Slots = PerNode<Node>;
+/// Counts the coverage points of slots and quotas.
+pub type Slots = PerNode<NodeUsage>;
 
 impl Monitor for Slots {
     reads!(World { Booted } Seen { ConnectionAdmitted Answered } Engine { Quota });

@@ -1,29 +1,28 @@
-//! Coverage points of acts on stores and of retirement: each act was seen to take effect, and what it let begin again
-//! began again.
+//! Coverage points for acts on stores, retirement, and streams that start again afterwards.
 //!
-//! Promise: an act is counted by what follows it at its node, never by having been done.
+//! An act counts only when its effect is observed at its node.
 
 use crate::protections::streams::invariants::prelude::*;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::events::CustodyStall;
 
 #[derive(Default)]
-struct Node {
-    /// Acts that began, and were not seen to take effect.
-    begun: Vec<StoreAct>,
-    /// Records that this life told missing after somebody had removed one.
+struct NodeStore {
+    /// Acts that have begun, but whose effect has not been observed yet.
+    pending_acts: Vec<StoreAct>,
+    /// Records that this incarnation has reported as missing after an act removed one.
     missing: BTreeSet<RecordName>,
     custody_is_full: bool,
     /// The store was removed while custody was full.
     was_reset: bool,
-    /// Batches that streams are retired in, and that are not durable.
+    /// Batches that retire streams and are not durable yet.
     retiring: BTreeSet<BatchNumber>,
 }
 
-/// See the module.
+/// Counts the coverage points of store acts and retirement.
 #[derive(Default)]
 pub struct Stores {
-    nodes: PerNode<Node>,
+    nodes: PerNode<NodeStore>,
     signed: Each<RecordNumber, bool>,
     admitted: Each<TransactionNumber, bool>,
 }
@@ -41,7 +40,7 @@ impl Monitor for Stores {
             Event::World(World::FaultBegan { fault }) => {
                 let Some(touch) = now.acts.get(&fault) else { return };
                 let state = self.nodes.at(touch.node);
-                state.begun.push(touch.act);
+                state.pending_acts.push(touch.act);
                 if touch.is_of_all() {
                     state.was_reset = std::mem::take(&mut state.custody_is_full);
                 }
@@ -51,11 +50,11 @@ impl Monitor for Stores {
                 let retiring = std::mem::take(&mut self.nodes.at(node).retiring);
                 found.reached_if(!retiring.is_empty(), Point::RetirementCut);
             }
-            Event::World(World::OpenFailed { node, .. }) => self.nodes.at(node).took_effect(event, found),
+            Event::World(World::OpenFailed { node, .. }) => self.nodes.at(node).count_effect(event, found),
             Event::Engine { node, event: ref report, .. } => {
                 let state = self.nodes.at(node);
                 state.engine(report, found);
-                state.took_effect(event, found);
+                state.count_effect(event, found);
             }
             _ if now.acts.is_empty() => {}
             Event::Seen(Seen::Exposed { node, transaction, .. }) => {
@@ -78,7 +77,7 @@ impl Monitor for Stores {
     }
 }
 
-impl Node {
+impl NodeStore {
     fn engine(&mut self, event: &Report<'_>, found: &mut Found) {
         match *event {
             Report::Own(EngineEvent::UnavailableRefused { record, .. }) => {
@@ -96,22 +95,26 @@ impl Node {
         }
     }
 
-    /// The first act that shows in this event took effect; it is counted once.
-    fn took_effect(&mut self, event: &Event<'_>, found: &mut Found) {
-        let shown = self.begun.iter().enumerate().find_map(|(place, act)| Some((place, shown(act, event)?)));
-        let Some((place, point)) = shown else { return };
-        self.begun.remove(place);
+    /// Counts the first pending act whose effect this event shows. Each act counts once.
+    fn count_effect(&mut self, event: &Event<'_>, found: &mut Found) {
+        let matched = self
+            .pending_acts
+            .iter()
+            .enumerate()
+            .find_map(|(index, act)| Some((index, point_of_effect(act, event)?)));
+        let Some((index, point)) = matched else { return };
+        self.pending_acts.remove(index);
         found.reached(point);
-        if let (Point::RecordRemoved, Event::Engine { event: Report::Own(told), .. }) = (point, event)
-            && let EngineEvent::Unrestorable { record, .. } = told
+        if let (Point::RecordRemoved, Event::Engine { event: Report::Own(report), .. }) = (point, event)
+            && let EngineEvent::Unrestorable { record, .. } = report
         {
             self.missing.insert(*record);
         }
     }
 }
 
-/// The coverage point of an act, where the event is what it leads to.
-fn shown(act: &StoreAct, event: &Event<'_>) -> Option<Point> {
+/// The coverage point of `act`, if `event` is its expected effect.
+fn point_of_effect(act: &StoreAct, event: &Event<'_>) -> Option<Point> {
     let reason = match event {
         Event::World(World::OpenFailed { reason, .. }) => *reason,
         Event::Engine { event: Report::Own(EngineEvent::Unrestorable { reason, .. }), .. } => *reason,

@@ -1,26 +1,26 @@
-//! Coverage points of windows and leases: how each stream went on at its sender and at its receiver.
+//! Coverage points for how sequences advance in receivers' windows and senders' leases.
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 
-/// A stream at one node.
+/// The progress of one stream at one node.
 #[derive(Default)]
-struct Stream {
-    /// The highest sequence admitted, as long as its baseline is known.
+struct StreamProgress {
+    /// The highest sequence admitted since the stream last started.
     highest: Option<u64>,
     /// The connection whose window last accepted something.
     link: Option<u32>,
-    /// It was retired, and has admitted nothing since.
+    /// Whether it was retired and has admitted nothing since.
     is_retired: bool,
-    /// The last sequence that was exposed, and in which life.
+    /// The last sequence that was sent, and the incarnation that sent it.
     exposed: Option<(u64, Life)>,
 }
 
-/// See the module.
+/// Counts the coverage points of windows and leases.
 #[derive(Default)]
 pub struct Windows {
-    streams: Each<RecordNumber, Stream>,
-    /// Who signed each sequence first; `None` where no two run one account.
+    streams: Each<RecordNumber, StreamProgress>,
+    /// The node that first signed each sequence. `None` unless two runtimes share an account.
     signed: Option<FxHashMap<(StreamNumber, u64), NodeId>>,
 }
 
@@ -47,7 +47,7 @@ impl Monitor for Windows {
             }
             Event::Seen(Seen::Answered { message, node, life, transaction, answer, .. }) => {
                 let Answer::Verdict(verdict) = answer else { return };
-                self.streams.at(now.record()).judged(transaction.sequence.0, verdict, now.link, found);
+                self.streams.at(now.record()).count_verdict(transaction.sequence.0, verdict, now.link, found);
                 if verdict == VerdictKind::Replay {
                     let before = message.and_then(|message| now.fates.dispatched_by(message));
                     let is_restarted = before.is_some_and(|(at, earlier)| at == node && earlier < life);
@@ -62,8 +62,8 @@ impl Monitor for Windows {
     }
 }
 
-impl Stream {
-    fn judged(&mut self, sequence: u64, verdict: VerdictKind, link: Option<u32>, found: &mut Found) {
+impl StreamProgress {
+    fn count_verdict(&mut self, sequence: u64, verdict: VerdictKind, link: Option<u32>, found: &mut Found) {
         if link.is_some() && verdict.dispatches() {
             found.reached(Point::LinkWindowUsed);
             let before = std::mem::replace(&mut self.link, link);
@@ -79,7 +79,7 @@ impl Stream {
         found.reached_if(verdict == VerdictKind::Late, Point::WindowLate);
         found.reached_if(skips, Point::AdvanceOverGap);
         found.reached_if(std::mem::take(&mut self.is_retired), Point::RetiredBeganAgain);
-        // After a baseline was lost a first transaction may lie below the old height.
+        // A stream that starts again may do so below its previous highest sequence.
         let begins = verdict == VerdictKind::First;
         self.highest = Some(if begins { sequence } else { sequence.max(highest) });
     }

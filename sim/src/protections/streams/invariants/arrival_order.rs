@@ -1,35 +1,36 @@
 //! `links/arrival-order`: the frames of a lane reach admission in the order in which they arrived.
 //!
-//! Checked where frames carry references and none carries a piece of a message: there each frame is one admission.
+//! It is checked only in plans with delegation references and without chunks, so that each frame leads to one
+//! admission.
 
 use super::prelude::*;
 use std::collections::VecDeque;
 
-/// A copy of a message at its receiver.
-type Carried = (MessageId, u32, NodeId);
+/// A message, its copy number and its receiver.
+type MessageCopy = (MessageId, u32, NodeId);
 
-struct Delivered {
+struct DeliveredFrame {
     frame: FrameNumber,
     lane: Ends,
-    place: u64,
+    position: u64,
 }
 
-/// See the module.
+/// Numbers each lane's frames as they are delivered, and checks that they reach admission in that order.
 #[derive(Default)]
 pub struct ArrivalOrder {
-    under_way: FxHashMap<FrameNumber, (Ends, Carried)>,
-    delivered: FxHashMap<Carried, VecDeque<Delivered>>,
-    /// How many frames a lane has brought, and the place of the last that was admitted.
+    in_flight: FxHashMap<FrameNumber, (Ends, MessageCopy)>,
+    delivered: FxHashMap<MessageCopy, VecDeque<DeliveredFrame>>,
+    /// For each lane, the number of delivered frames and the position of the last one that reached admission.
     lanes: FxHashMap<Ends, (u64, u64)>,
 }
 
 impl ArrivalOrder {
-    fn arrived(&mut self, carried: Carried, found: &mut Found) -> Option<String> {
-        let Delivered { frame, lane, place } = self.delivered.get_mut(&carried)?.pop_front()?;
+    fn arrived(&mut self, message_copy: MessageCopy, found: &mut Found) -> Option<String> {
+        let DeliveredFrame { frame, lane, position } = self.delivered.get_mut(&message_copy)?.pop_front()?;
         let (_, last) = self.lanes.get_mut(&lane)?;
         found.checked();
-        if place > *last {
-            *last = place;
+        if position > *last {
+            *last = position;
             return None;
         }
         let (from, to, class) = lane;
@@ -59,18 +60,18 @@ impl Monitor for ArrivalOrder {
             Event::World(World::FrameSent {
                 frame, message: Some(message), copy, from, to, lane, ..
             }) => {
-                self.under_way.insert(frame, ((from, to, lane.into()), (message, copy, to)));
+                self.in_flight.insert(frame, ((from, to, lane.into()), (message, copy, to)));
             }
             Event::World(World::FrameDelivered { frame, .. }) => {
-                let Some((lane, carried)) = self.under_way.get(&frame).copied() else { return };
-                let (brought, _) = self.lanes.entry(lane).or_default();
-                *brought += 1;
-                let delivered = Delivered { frame, lane, place: *brought };
-                self.delivered.entry(carried).or_default().push_back(delivered);
+                let Some((lane, message_copy)) = self.in_flight.get(&frame).copied() else { return };
+                let (count, _) = self.lanes.entry(lane).or_default();
+                *count += 1;
+                let delivered = DeliveredFrame { frame, lane, position: *count };
+                self.delivered.entry(message_copy).or_default().push_back(delivered);
             }
             Event::World(World::FrameLost { frame, .. }) => {
-                let Some((_, carried)) = self.under_way.remove(&frame) else { return };
-                if let Some(delivered) = self.delivered.get_mut(&carried) {
+                let Some((_, message_copy)) = self.in_flight.remove(&frame) else { return };
+                if let Some(delivered) = self.delivered.get_mut(&message_copy) {
                     delivered.retain(|delivered| delivered.frame != frame);
                 }
             }
@@ -93,17 +94,23 @@ mod tests {
     use groundhog_engine::streams::record::Introducer;
     use groundhog_engine::units::WallMs;
 
-    /// Three frames of a lane arrive in their order, these are lost, and these messages are admitted.
-    fn admitted(lost: &[u32], order: &[u32]) -> usize {
+    /// Delivers three frames of a lane in order, drops those in `lost`, and admits the messages in `order`.
+    /// Returns the number of violations.
+    fn violations(lost: &[u32], order: &[u32]) -> usize {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| {
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
         });
         let mut ledger = Ledger::over(ArrivalOrder::ID, plan);
-        let (from, to, class) = (NodeId(1), NodeId(3), Class::Application);
+        let from = NodeId(1);
+        let to = NodeId(3);
+        let class = Class::Application;
         for ordinal in 0..3 {
-            let (frame, message) = (FrameNumber(ordinal.into()), Some(message(ordinal)));
-            let (copy, channel, bytes) = (0, 0, 64);
+            let frame = FrameNumber(ordinal.into());
+            let message = Some(message(ordinal));
+            let copy = 0;
+            let channel = 0;
+            let bytes = 64;
             ledger.event(&Event::World(World::FrameSent {
                 frame,
                 message,
@@ -117,7 +124,8 @@ mod tests {
             ledger.event(&Event::World(World::FrameDelivered { frame, message, to, duplicate: false }));
         }
         for ordinal in lost {
-            let (frame, message) = (FrameNumber((*ordinal).into()), Some(message(*ordinal)));
+            let frame = FrameNumber((*ordinal).into());
+            let message = Some(message(*ordinal));
             ledger.event(&Event::World(World::FrameLost {
                 frame,
                 message,
@@ -139,8 +147,8 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_that_is_admitted_after_a_later_one_breaks_it_and_one_that_is_dropped_does_not() {
-        assert_eq!((admitted(&[], &[0, 1, 2]), admitted(&[1], &[0, 2])), (0, 0));
-        assert_eq!(admitted(&[], &[0, 2, 1]), 1);
+    fn frames_may_be_dropped_but_not_admitted_out_of_order() {
+        assert_eq!((violations(&[], &[0, 1, 2]), violations(&[1], &[0, 2])), (0, 0));
+        assert_eq!(violations(&[], &[0, 2, 1]), 1);
     }
 }

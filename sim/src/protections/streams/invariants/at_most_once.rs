@@ -1,31 +1,32 @@
 //! `streams/at-most-once`: a destination dispatches an exact signed transaction at most once, across crashes.
 //!
-//! A clock that was past a transaction's last instant and then is before it again makes a node forget what can still come:
-//! the tolerated deviation `clock-excursion`, counted where a transaction arrives in such a time.
+//! If a node's clock passes a transaction's spent time and is then set back, the node may forget a
+//! transaction that can still arrive. A second dispatch then counts as the tolerated deviation
+//! `clock-excursion`.
 
 use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::model::stored_records::refuses;
 
-/// Dispatched again, out of custody.
+/// The answer for mail that is dispatched again from custody.
 const REDELIVERED: Answer = Answer::Verdict(VerdictKind::Redelivered);
 
-/// The tolerated deviation that is counted where the invariant would be broken otherwise.
+/// The tolerated deviation for a second dispatch after the clock ran far ahead and was set back.
 pub const CLOCK_EXCURSION: &str = "clock-excursion";
 
-/// The tolerated deviation that is counted for each dispatch more of a stream that an operator cleared.
+/// The tolerated deviation for a second dispatch after an operator cleared the receiver's record.
 pub const CLEARED_RECEIVER: &str = "cleared-receiver";
 
-/// What is known of a transaction.
+/// The dispatch history of one transaction at its destination.
 #[derive(Default)]
 pub struct Dispatches {
     /// The latest dispatch.
     dispatched: Option<(SimTime, Life)>,
-    /// It arrived after a reading at which it was spent, by a clock that is before that again.
+    /// Whether it arrived after the clock had passed its spent time and had been set back before that time.
     excursion: bool,
 }
 
-/// See the module.
+/// Checks each dispatch against the earlier dispatches of its transaction.
 pub type AtMostOnce = Each<TransactionNumber, Dispatches>;
 
 /// A second dispatch is excused only if the first was in a lost version, and a later boot has restored the stream without it.
@@ -64,7 +65,7 @@ impl Monitor for AtMostOnce {
                 let is_excursion = *wall <= spent && now.lifespans.is_past(*node, spent);
                 self.at(now.transaction()).excursion |= is_excursion;
             }
-            // Judged by its answer.
+            // A redelivery is checked at its answer, above.
             Event::Seen(Seen::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
             Event::Seen(Seen::Dispatched { node, life, transaction, .. }) => {
                 found.checked();
@@ -90,10 +91,12 @@ mod tests {
     use groundhog_engine::streams::key::Class;
     use groundhog_engine::units::WallMs;
 
-    /// A transaction is dispatched, its clock shows these times at later arrivals, and it is dispatched again.
-    fn again_after(walls: &[u64]) -> (usize, u64) {
+    /// Dispatches a transaction twice, with arrivals at the clock readings `walls` in between. Returns the
+    /// number of violations and of deviations.
+    fn dispatch_twice(walls: &[u64]) -> (usize, u64) {
         let mut sent = transaction(1, 3, 41, 7);
-        (sent.stream.class, sent.expires) = (Class::Control, WallMs(1_000));
+        sent.stream.class = Class::Control;
+        sent.expires = WallMs(1_000);
         let mut ledger = Ledger::over(AtMostOnce::ID, Ledger::plan());
         ledger.dispatched(3, &sent);
         for wall in walls {
@@ -105,15 +108,15 @@ mod tests {
     }
 
     #[test]
-    fn only_a_clock_that_was_past_the_last_instant_and_is_before_it_again_is_a_deviation() {
-        assert_eq!(again_after(&[4_001, 4_000]), (0, 1));
-        assert_eq!(again_after(&[4_000, 3_000]), (1, 0), "never past it");
-        assert_eq!(again_after(&[4_001]), (1, 0), "past it still: nothing may be dispatched");
-        assert_eq!(again_after(&[]), (1, 0));
+    fn a_second_dispatch_is_tolerated_only_after_a_clock_excursion() {
+        assert_eq!(dispatch_twice(&[4_001, 4_000]), (0, 1));
+        assert_eq!(dispatch_twice(&[4_000, 3_000]), (1, 0), "the clock never passed the spent time");
+        assert_eq!(dispatch_twice(&[4_001]), (1, 0), "the clock was not set back");
+        assert_eq!(dispatch_twice(&[]), (1, 0));
     }
 
     #[test]
-    fn one_dispatch_of_each_transaction_holds_and_a_second_breaks() {
+    fn a_second_dispatch_is_a_violation() {
         let mut ledger = Ledger::over(AtMostOnce::ID, Ledger::plan());
         ledger.dispatched(3, &transaction(1, 3, 41, 7));
         ledger.dispatched(3, &transaction(1, 3, 42, 8));

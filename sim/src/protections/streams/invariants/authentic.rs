@@ -7,6 +7,7 @@ use crate::protections::streams::{Flood, Forgery};
 use crate::words::kebab;
 use groundhog_engine::identity::Did;
 
+/// Checks each arrival against the accounts that send only forgeries.
 #[derive(Default)]
 pub struct Authentic {
     forgers: FxHashMap<Did, Forgery>,

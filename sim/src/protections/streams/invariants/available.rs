@@ -1,8 +1,8 @@
-//! `streams/available`: no stream is refused as unavailable, none for lack of room while there is room, and no transaction
-//! as spent while it can be delivered.
+//! `streams/available`: a stream is not refused as unavailable or for lack of room without cause, and a
+//! transaction is not refused as spent while it can still be delivered.
 //!
-//! Only damage that the open really met excuses an unavailable stream. Through whom a stream came is not
-//! seen here: a share may be met once as many records are held as it takes to meet the smallest.
+//! Only damage that the open really met excuses an unavailable stream. This invariant ignores introducers, so
+//! it accepts a refusal for lack of room once the store has enough records to reach the smallest limit.
 
 use super::excuses;
 use super::prelude::*;
@@ -12,10 +12,10 @@ use crate::protections::streams::model::stores::changed_record;
 
 pub use crate::protections::streams::model::refusals::{CAPACITY, SPENT, UNAVAILABLE};
 
-/// See the module.
+/// Checks the reason of each refusal against the store and the clock.
 #[derive(Default)]
 pub struct Available {
-    /// The latest reading at an admission, whichever window judged that.
+    /// Each node's highest clock reading at an admission, including link-local ones.
     latest: PerNode<WallMs>,
     refusals: PerNode<u64>,
     /// The earliest instant at which anything that arrived at a node is spent.
@@ -25,9 +25,9 @@ pub struct Available {
 }
 
 impl Available {
-    /// A look at a store reads all of it: of many refusals at a node for lack of room only some are looked at, the first
-    /// ones all.
-    fn looks(&mut self, node: NodeId) -> bool {
+    /// Counts a refusal for lack of room and returns whether to check it. A check reads the whole store, so
+    /// only a node's first 16 refusals and every 64th are checked.
+    fn should_check(&mut self, node: NodeId) -> bool {
         let refusals = self.refusals.at(node);
         *refusals += 1;
         *refusals <= 16 || refusals.is_multiple_of(64)
@@ -43,28 +43,28 @@ impl Available {
     fn refused_as_full(
         &mut self,
         node: NodeId,
-        needs: u64,
+        required: u64,
         may_have_shrunk: bool,
         now: &Now<'_>,
         found: &mut Found,
     ) {
-        if !self.looks(node) {
+        if !self.should_check(node) {
             return found.skipped();
         }
         let mut records = now.view.store_use(node).records;
-        if records < needs {
+        if records < required {
             records += records_without_file(node, now);
         }
-        if found.checked_if(records >= needs || !may_have_shrunk) && records < needs {
+        if found.checked_if(records >= required || !may_have_shrunk) && records < required {
             let saw = format!(
-                "{node} refused a new stream for lack of room, but its store holds {records} records and no limit is reached before {needs}"
+                "{node} refused a new stream for lack of room, but its store holds {records} records and no limit is reached before {required}"
             );
             found.broken(node, saw);
         }
     }
 }
 
-/// The records that keep their place in the node's tables although their files are gone.
+/// The number of records that still count towards the node's tables although their files are gone.
 fn records_without_file(node: NodeId, now: &Now<'_>) -> u64 {
     let effects = now.view.effects(node, now.life(node));
     let removed =
@@ -90,9 +90,9 @@ fn refused_as_unavailable(node: NodeId, record: Option<RecordName>, now: &Now<'_
     found.broken_unless(excuse, node, subject, saw);
 }
 
-/// The fewest streams with which some introducer is at a limit: a share of its own is full, or so many slots are above their
-/// floors that whoever has no slot, and so no floor, has its claim.
-fn least_at_limit(limits: &SlotLimits) -> u64 {
+/// The fewest streams with which any introducer can be at a limit. Either the inbox's or the node's own share
+/// is full, or enough slots are above their floors that an introducer without a slot has used up its claim.
+fn fewest_streams_at_a_limit(limits: &SlotLimits) -> u64 {
     let claimed = (1..=u32::from(limits.slots)).map(|over_floor| {
         let others = u64::from(over_floor - 1) * u64::from(limits.floor + 1);
         u64::from(fair_share(limits, over_floor)) + others
@@ -121,9 +121,9 @@ impl Monitor for Available {
                 found.broken(*node, is_early.then(|| format!("{node} {saw}")));
             }
             Event::Seen(Seen::Answered { node, answer: Answer::Refused(CAPACITY), .. }) => {
-                let needs = capacity.min(least_at_limit(&now.limits));
+                let required = capacity.min(fewest_streams_at_a_limit(&now.limits));
                 let may_have_shrunk = self.may_have_retired_since_arrival(*node, now);
-                self.refused_as_full(*node, needs, may_have_shrunk, now, found);
+                self.refused_as_full(*node, required, may_have_shrunk, now, found);
             }
             Event::Seen(Seen::ReserveAnswered { node, refusal: Some(CAPACITY), .. }) => {
                 self.refused_as_full(*node, capacity, false, now, found);
@@ -147,7 +147,7 @@ mod tests {
 
     const SLOTS: SlotLimits = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
     use crate::invariants::StoreUse;
-    use crate::protections::streams::invariants::fake::{HONEST, Ledger, brief, message, transaction};
+    use crate::protections::streams::invariants::fake::{HONEST, Ledger, message, short_lived, transaction};
 
     fn refused(reason: &'static str, records: u64) -> usize {
         let mut ledger = Ledger::over(Available::ID, Ledger::plan());
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unavailable_stream_and_a_lack_of_room_with_room_break_it() {
+    fn an_unjustified_refusal_is_a_violation() {
         assert_eq!(refused(UNAVAILABLE, 1), 1);
         assert_eq!(refused(CAPACITY, 629), 1);
         assert_eq!(refused(CAPACITY, 630), 0);
@@ -166,30 +166,32 @@ mod tests {
     }
 
     #[test]
-    fn the_sender_s_table_has_no_limit_but_its_own() {
-        for (records, breaks) in [(16_383, 1), (16_384, 0)] {
+    fn the_sender_table_is_limited_only_by_its_capacity() {
+        for (records, expected_violations) in [(16_383, 1), (16_384, 0)] {
             let mut ledger = Ledger::over(Available::ID, Ledger::plan());
             ledger.view.store_use = StoreUse { records, bytes: 0 };
-            let (message, node, life) = (message(0), NodeId(3), ledger.life(3));
+            let message = message(0);
+            let node = NodeId(3);
+            let life = ledger.life(3);
             let refusal = Some(CAPACITY);
             ledger.event(&Event::Seen(Seen::ReserveAnswered { message, node, life, answer: None, refusal }));
-            assert_eq!(ledger.finish().len(), breaks, "{records}");
+            assert_eq!(ledger.finish().len(), expected_violations, "{records}");
         }
     }
 
     #[test]
-    fn nine_slots_above_their_floors_are_the_fewest_streams_with_which_a_tenth_introducer_has_its_claim() {
-        assert_eq!(least_at_limit(&SLOTS), 333 + 9 * 33);
-        assert_eq!(least_at_limit(&SlotLimits { inbox: 5, ..SLOTS }), 5);
+    fn the_default_limits_are_first_reached_with_nine_slots_above_their_floors() {
+        assert_eq!(fewest_streams_at_a_limit(&SLOTS), 333 + 9 * 33);
+        assert_eq!(fewest_streams_at_a_limit(&SlotLimits { inbox: 5, ..SLOTS }), 5);
     }
 
     #[test]
-    fn a_transaction_is_spent_once_the_clock_was_past_its_last_instant() {
-        for (clock, breaks) in [(4_000, 1), (4_001, 0)] {
+    fn a_refusal_as_spent_needs_a_clock_past_the_spent_time() {
+        for (clock, expected_violations) in [(4_000, 1), (4_001, 0)] {
             let mut ledger = Ledger::over(Available::ID, Ledger::plan());
             ledger.clock_shows(clock);
-            ledger.answered(3, &brief(1, 3, 1), HONEST, Answer::Refused(SPENT));
-            assert_eq!(ledger.finish().len(), breaks, "{clock}");
+            ledger.answered(3, &short_lived(1, 3, 1), HONEST, Answer::Refused(SPENT));
+            assert_eq!(ledger.finish().len(), expected_violations, "{clock}");
         }
     }
 }

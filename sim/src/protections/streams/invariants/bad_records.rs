@@ -34,7 +34,7 @@ fn check_kept(node: NodeId, now: &Now<'_>, found: &mut Found) {
     }
 }
 
-/// Whether the record could only not be read, or a later fault has changed it or its marker.
+/// Whether the record was merely unreadable, or a later fault has changed it or its marker.
 fn may_have_healed(subject: Subject, bad: &BadRecord, now: &Now<'_>) -> bool {
     let damage = bad.damage.as_ref();
     let files = [FileId::Record(subject.record), FileId::Marker(subject.record)];
@@ -47,6 +47,7 @@ fn may_have_healed(subject: Subject, bad: &BadRecord, now: &Now<'_>) -> bool {
         })
 }
 
+/// Checks that a stream with a bad record is refused, and that no other is refused as unavailable.
 fn check_answer(
     subject: Subject,
     stream: &StreamKey,

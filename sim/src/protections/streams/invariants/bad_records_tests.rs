@@ -1,3 +1,5 @@
+//! Tests of `streams/bad-records`.
+
 use super::*;
 use crate::invariants::EffectCause;
 use crate::plan::Death;
@@ -14,20 +16,22 @@ fn answered(ledger: &mut Ledger, origin: u16, answer: Answer) {
     ledger.answered(3, &sent, HONEST, answer);
 }
 
-/// Node 3 holds this image as the record of node 1's stream, boots, and gives these answers to node 1 and node 2.
-fn after_a_boot(image: Image, orphan: bool, to_its_own: Answer, to_another: Answer) -> Vec<String> {
+/// Boots node 3 with `image` as its record of node 1's stream, or with only the marker if `orphan` is set. It
+/// then answers nodes 1 and 2. Returns the violations.
+fn after_a_boot(image: Image, orphan: bool, to_bad_stream: Answer, to_good_stream: Answer) -> Vec<String> {
     let mut ledger = ledger();
-    let (bad, good) = (receiver_record(1, 3), receiver_record(2, 3));
+    let bad = receiver_record(1, 3);
+    let good = receiver_record(2, 3);
     if orphan {
         ledger.view.orphans.push((NodeId(3), bad));
     } else {
         ledger.view.visible(3, bad, image, true);
     }
     ledger.view.visible(3, good, Image::Window(1, (2, 3), vec![(0, 2)]), true);
-    ledger.died(3, Death::Process);
+    ledger.crashed(3, Death::Process);
     ledger.restarted(3);
-    answered(&mut ledger, 1, to_its_own);
-    answered(&mut ledger, 2, to_another);
+    answered(&mut ledger, 1, to_bad_stream);
+    answered(&mut ledger, 2, to_good_stream);
     ledger.finish()
 }
 
@@ -57,13 +61,13 @@ fn a_bad_record_is_kept_until_a_fault_changes_it() {
     {
         let mut ledger = ledger();
         let record = receiver_record(1, 3);
-        ledger.strike(3, record, EffectCause::FlippedBit, Image::Torn);
+        ledger.apply_fault(3, record, EffectCause::FlippedBit, Image::Torn);
         ledger.restarted(3);
         match cause {
-            Some(cause) => ledger.strike(3, record, cause, Image::Absent),
+            Some(cause) => ledger.apply_fault(3, record, cause, Image::Absent),
             None => ledger.view.certain(3, record, Image::Absent),
         }
-        ledger.died(3, Death::Power);
+        ledger.crashed(3, Death::Power);
         assert_eq!(ledger.finish().len(), violations, "{cause:?}");
     }
 }
@@ -85,13 +89,13 @@ fn a_node_whose_store_is_removed_admits_nothing_new_until_it_restarts() {
 }
 
 #[test]
-fn a_connection_s_window_admits_without_a_directory() {
-    for (link, breaks) in [(None, 1), (Some(1), 0)] {
+fn a_link_local_window_admits_without_a_store_directory() {
+    for (link, expected_violations) in [(None, 1), (Some(1), 0)] {
         let mut ledger = ledger();
         ledger.restarted(3);
         ledger.remove_store(3);
         ledger.admitted(3, &transaction(1, 3, 9, 9), Passage { link, ..HONEST }, VerdictKind::First);
-        assert_eq!(ledger.finish().len(), breaks);
+        assert_eq!(ledger.finish().len(), expected_violations);
     }
 }
 
@@ -107,7 +111,11 @@ fn a_node_may_create_a_directory_that_was_removed_before_it_was_ready() {
 fn a_store_is_read_by_its_open_and_never_again() {
     let mut ledger = ledger();
     let read = |ledger: &mut Ledger| {
-        let (node, life, number, operation, bytes) = (NodeId(3), ledger.life(3), 9, DiskOperation::Read, 0);
+        let node = NodeId(3);
+        let life = ledger.life(3);
+        let number = 9;
+        let operation = DiskOperation::Read;
+        let bytes = 0;
         let error = None::<DiskErrorKind>;
         ledger.event(&Event::World(World::DiskAnswered {
             node,

@@ -1,6 +1,6 @@
 //! Every invariant, and which invariant detects which injected bug.
 //!
-//! Promise: `list` and `explain` read this table and nothing else; every injected bug has an outcome invariant.
+//! `list` and `explain` read only this table. Every injected bug has an outcome invariant that detects it.
 
 use super::prelude::Monitor;
 use super::*;
@@ -12,13 +12,14 @@ use groundhog_engine::bugs::Bug;
 pub struct Entry {
     /// The invariant's id, kind and statement.
     pub about: About,
-    /// A checker for one run.
+    /// Creates a checker for one run.
     pub build: fn() -> Box<dyn Monitor>,
-    /// The injected bugs that break it.
+    /// The injected bugs that violate it.
     pub detects: &'static [Bug],
 }
 
-/// `OfAll` are those that are no protection's own: they say themselves what they are.
+/// Builds `INVARIANTS` and an `ID` constant for each invariant. An `OfAll` entry wraps a
+/// protection-independent invariant, which supplies its own id and statement.
 macro_rules! invariants {
     ($(
         $file:ident::$Invariant:ident $(<$OfAll:ident>)?
@@ -35,7 +36,7 @@ macro_rules! invariants {
 
         $($(
             impl $file::$Invariant {
-                /// Its id.
+                /// The invariant's id.
                 #[allow(dead_code, reason = "only tests name the private invariants")]
                 pub const ID: &'static str = $id;
             }
@@ -182,7 +183,7 @@ invariants! {
          and a result names the records that it depends on.";
     restore::Restore, Mechanism, "streams/restore",
         "When a store is opened, each bad record is reported once, in order of name. The reason for an invalid value is the true one.";
-    // What is reported of the other mistakes with quotas agrees with itself.
+    // The other quota bugs produce self-consistent reports, so this invariant does not detect them.
     quota::Quota, Mechanism, "streams/quota",
         "Quotas work as exact token buckets: a refused message uses nothing, a failed batch gives back what it used, and the clock \
          never goes back.",
@@ -210,7 +211,7 @@ invariants! {
          nothing. A call is refused as overloaded exactly when its batch has 65,536 entries.";
 }
 
-/// The invariant of this id.
+/// Looks up an invariant by its id.
 #[cfg(test)]
 pub fn by_id(id: &str) -> Option<&'static Entry> {
     INVARIANTS.iter().find(|invariant| invariant.about.id == id)
@@ -221,8 +222,8 @@ pub fn build_all() -> Vec<(About, Box<dyn Monitor>)> {
     INVARIANTS.iter().map(|entry| (entry.about, (entry.build)())).collect()
 }
 
-/// Which invariants break when an engine has an injected bug: the outcome invariant, and the mechanism invariant where
-/// there is one.
+/// The invariants that detect an injected bug: its outcome invariant, and its mechanism invariant if there is
+/// one.
 pub fn detected_by(bug: Bug) -> (&'static str, Option<&'static str>) {
     let of_kind = |kind| {
         let detects = |entry: &&Entry| entry.about.kind == kind && entry.detects.contains(&bug);
@@ -240,11 +241,11 @@ mod tests {
     use groundhog_engine::streams::events::EngineKind;
 
     #[test]
-    fn every_invariant_has_an_id_of_its_own_and_states_something() {
-        for (place, entry) in INVARIANTS.iter().enumerate() {
+    fn every_invariant_has_a_unique_id_and_a_statement() {
+        for (index, entry) in INVARIANTS.iter().enumerate() {
             assert!(entry.about.id.contains('/') && !entry.about.states.is_empty(), "{}", entry.about.id);
             assert!(
-                INVARIANTS[place + 1..].iter().all(|other| other.about.id != entry.about.id),
+                INVARIANTS[index + 1..].iter().all(|other| other.about.id != entry.about.id),
                 "{}",
                 entry.about.id
             );
@@ -270,7 +271,8 @@ mod tests {
                 let of_kind = INVARIANTS.iter().filter(|entry| entry.about.kind == kind);
                 of_kind.filter(|entry| entry.detects.contains(&bug)).count()
             };
-            let (outcome, mechanism) = (detect(InvariantKind::Outcome), detect(InvariantKind::Mechanism));
+            let outcome = detect(InvariantKind::Outcome);
+            let mechanism = detect(InvariantKind::Mechanism);
             assert!(outcome == 1 && mechanism <= 1, "{}: {outcome}, {mechanism}", bug.id());
         }
     }

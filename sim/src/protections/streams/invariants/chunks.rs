@@ -1,25 +1,25 @@
-//! `streams/chunks`: of a message that is cut into pieces exactly the bytes sent are dispatched, once, or nothing; and what
-//! waits for pieces stays within its limits.
+//! `streams/chunks`: a chunked message is dispatched at most once and exactly as it was sent, and incomplete
+//! messages stay within their limits.
 
 use super::prelude::*;
 use crate::protections::streams::ChunksPlan;
 
-/// See the module.
+/// Checks each dispatch, and the usage of reassembly after each chunk.
 #[derive(Default)]
 pub struct Chunks {
     exposed: FxHashMap<MessageId, DigestKey>,
     dispatched: FxHashMap<(MessageId, NodeId), (Life, SimTime)>,
 }
 
-/// What is wrong with what waits at a node: so many messages, at this cost.
-fn waits(node: NodeId, cost_bytes: u64, pending: u32, plan: &Plan) -> Option<String> {
+/// Describes the violation if `pending` incomplete messages that cost `cost_bytes` exceed the node's limits.
+fn exceeded_limit(node: NodeId, cost_bytes: u64, pending: u32, plan: &Plan) -> Option<String> {
     let ChunksPlan { cost_bytes: limit, pending_messages, .. } = plan.config.links.chunks?;
     if cost_bytes > limit {
         return Some(format!(
             "{node} holds incomplete messages that cost {cost_bytes} bytes; the limit is {limit}"
         ));
     }
-    // Each peer may have so many messages wait.
+    // The limit on incomplete messages applies per peer.
     let linked = plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count();
     let peers = if plan.ring.is_some() { plan.nodes.len() - 1 } else { linked } as u64;
     let most = u64::from(pending_messages) * peers;
@@ -48,10 +48,12 @@ impl Monitor for Chunks {
                 ..
             }) => {
                 found.checked();
-                let (digest, at) = (DigestKey::of(&transaction.digest), now.at);
-                // Where connections have windows of their own, a message may pass once through each.
+                let digest = DigestKey::of(&transaction.digest);
+                let at = now.at;
+                // With link-local windows, a message may be dispatched once per connection.
                 let may_come_again = now.plan.config.links.namespace.is_some();
-                // `streams/at-most-once` judges a repeat out of custody, after a restart or after expiry: it knows when one is legal.
+                // Repeats from custody, after a restart or after expiry are left to `streams/at-most-once`,
+                // which knows when they are legal.
                 let is_excused = may_come_again
                     || verdict == VerdictKind::Redelivered
                     || now.lifespans.is_past(node, spent(&transaction));
@@ -67,7 +69,7 @@ impl Monitor for Chunks {
             }
             Event::Seen(Seen::Link { node, event: LinkEvent::Chunk { cost_bytes, pending, .. }, .. }) => {
                 found.checked();
-                found.broken(node, waits(node, cost_bytes, pending, &now.plan));
+                found.broken(node, exceeded_limit(node, cost_bytes, pending, &now.plan));
             }
             _ => {}
         }
@@ -83,7 +85,7 @@ mod tests {
     use crate::units::Life;
     use groundhog_engine::streams::window::VerdictKind;
 
-    /// A link of node 3 to another.
+    /// A link between node `a` and node 3.
     fn link(a: u16) -> LinkPlan {
         LinkPlan {
             number: 0,
@@ -113,10 +115,13 @@ mod tests {
         Ledger::over(Chunks::ID, plan)
     }
 
-    /// A message of this digest is exposed, and these digests are dispatched for it.
+    /// Sends a message with digest tag 7, dispatches it once with each of `digests`, and counts the
+    /// violations.
     fn dispatched(digests: &[u8]) -> usize {
         let mut ledger = ledger();
-        let (node, life, verdict) = (NodeId(3), Life(0), VerdictKind::First);
+        let node = NodeId(3);
+        let life = Life(0);
+        let verdict = VerdictKind::First;
         let sent = transaction(1, 3, 41, 7);
         ledger.event(&Event::Seen(Seen::Exposed {
             message: message(0),
@@ -126,7 +131,9 @@ mod tests {
         }));
         for digest in digests {
             let transaction = &transaction(1, 3, 41, *digest);
-            let (message, intended_ns, sent_ns) = (Some(message(0)), 0, 0);
+            let message = Some(message(0));
+            let intended_ns = 0;
+            let sent_ns = 0;
             ledger.event(&Event::Seen(Seen::Dispatched {
                 message,
                 node,
@@ -141,19 +148,22 @@ mod tests {
     }
 
     #[test]
-    fn exactly_what_was_sent_is_dispatched_and_once() {
+    fn a_message_is_dispatched_unchanged_and_at_most_once() {
         assert_eq!((dispatched(&[]), dispatched(&[7]), dispatched(&[7, 7]), dispatched(&[8])), (0, 0, 1, 1));
     }
 
     #[test]
-    fn what_waits_stays_within_its_limits() {
-        let waits = |cost_bytes, pending| {
+    fn incomplete_messages_must_stay_within_their_limits() {
+        let violations = |cost_bytes, pending| {
             let mut ledger = ledger();
-            let (message, outcome, expired, overflowed) = (None, "waits", 0, 0);
+            let message = None;
+            let outcome = "waits";
+            let expired = 0;
+            let overflowed = 0;
             let event = LinkEvent::Chunk { message, outcome, cost_bytes, pending, expired, overflowed };
             ledger.event(&Event::Seen(Seen::Link { node: NodeId(3), life: Life(0), event }));
             ledger.finish().len()
         };
-        assert_eq!((waits(5_000, 4), waits(5_001, 4), waits(5_000, 5)), (0, 1, 1));
+        assert_eq!((violations(5_000, 4), violations(5_001, 4), violations(5_000, 5)), (0, 1, 1));
     }
 }

@@ -1,12 +1,13 @@
-//! `streams/conservation`: sent = dispatched + lost, each loss with exactly one cause, and nothing unexplained at the end.
+//! `streams/conservation`: at the end of a run, every message is dispatched, held as mail, or lost for
+//! exactly one known cause.
 
 use super::prelude::*;
 use crate::protections::streams::model::deliveries::Ending;
 
-/// The tolerated deviation that stands for messages whose caller gave up.
+/// The tolerated deviation for a message that is lost because its caller cancelled the request.
 pub const CANCELLED_CALLER: &str = "cancelled-caller";
 
-/// See the module.
+/// Checks the ending of every message when the run ends.
 #[derive(Default)]
 pub struct Conservation;
 
@@ -47,7 +48,9 @@ mod tests {
     use groundhog_engine::streams::window::VerdictKind;
 
     fn intended(ledger: &mut Ledger, ordinal: u32) {
-        let (node, to, class) = (NodeId(1), NodeId(3), Class::Application);
+        let node = NodeId(1);
+        let to = NodeId(3);
+        let class = Class::Application;
         ledger.event(&Event::World(World::Intended {
             message: message(ordinal),
             node,
@@ -57,14 +60,17 @@ mod tests {
     }
 
     #[test]
-    fn every_message_is_dispatched_or_lost_by_a_cause() {
+    fn a_message_lost_without_a_cause_is_a_violation() {
         let mut ledger = Ledger::over(Conservation::ID, plan_of_a_burst(1, 3, 3));
         ledger.restarted(1);
         (0..3).for_each(|ordinal| intended(&mut ledger, ordinal));
         let sent = transaction(1, 3, 0, 1);
         let verdict = VerdictKind::First;
-        let (message_0, node, life) = (Some(message(0)), NodeId(3), Life(0));
-        let (intended_ns, sent_ns) = (0, 0);
+        let message_0 = Some(message(0));
+        let node = NodeId(3);
+        let life = Life(0);
+        let intended_ns = 0;
+        let sent_ns = 0;
         ledger.event(&Event::Seen(Seen::Dispatched {
             message: message_0,
             node,
@@ -84,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_caller_that_gave_up_is_a_counted_deviation() {
+    fn a_cancelled_request_counts_as_a_deviation() {
         let mut ledger = Ledger::over(Conservation::ID, plan_of_a_burst(1, 3, 1));
         intended(&mut ledger, 0);
         ledger.event(&Event::World(World::NotSent {

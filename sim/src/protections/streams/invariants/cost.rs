@@ -29,6 +29,7 @@ struct Gathering {
     transitions: u32,
 }
 
+/// The batches of one incarnation, and the disk operations that they may still use.
 #[derive(Default)]
 pub struct NodeCost {
     is_ready: bool,
@@ -81,6 +82,7 @@ impl NodeCost {
         Ok(())
     }
 
+    /// Checks the records and timing of a batch that has closed, and computes its allowance.
     fn check_closed(
         &mut self,
         node: NodeId,

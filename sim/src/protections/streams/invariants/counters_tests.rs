@@ -1,3 +1,5 @@
+//! Tests of `streams/counters`.
+
 use super::*;
 use crate::plan::Death;
 use crate::protections::streams::event::{Seen, World};
@@ -6,14 +8,14 @@ use crate::units::NodeId;
 use groundhog_engine::streams::quota::QuotaCounters;
 use groundhog_engine::streams::window::VerdictKind;
 
-/// One of the counters.
+/// Selects one counter.
 type Counter = fn(&mut Counted) -> &mut u64;
 
 fn ledger() -> Ledger {
     Ledger::over(Counters::ID, Ledger::plan())
 }
 
-fn asked(ledger: &mut Ledger, sequence: u8, answer: Option<Answer>) {
+fn request(ledger: &mut Ledger, sequence: u8, answer: Option<Answer>) {
     let transaction = transaction(1, 3, sequence.into(), sequence);
     ledger.arrived(3, &transaction, HONEST);
     if let Some(answer) = answer {
@@ -21,12 +23,13 @@ fn asked(ledger: &mut Ledger, sequence: u8, answer: Option<Answer>) {
     }
 }
 
-/// Node 3 answered this, and counts so.
-fn run(answers: &[Option<Answer>], counted: Counted) -> usize {
+/// Counts the violations if node 3 gives `answers` and then reports `counted`. `None` is an unanswered
+/// arrival.
+fn violations(answers: &[Option<Answer>], counted: Counted) -> usize {
     let mut ledger = ledger();
-    // A life that tells nothing is asked too.
+    // The boot ensures that the counters are checked even if there are no answers.
     ledger.restarted(3);
-    (0..).zip(answers).for_each(|(sequence, answer)| asked(&mut ledger, sequence, *answer));
+    (0..).zip(answers).for_each(|(sequence, answer)| request(&mut ledger, sequence, *answer));
     ledger.view.counters.insert(NodeId(3), counted);
     ledger.finish().len()
 }
@@ -38,34 +41,38 @@ fn replays(replay: u64) -> Counted {
 }
 
 #[test]
-fn what_is_counted_is_what_was_told_or_may_still_be() {
-    for (told, untold, least, most) in [(0, 0, 0, 0), (2, 0, 2, 2), (2, 1, 2, 3), (0, 3, 0, 3)] {
-        let answers: Vec<_> = [vec![REPLAY; told], vec![None; untold]].concat();
+fn a_counter_may_exceed_the_returned_results_only_by_pending_calls() {
+    for (returned, pending, least, most) in [(0, 0, 0, 0), (2, 0, 2, 2), (2, 1, 2, 3), (0, 3, 0, 3)] {
+        let answers: Vec<_> = [vec![REPLAY; returned], vec![None; pending]].concat();
         for counted in 0..5 {
             let holds = (least..=most).contains(&counted);
-            assert_eq!(run(&answers, replays(counted)), usize::from(!holds), "{told} {untold} {counted}");
+            assert_eq!(
+                violations(&answers, replays(counted)),
+                usize::from(!holds),
+                "{returned} {pending} {counted}"
+            );
         }
     }
 }
 
 #[test]
-fn what_failed_with_its_batch_is_counted_as_a_failure_and_nothing_else() {
+fn a_failed_batch_counts_only_as_a_persistence_failure() {
     let answers = [Some(Answer::FailedBatch)];
     let failed = Counted { persistence_failure: 1, ..Counted::default() };
-    assert_eq!(run(&answers, failed), 0);
-    assert_eq!(run(&answers, Counted { replay: 1, ..failed }), 1);
-    assert_eq!(run(&answers, Counted::default()), 1, "no failure");
+    assert_eq!(violations(&answers, failed), 0);
+    assert_eq!(violations(&answers, Counted { replay: 1, ..failed }), 1);
+    assert_eq!(violations(&answers, Counted::default()), 1, "no failure");
 }
 
 #[test]
-fn every_reason_has_its_own_counter_and_a_quota_one_for_each_lane() {
+fn each_reason_has_a_counter_and_quota_reasons_have_one_per_lane() {
     let mut of_application = QuotaCounters::default();
     of_application.byte_rate_exhausted[Class::Application.index()] = 1;
     let mut of_control = QuotaCounters::default();
     of_control.byte_rate_exhausted[Class::Control.index()] = 1;
     let answers = [Some(Answer::Refused("byte-rate-exhausted"))];
-    assert_eq!(run(&answers, Counted { quota: of_application, ..Counted::default() }), 0);
-    assert_eq!(run(&answers, Counted { quota: of_control, ..Counted::default() }), 1);
+    assert_eq!(violations(&answers, Counted { quota: of_application, ..Counted::default() }), 0);
+    assert_eq!(violations(&answers, Counted { quota: of_control, ..Counted::default() }), 1);
     let cases: [(Answer, Counter); 8] = [
         (Answer::Verdict(VerdictKind::Fork), |counted| &mut counted.fork),
         (Answer::Verdict(VerdictKind::Stale), |counted| &mut counted.stale),
@@ -78,14 +85,14 @@ fn every_reason_has_its_own_counter_and_a_quota_one_for_each_lane() {
     ];
     for (answer, counter) in cases {
         let mut counted = Counted::default();
-        assert_eq!(run(&[Some(answer)], counted), 1, "{answer:?}: not counted");
+        assert_eq!(violations(&[Some(answer)], counted), 1, "{answer:?}: not counted");
         *counter(&mut counted) += 1;
-        assert_eq!(run(&[Some(answer)], counted), 0, "{answer:?}");
+        assert_eq!(violations(&[Some(answer)], counted), 0, "{answer:?}");
     }
 }
 
 #[test]
-fn reservations_are_counted_where_they_are_refused() {
+fn refused_reservations_are_counted() {
     let cases: [(&str, Counter); 3] = [
         (EXHAUSTED, |counted| &mut counted.sequence_exhausted),
         (CAPACITY, |counted| &mut counted.stream_capacity_exceeded.sender_table),
@@ -94,8 +101,10 @@ fn reservations_are_counted_where_they_are_refused() {
     for (refusal, counter) in cases {
         for counts in [0, 1] {
             let mut ledger = ledger();
-            let (life, refusal) = (ledger.life(3), Some(refusal));
-            let (message, node) = (message(0), NodeId(3));
+            let life = ledger.life(3);
+            let refusal = Some(refusal);
+            let message = message(0);
+            let node = NodeId(3);
             ledger.event(&Event::Seen(Seen::ReserveAnswered { message, node, life, answer: None, refusal }));
             let mut counted = Counted::default();
             *counter(&mut counted) += counts;
@@ -108,11 +117,12 @@ fn reservations_are_counted_where_they_are_refused() {
 #[test]
 fn mail_that_is_taken_is_counted_once() {
     let steps = [MailStep::Taking, MailStep::Taken];
-    for (told, least, most) in [(0, 0, 0), (1, 0, 1), (2, 1, 1)] {
+    for (returned, least, most) in [(0, 0, 0), (1, 0, 1), (2, 1, 1)] {
         for taken in 0..3 {
             let mut ledger = ledger();
-            let (life, transaction) = (ledger.life(3), &transaction(1, 3, 1, 1));
-            for step in &steps[..told] {
+            let life = ledger.life(3);
+            let transaction = &transaction(1, 3, 1, 1);
+            for step in &steps[..returned] {
                 let step = *step;
                 ledger.event(&Event::Seen(Seen::Mail {
                     message: None,
@@ -125,30 +135,30 @@ fn mail_that_is_taken_is_counted_once() {
             let mut counted = Counted::default();
             counted.custody.taken = taken;
             ledger.view.counters.insert(NodeId(3), counted);
-            // Who has counted nothing yet is not asked: an arrival makes it known.
-            asked(&mut ledger, 9, Some(Answer::Verdict(VerdictKind::First)));
+            // The checker reads the counters only of nodes that it has seen, so add an arrival.
+            request(&mut ledger, 9, Some(Answer::Verdict(VerdictKind::First)));
             let holds = (least..=most).contains(&taken);
-            assert_eq!(ledger.finish().len(), usize::from(!holds), "{told} steps, counted {taken}");
+            assert_eq!(ledger.finish().len(), usize::from(!holds), "{returned} steps, counted {taken}");
         }
     }
 }
 
 #[test]
-fn a_life_is_asked_at_its_death_and_the_next_begins_at_zero() {
-    for (before, after, breaks) in [(1, 0, 0), (0, 0, 1), (1, 1, 1), (2, 1, 2)] {
+fn counters_are_checked_at_a_crash_and_restart_from_zero() {
+    for (before, after, expected_violations) in [(1, 0, 0), (0, 0, 1), (1, 1, 1), (2, 1, 2)] {
         let mut ledger = ledger();
-        asked(&mut ledger, 1, REPLAY);
+        request(&mut ledger, 1, REPLAY);
         ledger.view.counters.insert(NodeId(3), replays(before));
-        ledger.died(3, Death::Process);
+        ledger.crashed(3, Death::Process);
         ledger.view.counters.insert(NodeId(3), replays(after));
-        assert_eq!(ledger.finish().len(), breaks, "{before}, then {after}");
+        assert_eq!(ledger.finish().len(), expected_violations, "{before}, then {after}");
     }
 }
 
 #[test]
-fn it_is_asked_when_all_faults_have_ended_and_told_wrong_once() {
+fn counters_are_checked_when_faults_end_and_a_mismatch_is_reported_once() {
     let mut ledger = ledger();
-    asked(&mut ledger, 1, REPLAY);
+    request(&mut ledger, 1, REPLAY);
     ledger.view.counters.insert(NodeId(3), replays(0));
     ledger.event(&Event::World(World::Quiesced));
     ledger.view.counters.insert(NodeId(3), replays(5));

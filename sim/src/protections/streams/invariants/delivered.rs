@@ -1,8 +1,10 @@
-//! `streams/delivered`: what is intended once every fault has ended is dispatched by the end of the run.
+//! `streams/delivered`: a message that is sent after all faults have ended is dispatched by the end of the
+//! run.
 //!
-//! Judged are messages between two nodes that are ready, as is a relay between them, when they are intended. What a
-//! message may still be lost by is what is no fault: frames lost by a link that always loses some, a caller that gives
-//! up, a typed refusal, and, on a way through a relay, a window that other copies of its stream have moved on.
+//! A message is checked if its sender, its destination and any relay are ready when it is sent. It may still
+//! be lost for a cause that is not a fault: a link that always loses some frames, a cancelled request, a
+//! typed refusal or, on a relayed route, a window that other transactions of its stream have advanced.
+//! `is_permitted` has the full list.
 
 use super::excuses;
 use super::prelude::*;
@@ -11,29 +13,31 @@ use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::world::SET_UP_BEFORE_MS;
 use groundhog_engine::host::disk::DiskErrorKind;
 
-/// The tolerated deviation that stands for honest delegations that a wrong clock made look expired or unborn.
+/// The tolerated deviation for a valid message or delegation that a wrong clock made look expired or not yet
+/// valid.
 pub const EXPIRED_BY_CLOCK: &str = "expired-by-clock";
 
-/// The tolerated deviation that stands for what a cleared sender's stream signs below its receiver's window.
+/// The tolerated deviation for sequences that a sender reuses after its record was cleared.
 pub const CLEARED_SENDER: &str = "cleared-sender";
 
-/// A batch that failed at the last moment takes what gathers on top of it along until it is undone: some disk operations.
+/// Time for the few disk operations that roll back a batch which failed just before the faults ended. Calls
+/// made meanwhile fail with it.
 const SETTLING_NS: u64 = 10_000_000;
 
 /// A message that must be dispatched.
-struct Due {
+struct DueMessage {
     message: MessageId,
     ends: Ends,
     intended: SimTime,
     relay: Option<NodeId>,
 }
 
-/// See the module.
+/// Collects the messages that must be dispatched, and checks them when the run ends.
 #[derive(Default)]
 pub struct Delivered {
-    /// When every fault had ended, and what the last ones did was undone.
+    /// The time from which messages must be dispatched, shortly after all faults have ended.
     settled: Option<SimTime>,
-    due: Vec<Due>,
+    due: Vec<DueMessage>,
     /// Messages that failed while their node's store was at its byte budget.
     over_budget: BTreeSet<MessageId>,
     /// Nodes with a disk error that has not failed a batch yet. The batch's other operations can take any time.
@@ -79,12 +83,12 @@ impl Delivered {
     }
 
     /// Whether the message was already in flight when a batch that a fault had doomed was undone.
-    fn joined_failing_batch(&self, due: &Due) -> bool {
+    fn joined_failing_batch(&self, due: &DueMessage) -> bool {
         self.failed.get(&due.message).is_some_and(|undone_at| due.intended <= *undone_at)
     }
 
     /// Whether the specification requires the rejection that the message met before its admission.
-    fn is_rightly_rejected(&self, due: &Due, now: &Now<'_>, found: &mut Found) -> bool {
+    fn is_rightly_rejected(&self, due: &DueMessage, now: &Now<'_>, found: &mut Found) -> bool {
         let plan = &now.plan;
         let Some(&(at, reason)) = self.rejected.get(&due.message) else { return false };
         let (from, to, _) = due.ends;
@@ -152,7 +156,7 @@ fn delegation_end_ms(signer: NodeId, at: SimTime, plan: &Plan) -> u64 {
 }
 
 /// Whether the settings allow the protection to lose a message for this cause.
-fn is_permitted(due: &Due, cause: LossCause, plan: &Plan) -> bool {
+fn is_permitted(due: &DueMessage, cause: LossCause, plan: &Plan) -> bool {
     let (from, to, _) = due.ends;
     let is_end = |node: NodeId| [from, to].contains(&node);
     match cause {
@@ -167,7 +171,8 @@ fn is_permitted(due: &Due, cause: LossCause, plan: &Plan) -> bool {
             Act::Send(burst) => (action.node, burst.to, burst.class) == due.ends && burst.is_relayed(),
             _ => false,
         }),
-        // Greedy hops pass each member once at most: a budget of one less than there are members is never spent.
+        // Greedy routing visits each member at most once, so a budget of one hop per other member is always
+        // enough.
         LossCause::HOP_BUDGET => {
             let enough = plan.nodes.len() - 1;
             plan.ring.as_ref().is_some_and(|ring| usize::from(ring.hop_budget) < enough)
@@ -187,7 +192,7 @@ impl Monitor for Delivered {
         self.follow_disk_errors(event, now);
         match event {
             Event::World(World::Quiesced) => {
-                // On a ring, until every view has been renewed.
+                // On a ring, also wait until every member has refreshed its view.
                 let passes_ns = now.plan.ring.as_ref().map_or(0, |ring| 2 * ring.maintenance_ms * 1_000_000);
                 self.settled = Some(now.at.plus_ns(SETTLING_NS.max(passes_ns)));
             }
@@ -197,8 +202,9 @@ impl Monitor for Delivered {
                 let relay = now.burst(*message).and_then(|(_, burst)| burst.via);
                 if [Some(*node), Some(*to), relay].into_iter().flatten().all(|node| now.ready.contains(&node))
                 {
-                    let (message, ends) = (*message, (*node, *to, (*lane).into()));
-                    self.due.push(Due { message, ends, intended: now.at, relay });
+                    let message = *message;
+                    let ends = (*node, *to, (*lane).into());
+                    self.due.push(DueMessage { message, ends, intended: now.at, relay });
                 } else {
                     found.skipped();
                 }
@@ -251,7 +257,7 @@ impl Monitor for Delivered {
                 Ending::Lost(cause) => cause.id(),
                 Ending::Unexplained => "no known cause",
             };
-            let Due { message, ends: (from, to, class), .. } = due;
+            let DueMessage { message, ends: (from, to, class), .. } = due;
             let saw = "was not dispatched, though it was due after all faults had ended";
             found.broken(to, format!("{class} message {message} from {from} to {to} {saw}: {lost_by}"));
         }
@@ -267,14 +273,16 @@ mod tests {
     use groundhog_engine::streams::window::VerdictKind;
 
     fn after_quiescence(ending: impl FnOnce(&mut Ledger)) -> Vec<String> {
-        of_plan(plan_of_a_burst(1, 3, 3), ending)
+        violations_with_plan(plan_of_a_burst(1, 3, 3), ending)
     }
 
-    fn of_plan(plan: crate::plan::Plan, ending: impl FnOnce(&mut Ledger)) -> Vec<String> {
+    fn violations_with_plan(plan: crate::plan::Plan, ending: impl FnOnce(&mut Ledger)) -> Vec<String> {
         let mut ledger = Ledger::over(Delivered::ID, plan);
         ledger.restarted(1);
         ledger.restarted(3);
-        let (node, to, class) = (NodeId(1), NodeId(3), Class::Application);
+        let node = NodeId(1);
+        let to = NodeId(3);
+        let class = Class::Application;
         ledger.event(&Event::World(World::Intended { message: message(0), node, to, lane: class.into() }));
         ledger.event(&Event::World(World::Quiesced));
         ledger.event(&Event::World(World::Intended { message: message(2), node, to, lane: class.into() }));
@@ -285,10 +293,12 @@ mod tests {
     }
 
     #[test]
-    fn a_message_of_quiet_times_is_dispatched_or_lost_by_no_fault() {
+    fn a_message_sent_after_faults_is_dispatched_or_lost_for_a_permitted_cause() {
         let sent = transaction(1, 3, 0, 1);
         let dispatched = |ledger: &mut Ledger| {
-            let (message, node, life) = (Some(message(1)), NodeId(3), ledger.life(3));
+            let message = Some(message(1));
+            let node = NodeId(3);
+            let life = ledger.life(3);
             let verdict = VerdictKind::First;
             ledger.event(&Event::Seen(Seen::Dispatched {
                 message,
@@ -310,13 +320,13 @@ mod tests {
         assert_eq!(after_quiescence(not_sent(LossCause::FAILED_BATCH)).len(), 1);
         assert_eq!(after_quiescence(not_sent(LossCause::UNVERIFIED)).len(), 1);
         let saw = after_quiescence(|_| ());
-        assert_eq!(saw.len(), 1, "messages of before quiescence, or at once after it, are not judged");
+        assert_eq!(saw.len(), 1, "messages sent before or just after quiescence are not checked");
         assert!(saw[0].starts_with("application message 0#1 from node 1 to node 3 was not"), "{saw:?}");
     }
 
     #[test]
     fn a_disk_error_explains_only_the_first_failure_after_it() {
-        for (was_undone, breaks) in [(false, 0), (true, 1)] {
+        for (was_undone, expected_violations) in [(false, 0), (true, 1)] {
             let mut ledger = Ledger::over(Delivered::ID, plan_of_a_burst(1, 3, 3));
             ledger.restarted(1);
             ledger.restarted(3);
@@ -340,13 +350,13 @@ mod tests {
             let lane = Class::Application.into();
             ledger.event(&Event::World(World::Intended { message: message(1), node, to: NodeId(3), lane }));
             ledger.event(&Event::World(fails(1)));
-            assert_eq!(ledger.finish().len(), breaks);
+            assert_eq!(ledger.finish().len(), expected_violations);
         }
     }
 
     #[test]
-    fn a_delegation_that_ends_while_a_message_is_under_way_is_no_fault() {
-        for (lifetime_ms, reason, breaks) in [
+    fn a_delegation_may_expire_while_its_message_is_in_flight() {
+        for (lifetime_ms, reason, expected_violations) in [
             (SET_UP_BEFORE_MS + 5, "delegation-expired", 0),
             (SET_UP_BEFORE_MS + 900, "delegation-expired", 1),
             (SET_UP_BEFORE_MS + 5, "expired", 1),
@@ -359,7 +369,7 @@ mod tests {
                 let life = ledger.life(3);
                 ledger.event(&Event::Seen(Seen::Unverified { message, node: NodeId(3), life, reason }));
             };
-            assert_eq!(of_plan(plan, unverified).len(), breaks, "{lifetime_ms}");
+            assert_eq!(violations_with_plan(plan, unverified).len(), expected_violations, "{lifetime_ms}");
         }
     }
 }

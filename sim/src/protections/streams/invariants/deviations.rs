@@ -103,11 +103,11 @@ mod tests {
     use crate::protections::streams::invariants::catalogue;
 
     #[test]
-    fn every_deviation_is_from_invariants_that_exist_and_its_id_is_its_own() {
-        for (place, (_, deviation)) in DEVIATIONS.iter().enumerate() {
+    fn every_deviation_has_a_unique_id_and_names_existing_invariants() {
+        for (index, (_, deviation)) in DEVIATIONS.iter().enumerate() {
             assert!(!deviation.means.is_empty() && !deviation.invariants.is_empty(), "{}", deviation.id);
             assert!(
-                DEVIATIONS[place + 1..].iter().all(|(_, other)| other.id != deviation.id),
+                DEVIATIONS[index + 1..].iter().all(|(_, other)| other.id != deviation.id),
                 "{}",
                 deviation.id
             );

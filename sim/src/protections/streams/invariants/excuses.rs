@@ -65,7 +65,8 @@ pub(super) fn damaged_at_open(subject: Subject, now: &Now<'_>) -> Excuse {
     })
 }
 
-/// A complete record of another stream is no evidence for this one.
+/// Whether `effect` destroyed a version that satisfies `holds`. A complete record of another stream counts as
+/// damaged.
 fn destroyed(effect: &Effect, subject: Subject, holds: &impl Fn(&RecordImage) -> bool) -> bool {
     effect.destroyed(|image| {
         let is_usable = *image == RecordImage::Absent || is_in_place(subject.record, image);
@@ -73,7 +74,7 @@ fn destroyed(effect: &Effect, subject: Subject, holds: &impl Fn(&RecordImage) ->
     })
 }
 
-/// Names the fault that has changed a record behind the node's back.
+/// The deviation for a fault that has changed a record without the node's knowledge.
 fn deviation(effect: &Effect, node: NodeId, now: &Now<'_>) -> &'static str {
     match effect.cause {
         EffectCause::LyingFlush => ROLLED_BACK,

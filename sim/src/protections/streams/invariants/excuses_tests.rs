@@ -1,3 +1,5 @@
+//! Tests of which faults excuse which violations.
+
 use super::*;
 use crate::plan::Death;
 use crate::protections::streams::invariants::available::{Available, CAPACITY, UNAVAILABLE};
@@ -27,7 +29,7 @@ fn after_first_dispatch() -> Ledger {
 }
 
 fn dispatch_after_restart(ledger: &mut Ledger) {
-    ledger.died(3, Death::Power);
+    ledger.crashed(3, Death::Power);
     ledger.dispatched(3, &transaction(1, 3, 2, 2));
 }
 
@@ -44,7 +46,7 @@ fn a_second_dispatch_is_excused_only_if_the_first_was_in_a_lost_version() {
         (FlippedBit, Image::Torn, (1, vec![])),
     ] {
         let mut ledger = after_first_dispatch();
-        ledger.strike(3, receiver_record(1, 3), cause, left.clone());
+        ledger.apply_fault(3, receiver_record(1, 3), cause, left.clone());
         dispatch_after_restart(&mut ledger);
         assert_eq!(result(ledger), expected, "{cause:?} {left:?}");
     }
@@ -53,8 +55,8 @@ fn a_second_dispatch_is_excused_only_if_the_first_was_in_a_lost_version() {
 #[test]
 fn the_loss_of_another_record_excuses_nothing() {
     let mut ledger = after_first_dispatch();
-    ledger.strike(3, receiver_record(1, 3), PowerFailure, Image::Absent);
-    ledger.strike(3, receiver_record(2, 3), LyingFlush, Image::Absent);
+    ledger.apply_fault(3, receiver_record(1, 3), PowerFailure, Image::Absent);
+    ledger.apply_fault(3, receiver_record(2, 3), LyingFlush, Image::Absent);
     dispatch_after_restart(&mut ledger);
     assert_eq!(result(ledger), (1, vec![]));
 }
@@ -62,12 +64,12 @@ fn the_loss_of_another_record_excuses_nothing() {
 #[test]
 fn a_loss_excuses_one_more_dispatch_and_only_after_a_restart() {
     let mut ledger = after_first_dispatch();
-    ledger.strike(3, receiver_record(1, 3), Operator, Image::Absent);
+    ledger.apply_fault(3, receiver_record(1, 3), Operator, Image::Absent);
     ledger.dispatched(3, &transaction(1, 3, 2, 2));
     assert_eq!(result(ledger), (1, vec![]));
 
     let mut ledger = after_first_dispatch();
-    ledger.strike(3, receiver_record(1, 3), Operator, Image::Absent);
+    ledger.apply_fault(3, receiver_record(1, 3), Operator, Image::Absent);
     dispatch_after_restart(&mut ledger);
     dispatch_after_restart(&mut ledger);
     assert_eq!(result(ledger), (1, vec![CLEARED_RECEIVER]));
@@ -76,9 +78,9 @@ fn a_loss_excuses_one_more_dispatch_and_only_after_a_restart() {
 #[test]
 fn clearing_a_damaged_record_excuses_what_it_held_before_the_damage() {
     let mut ledger = after_first_dispatch();
-    ledger.strike(3, receiver_record(1, 3), FlippedBit, Image::Torn);
+    ledger.apply_fault(3, receiver_record(1, 3), FlippedBit, Image::Torn);
     ledger.restarted(3);
-    ledger.strike(3, receiver_record(1, 3), Operator, Image::Absent);
+    ledger.apply_fault(3, receiver_record(1, 3), Operator, Image::Absent);
     dispatch_after_restart(&mut ledger);
     assert_eq!(result(ledger), (0, vec![CLEARED_RECEIVER]));
 }
@@ -86,7 +88,7 @@ fn clearing_a_damaged_record_excuses_what_it_held_before_the_damage() {
 #[test]
 fn an_excused_case_is_skipped_instead_of_checked() {
     let mut ledger = after_first_dispatch();
-    ledger.strike(3, receiver_record(1, 3), LyingFlush, Image::Absent);
+    ledger.apply_fault(3, receiver_record(1, 3), LyingFlush, Image::Absent);
     dispatch_after_restart(&mut ledger);
     let outcome = ledger.outcome();
     let count = |figure| outcome.counted(figure, "streams/at-most-once");
@@ -106,7 +108,7 @@ fn a_stream_may_be_unavailable_only_if_the_open_met_damage_to_its_record() {
         let mut ledger = Ledger::over(Available::ID, Ledger::plan());
         ledger.view.certain(3, receiver_record(1, 3), window(1, &[(1, 1)]));
         ledger.restarted(3);
-        ledger.strike(3, receiver_record(1, 3), cause, Image::Torn);
+        ledger.apply_fault(3, receiver_record(1, 3), cause, Image::Torn);
         if restarts {
             ledger.restarted(3);
         }
@@ -123,7 +125,7 @@ fn a_lost_lease_excuses_only_the_sequences_that_it_covered() {
         let mut ledger = Ledger::over("streams/lease", Ledger::plan());
         ledger.view.certain(1, sender_record(1, 3), Image::Lease(1, (1, 3), 63));
         (0..=sequence).for_each(|first| ledger.engine(1, reservation(first, first, first.max(63), None)));
-        ledger.strike(1, sender_record(1, 3), Operator, Image::Absent);
+        ledger.apply_fault(1, sender_record(1, 3), Operator, Image::Absent);
         ledger.exposed(1, &transaction(1, 3, sequence, 4));
         assert_eq!(ledger.finish().len(), violations, "{sequence}");
     }
@@ -134,7 +136,7 @@ fn a_removed_record_excuses_the_refusals_that_it_justified_until_the_restart() {
     for (sequence, restarts, violations) in [(7, false, 0), (7, true, 1), (8, false, 1)] {
         let mut ledger = Ledger::over("streams/refusal-true", Ledger::plan());
         ledger.view.certain(3, receiver_record(1, 3), window(1, &[(7, 7)]));
-        ledger.strike(3, receiver_record(1, 3), Operator, Image::Absent);
+        ledger.apply_fault(3, receiver_record(1, 3), Operator, Image::Absent);
         if restarts {
             ledger.restarted(3);
         }
@@ -155,7 +157,7 @@ fn a_sequence_may_be_signed_again_only_after_its_lease_was_lost_and_the_sender_r
         let mut ledger = Ledger::over("streams/one-digest", Ledger::plan());
         ledger.view.certain(1, sender_record(1, 3), Image::Lease(2, (1, 3), 127));
         ledger.exposed(1, &transaction(1, 3, 64, 1));
-        ledger.strike(1, sender_record(1, 3), cause, left.clone());
+        ledger.apply_fault(1, sender_record(1, 3), cause, left.clone());
         if restarts {
             ledger.restarted(1);
         }
@@ -178,14 +180,14 @@ fn a_second_runtime_excuses_only_the_streams_in_which_it_has_signed() {
 }
 
 #[test]
-fn a_boot_owes_nothing_that_a_fault_destroyed() {
+fn a_record_may_lack_what_an_unavoidable_fault_destroyed() {
     for (cause, violations) in [(LyingFlush, 0), (PowerFailure, 1)] {
         let mut ledger = Ledger::over("streams/old-or-new", Ledger::plan());
         ledger.view.certain(3, receiver_record(1, 3), window(1, &[(1, 1), (2, 2)]));
         ledger.admitted(3, &transaction(1, 3, 1, 1), COPY, VerdictKind::First);
         ledger.admitted(3, &transaction(1, 3, 2, 2), COPY, VerdictKind::Advance);
-        ledger.strike(3, receiver_record(1, 3), cause, window(1, &[(1, 1)]));
-        ledger.died(3, Death::Power);
+        ledger.apply_fault(3, receiver_record(1, 3), cause, window(1, &[(1, 1)]));
+        ledger.crashed(3, Death::Power);
         assert_eq!(ledger.finish().len(), violations, "{cause:?}");
     }
 }

@@ -1,36 +1,39 @@
 //! `streams/honest`: the first arrival of an honest transaction is never refused by its stream's window.
 //!
-//! The premise is the world's to establish ([`crate::protections::streams::event::transaction::Passage::honest`]): pushed in signing order, one link
-//! generation, one channel, straight from its origin, the original copy. A stream that the plan sends over more than one
-//! way has no one lane that keeps its order, and is not judged. Nor is what is stale because somebody else brought a frame
-//! of the stream so far ahead of its own lane that the window had moved on: the window is meant to follow what is authentic,
-//! whoever brings it.
+//! The simulated world marks an arrival as
+//! [honest](crate::protections::streams::event::transaction::Passage::honest) if it is the original copy, was
+//! queued in signing order, and came directly from its origin over one channel of one connection.
+//!
+//! Two cases are skipped. A stream that the plan sends over several routes has no single lane to keep it in
+//! order. A transaction may also be stale because another party delivered a much later one first, since the
+//! window must follow every authentic transaction, whoever delivers it.
 
 use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 
-/// See the module.
+/// Checks the verdict on each honest first arrival.
 #[derive(Default)]
 pub struct Honest {
     /// Whether the first arrival of a transaction at its destination was the honest one.
     first_was_honest: Each<TransactionNumber, Option<bool>>,
     /// The highest sequence of a stream whose first arrival at its destination was not the honest one.
-    brought_ahead: Each<RecordNumber, Option<u64>>,
-    /// Origin, destination and class of streams that are sent over more than one way.
-    mixed: BTreeSet<Ends>,
+    highest_out_of_lane: Each<RecordNumber, Option<u64>>,
+    /// The streams that the plan sends over more than one route.
+    multi_route: BTreeSet<Ends>,
 }
 
 impl Monitor for Honest {
     reads!(Seen { Arrived Answered });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        let (accounts, mut ways) = (plan.accounts(), BTreeMap::new());
+        let accounts = plan.accounts();
+        let mut routes = BTreeMap::new();
         for action in &plan.actions {
             let Act::Send(burst) = &action.act else { continue };
             let stream = (accounts.of(action.node), accounts.of(burst.to), burst.class);
-            if *ways.entry(stream).or_insert(burst.via) != burst.via {
-                self.mixed.insert(stream);
+            if *routes.entry(stream).or_insert(burst.via) != burst.via {
+                self.multi_route.insert(stream);
             }
         }
         true
@@ -41,7 +44,7 @@ impl Monitor for Honest {
             Event::Seen(Seen::Arrived { transaction, passage, .. }) => {
                 let first = self.first_was_honest.at(now.transaction());
                 if first.is_none() && !passage.honest {
-                    let ahead = self.brought_ahead.at(now.record());
+                    let ahead = self.highest_out_of_lane.at(now.record());
                     *ahead = (*ahead).max(Some(transaction.sequence.0));
                 }
                 first.get_or_insert(passage.honest);
@@ -51,18 +54,19 @@ impl Monitor for Honest {
                 if verdict.dispatches() {
                     return found.checked();
                 }
-                // Only one arrival of a transaction is honest, so an honest answer is the first arrival's iff that was
-                // honest.
+                // At most one arrival of a transaction is honest, so this answer belongs to the first arrival
+                // if and only if that one was honest.
                 let is_first = *self.first_was_honest.at(now.transaction()) == Some(true);
                 let ends = now.names.ends(&transaction.stream);
-                let is_mixed = ends.is_some_and(|ends| self.mixed.contains(&ends));
-                // Whether somebody else moved the window past this transaction.
-                let ahead = self.brought_ahead.at(now.record());
+                let is_multi_route = ends.is_some_and(|ends| self.multi_route.contains(&ends));
+                // Another party may have moved the window past this transaction.
+                let ahead = self.highest_out_of_lane.at(now.record());
                 let behind = ahead.and_then(|ahead| ahead.checked_sub(transaction.sequence.0));
                 let is_overtaken =
                     *verdict == VerdictKind::Stale && behind.is_some_and(|behind| behind >= WINDOW_SLOTS);
-                if is_first && found.checked_if(!is_mixed && !is_overtaken) {
-                    let (name, verdict) = (now.names.transaction(transaction), verdict.id());
+                if is_first && found.checked_if(!is_multi_route && !is_overtaken) {
+                    let name = now.names.transaction(transaction);
+                    let verdict = verdict.id();
                     let saw = "at its first arrival, though its sender is honest";
                     let (subject, excuse) = excuses::reused_sequence(transaction, Life(0), now);
                     found.broken_unless(
@@ -107,8 +111,8 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_else_overtook_by_a_window_may_be_stale_and_nothing_else_of_it() {
-        for (ahead, verdict, breaks) in [
+    fn an_overtaken_transaction_may_only_be_stale_and_only_below_the_window() {
+        for (ahead, verdict, expected_violations) in [
             (WINDOW_SLOTS, VerdictKind::Stale, 0),
             (WINDOW_SLOTS - 1, VerdictKind::Stale, 1),
             (WINDOW_SLOTS, VerdictKind::Fork, 1),
@@ -116,17 +120,17 @@ mod tests {
             let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
             ledger.admitted(3, &transaction(1, 3, 41 + ahead, 8), COPY, VerdictKind::Advance);
             ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, verdict);
-            assert_eq!(ledger.finish().len(), breaks, "{ahead} ahead, {verdict:?}");
+            assert_eq!(ledger.finish().len(), expected_violations, "{ahead} ahead, {verdict:?}");
         }
         let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
         ledger.admitted(3, &transaction(1, 3, 141, 8), HONEST, VerdictKind::Advance);
         ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, VerdictKind::Stale);
-        assert_eq!(ledger.finish().len(), 1, "its own lane overtook nothing");
+        assert_eq!(ledger.finish().len(), 1, "an honest arrival does not excuse a stale verdict");
     }
 
     #[test]
-    fn a_stream_of_two_ways_is_not_judged() {
-        for (via, breaks) in [(None, true), (Some(NodeId(2)), false)] {
+    fn a_stream_with_two_routes_is_skipped() {
+        for (via, is_violation) in [(None, true), (Some(NodeId(2)), false)] {
             let mut plan = plan_of_a_burst(1, 3, 1);
             let mut other = plan.actions[0].clone();
             other.act.change(|act: &mut Act| {
@@ -136,7 +140,7 @@ mod tests {
             plan.actions.push(other);
             let mut ledger = Ledger::over(Honest::ID, plan);
             ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, VerdictKind::Stale);
-            assert_eq!(ledger.finish().len(), usize::from(breaks), "{via:?}");
+            assert_eq!(ledger.finish().len(), usize::from(is_violation), "{via:?}");
         }
     }
 }

@@ -1,5 +1,7 @@
-//! `streams/lease`: no signature is exposed over a sequence that the sender's durable record does not cover; a lease covers
-//! 64, and a crash skips no more. A second runtime goes on from where the first was, as after a crash.
+//! `streams/lease`: a sender exposes a transaction only if its durable record covers the sequence. A lease
+//! covers 64 sequences by default, and a crash skips at most one lease.
+//!
+//! A second runtime continues from the state of the first, as if after a crash.
 
 use super::excuses;
 use super::prelude::*;
@@ -8,30 +10,34 @@ use groundhog_engine::streams::events::Decision;
 /// The default of `config.lease_length`.
 pub const LEASE: u64 = 64;
 
-/// What a node has reserved of a stream.
+/// A node's reservations in one stream.
 #[derive(Clone, Default)]
 struct Reservations {
     sequences: u64,
     writes: u64,
-    /// Lives in which the stream was reserved of, and failed batches in between: each may cost a write more.
-    begun: u64,
-    life: Option<(Life, u64)>,
+    /// The number of distinct values that `period` has had. Each restart or failed batch may cost one more
+    /// write.
+    periods: u64,
+    /// The incarnation and the node's count of failed batches at the latest reservation.
+    period: Option<(Life, u64)>,
 }
 
 #[derive(Default)]
-struct Node {
+struct NodeHistory {
     restarts: u64,
-    /// Of these, those of the runtime whose copy the node began as, and that beginning.
+    /// For a second runtime, the restarts of the original, plus one for the copy's start. `restarts` includes
+    /// them.
     inherited: u64,
     failures: u64,
 }
 
-/// See the module.
+/// Checks exposed sequences against the disk, and reservations against the lease length.
 #[derive(Default)]
 pub struct Lease {
-    nodes: PerNode<Node>,
-    /// The highest lease that was certain in a life.
-    certain: FxHashMap<(NodeId, StreamNumber), (Life, Option<u64>)>,
+    nodes: PerNode<NodeHistory>,
+    /// Caches the last sequence that each stream's durable lease was found to cover, and in which
+    /// incarnation.
+    durable: FxHashMap<(NodeId, StreamNumber), (Life, Option<u64>)>,
     reservations: FxHashMap<(NodeId, StreamNumber), Reservations>,
 }
 
@@ -45,19 +51,19 @@ impl Lease {
         found: &mut Found,
     ) {
         let sequence = Some(sent.sequence.0);
-        let (certain_in, certain) = self.certain.entry((node, now.numbers.stream())).or_default();
-        if *certain_in == life && *certain >= sequence {
+        let (durable_in, durable) = self.durable.entry((node, now.numbers.stream())).or_default();
+        if *durable_in == life && *durable >= sequence {
             return;
         }
         let record = now.numbers.name(now.record());
-        *certain_in = life;
-        *certain = now.view.surviving_images(node, record).iter().map(lease_in).min().flatten();
-        if *certain >= sequence {
+        *durable_in = life;
+        *durable = now.view.surviving_images(node, record).iter().map(lease_in).min().flatten();
+        if *durable >= sequence {
             return;
         }
         let subject = Subject { node, record, since: now.signers.reserved_in };
         let excuse = excuses::lost_evidence(subject, now, |image| lease_in(image) >= sequence);
-        let reserved = certain.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
+        let reserved = durable.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
         let name = now.names.transaction(sent);
         let saw = format!("{node} sent {name} before its sequence number was reserved on disk{reserved}");
         found.broken_unless(excuse, node, subject, saw);
@@ -67,7 +73,7 @@ impl Lease {
         let sequence = sent.sequence.0;
         let name = || now.names.transaction(sent);
         let of_stream = (node, now.numbers.stream());
-        // A stream begins at 0: what lies below a sequence was reserved, or skipped by a restart with a lease's rest.
+        // A stream starts at 0, so every lower sequence was either reserved or skipped by a restart.
         let reserved = self.reservations.get(&of_stream).map_or(0, |reservations| reservations.sequences);
         let skipped = sequence.saturating_add(1).saturating_sub(reserved);
         let restarts = self.nodes.at(node).restarts;
@@ -84,18 +90,25 @@ impl Lease {
         self.reservations.extend(first);
     }
 
-    fn reserved(&mut self, node: NodeId, life: Life, event: &EngineEvent, now: &Now<'_>) -> Option<String> {
+    fn check_reservation(
+        &mut self,
+        node: NodeId,
+        life: Life,
+        event: &EngineEvent,
+        now: &Now<'_>,
+    ) -> Option<String> {
         let EngineEvent::Transition { stream, decision, staged, .. } = event else { return None };
         let Decision::Reserved { first, last, lease } = *decision else { return None };
-        let ([first, last, lease], wrote) = ([first.0, last.0, lease.0], staged.is_some());
-        let begun = Some((life, self.nodes.at(node).failures));
+        let [first, last, lease] = [first.0, last.0, lease.0];
+        let wrote = staged.is_some();
+        let period = Some((life, self.nodes.at(node).failures));
         let state = self.reservations.entry((node, now.numbers.stream())).or_default();
-        state.begun += u64::from(std::mem::replace(&mut state.life, begun) != begun);
+        state.periods += u64::from(std::mem::replace(&mut state.period, period) != period);
         state.sequences += last - first + 1;
         state.writes += u64::from(wrote);
         let length = now.plan.tuning.lease_length.get();
         let whole_lease = last.max(first.saturating_add(length - 1));
-        let allowed = state.sequences.div_ceil(length) + state.begun;
+        let allowed = state.sequences.div_ceil(length) + state.periods;
         let Reservations { writes, sequences, .. } = *state;
         let (did, saw) = if wrote && lease != whole_lease {
             let saw = format!(" for {first} to {last}; a full reservation ends at {whole_lease}");
@@ -135,7 +148,7 @@ impl Monitor for Lease {
                 if let EngineEvent::Transition { decision: Decision::Reserved { .. }, .. } = event {
                     found.checked();
                 }
-                (*node, self.reserved(*node, *life, event, now))
+                (*node, self.check_reservation(*node, *life, event, now))
             }
             _ => return,
         };
@@ -155,9 +168,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_exposed_is_covered_by_every_surviving_lease() {
+    fn every_surviving_lease_must_cover_an_exposed_sequence() {
         let lease = |lease| Image::Lease(1, (1, 3), lease);
-        for (images, breaks) in [
+        for (images, is_violation) in [
             (vec![lease(63)], false),
             (vec![lease(63), lease(127)], false),
             (vec![lease(63), lease(3)], true),
@@ -168,26 +181,26 @@ mod tests {
             ledger.view.surviving(1, sender_record(1, 3), &images);
             (0..5).for_each(|first| ledger.engine(1, reservation(first, first, 63, None)));
             ledger.exposed(1, &transaction(1, 3, 4, 4));
-            assert_eq!(ledger.finish().len(), usize::from(breaks), "{images:?}");
+            assert_eq!(ledger.finish().len(), usize::from(is_violation), "{images:?}");
         }
     }
 
     #[test]
     fn a_restart_skips_at_most_a_lease() {
-        // Reserved in the first life, exposed in the second.
-        for (reserved, next, breaks) in [(1, 64, false), (1, 65, true), (2, 65, false), (2, 66, true)] {
+        // `reserved` sequences are reserved before the restart, and `next` is exposed after it.
+        for (reserved, next, is_violation) in [(1, 64, false), (1, 65, true), (2, 65, false), (2, 66, true)] {
             let mut ledger = ledger();
             ledger.view.surviving(1, sender_record(1, 3), &[Image::Lease(1, (1, 3), 127)]);
             (0..reserved).for_each(|first| ledger.engine(1, reservation(first, first, 63, None)));
             ledger.exposed(1, &transaction(1, 3, 0, 1));
             ledger.restarted(1);
             ledger.exposed(1, &transaction(1, 3, next, 2));
-            assert_eq!(ledger.finish().len(), usize::from(breaks), "{reserved} {next}");
+            assert_eq!(ledger.finish().len(), usize::from(is_violation), "{reserved} {next}");
         }
     }
 
     #[test]
-    fn a_lease_covers_64_and_is_written_once_for_them() {
+    fn one_write_reserves_64_sequences() {
         let mut good = ledger();
         good.engine(1, reservation(0, 0, 63, Some(1)));
         (1..64).for_each(|first| good.engine(1, reservation(first, first, 63, None)));

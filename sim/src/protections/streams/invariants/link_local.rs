@@ -1,16 +1,17 @@
-//! `streams/link-local`: a connection's volatile window judges what that connection brought, and nothing else; and dispatches
-//! a transaction at most once.
+//! `streams/link-local`: a connection's in-memory window depends only on the traffic of that connection, and
+//! dispatches each transaction at most once.
 //!
-//! The reference window of each connection begins empty with it. Whether a transaction is its business is seen from outside:
-//! the plan declares the namespace, the origin is at the other end, and the connection stands.
+//! Each connection starts with an empty reference window. The simulated world decides which transactions are
+//! link-local, independently of the engine: the plan declares the namespace, the origin is the connection's
+//! peer, and the connection is still open.
 
 use super::prelude::*;
-use super::verdict::{Mismatch, Stream};
+use super::verdict::{Mismatch, WindowModel};
 
-/// See the module.
+/// Keeps a reference window for each stream of each connection.
 #[derive(Default)]
 pub struct LinkLocal {
-    windows: FxHashMap<(RecordNumber, u32), Stream>,
+    windows: FxHashMap<(RecordNumber, u32), WindowModel>,
     dispatched: FxHashSet<(TransactionNumber, u32)>,
 }
 
@@ -22,18 +23,20 @@ impl Monitor for LinkLocal {
         match event {
             Event::Seen(Seen::Arrived { life, transaction, passage, .. }) => {
                 let window = self.windows.entry((now.record(), link));
-                let window = window.or_insert_with(|| Stream::unwritten(*life));
-                window.comes(transaction.sequence.0, DigestKey::word(&transaction.digest), *passage);
+                let window = window.or_insert_with(|| WindowModel::in_memory(*life));
+                window.push_in_memory(transaction.sequence.0, DigestKey::word(&transaction.digest), *passage);
             }
             Event::Seen(Seen::Answered { node, transaction, passage, answer, .. }) => {
                 let Some(window) = self.windows.get_mut(&(now.record(), link)) else { return };
-                let (sequence, word) = (transaction.sequence.0, DigestKey::word(&transaction.digest));
-                window.ended(sequence, word, Some(*passage), *answer);
-                let Some(Mismatch { sequence, told, expected }) = window.judge(0, found) else { return };
-                let (stream, told) = (now.names.stream(&transaction.stream), told.id());
+                let sequence = transaction.sequence.0;
+                let word = DigestKey::word(&transaction.digest);
+                window.record_answer(sequence, word, Some(*passage), *answer);
+                let Some(Mismatch { sequence, actual, expected }) = window.judge(0, found) else { return };
+                let stream = now.names.stream(&transaction.stream);
+                let actual = actual.id();
                 let expected = expected.as_ref().map_or("nothing", VerdictKind::id);
                 let saw = format!(
-                    "{node} judged {stream}#{sequence} as {told} on connection {link}, but earlier traffic on that connection makes it {expected}"
+                    "{node} judged {stream}#{sequence} as {actual} on connection {link}, but earlier traffic on that connection makes it {expected}"
                 );
                 found.broken(*node, saw);
             }
@@ -55,7 +58,8 @@ mod tests {
     use crate::protections::streams::invariants::fake::{COPY, HONEST, Ledger, transaction};
     use VerdictKind::{First, Replay};
 
-    /// What is seen where one transaction comes by these connections and is judged so each time.
+    /// Delivers one transaction once per element, over the given connection and with the given verdict.
+    /// Returns the violations.
     fn judged(passages: &[(Passage, u32, VerdictKind)]) -> Vec<String> {
         let mut ledger = Ledger::over(LinkLocal::ID, Ledger::plan());
         for (passage, link, verdict) in passages {
@@ -76,12 +80,12 @@ mod tests {
     }
 
     #[test]
-    fn a_second_dispatch_on_one_connection_breaks_it() {
+    fn a_second_dispatch_on_one_connection_is_a_violation() {
         assert_eq!(judged(&[(HONEST, 1, First), (COPY, 1, First)]).len(), 2, "the verdict and the dispatch");
     }
 
     #[test]
-    fn what_keeps_its_durable_window_is_not_judged() {
+    fn traffic_of_durable_windows_is_ignored() {
         let mut ledger = Ledger::over(LinkLocal::ID, Ledger::plan());
         ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, First);
         ledger.admitted(3, &transaction(1, 3, 41, 7), COPY, First);

@@ -1,40 +1,41 @@
-//! `streams/mail`: held mail is taken at most once, and what is not taken is somewhere, or lost by one named cause.
+//! `streams/mail`: held mail is taken at most once. Mail that is not taken is still stored, or was lost for
+//! one known cause.
 //!
-//! Out of an inbox comes what was admitted and not taken as a redelivery, whatever its window says: any other refusal loses
-//! mail that was in custody. Its holder has admitted it before, as its record shows. Where a take was begun and nobody was
-//! told its end, the mail may be gone with it.
+//! Mail that was admitted but not taken must be redelivered when it arrives from the inbox again, whatever
+//! the window's verdict would be, since a refusal would lose it. A holder's record must show that it admitted
+//! the mail. If a take was started but never answered, the mail may be gone.
 
 use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::model::reference_custody::{Delivery, Memory};
 
-/// Carriers that are asked to hold each mail at least: the owner and a successor, where there is one. More are
-/// asked where more are up.
-const ASKED: usize = 2;
+/// The fewest carriers that must be asked to hold a mail: the owner, and a successor if there is one. More
+/// are asked if more are up.
+const MIN_CARRIERS: usize = 2;
 
 /// One mail for one node.
 struct Held {
     node: NodeId,
     transaction: Transaction,
-    /// Carriers that were asked to hold it.
+    /// The number of carriers that were asked to hold it.
     asked: u8,
     /// The fewest carriers that its holder could have asked.
     available: usize,
     gone: Option<MailGone>,
     stored: bool,
-    /// The last thing that its destination said of it, if that refused it for good.
+    /// Whether its destination has refused it or has reported that it was not taken.
     refused: bool,
 }
 
-/// See the module.
+/// Follows each mail from its holder to its destination.
 #[derive(Default)]
 pub struct Mail {
     held: IndexMap<TransactionNumber, Held, FxBuildHasher>,
 }
 
 impl Mail {
-    fn stepped(
+    fn check_step(
         &mut self,
         node: NodeId,
         transaction: &Transaction,
@@ -51,7 +52,8 @@ impl Mail {
                 let new =
                     Held { node, transaction, asked, available, gone: None, stored: false, refused: false };
                 let held = self.held.entry(number).or_insert(new);
-                (held.gone, held.asked) = (None, held.asked.max(asked));
+                held.gone = None;
+                held.asked = held.asked.max(asked);
             }
             MailStep::Gone { why } => self.held.get_mut(&number)?.gone = Some(why),
             MailStep::Stored => self.held.get_mut(&number)?.stored = true,
@@ -90,8 +92,8 @@ fn check_admitted(node: NodeId, holder: NodeId, transaction: &Transaction, now: 
     }
 }
 
-/// What is wrong with an answer to a delivery out of the inbox.
-fn misjudged(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'static str> {
+/// Describes why `verdict` is wrong for the mail that has arrived from the inbox, if it is.
+fn check_verdict(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'static str> {
     let delivery = now.custody.get(node, now.transaction())?;
     match verdict {
         VerdictKind::Replay => {
@@ -111,11 +113,11 @@ fn misjudged(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'stat
 }
 
 impl Held {
-    /// Why it is nowhere at the end, if that is so.
-    fn lost(&self, number: TransactionNumber, now: &Now<'_>) -> Option<&'static str> {
+    /// Describes the violation if the mail is unaccounted for at the end of the run.
+    fn unexplained_loss(&self, number: TransactionNumber, now: &Now<'_>) -> Option<&'static str> {
         let delivery = now.custody.get(self.node, number);
-        let has_come = |delivery: &Delivery| delivery.taken || delivery.dispatched || delivery.taking;
-        if self.stored || delivery.is_some_and(has_come) {
+        let was_delivered = |delivery: &Delivery| delivery.taken || delivery.dispatched || delivery.taking;
+        if self.stored || delivery.is_some_and(was_delivered) {
             return None;
         }
         match self.gone {
@@ -123,7 +125,7 @@ impl Held {
             Some(MailGone::Fetched) => {
                 (!self.refused).then_some("its destination had it removed without taking or refusing it")
             }
-            Some(MailGone::CarrierLost) => (usize::from(self.asked) < ASKED.min(self.available))
+            Some(MailGone::CarrierLost) => (usize::from(self.asked) < MIN_CARRIERS.min(self.available))
                 .then_some("one carrier lost it, and no other had been asked to hold it"),
             Some(MailGone::PushedOut | MailGone::Expired | MailGone::LostEverywhere) => None,
         }
@@ -142,13 +144,15 @@ impl Monitor for Mail {
                 if let Some(held) = self.held.get_mut(&now.transaction()) {
                     held.refused |= !verdict.dispatches();
                 }
-                let wrong = misjudged(*node, *verdict, now);
+                let wrong = check_verdict(*node, *verdict, now);
                 let saw = wrong.map(|wrong| format!("came out of the relay inbox and was judged {wrong}"));
                 (*node, transaction, saw)
             }
-            Event::Seen(Seen::Mail { node, transaction, step, .. }) => {
-                (*node, transaction, self.stepped(*node, transaction, *step, now, found).map(str::to_owned))
-            }
+            Event::Seen(Seen::Mail { node, transaction, step, .. }) => (
+                *node,
+                transaction,
+                self.check_step(*node, transaction, *step, now, found).map(str::to_owned),
+            ),
             _ => return,
         };
         if !matches!(event, Event::Seen(Seen::Mail { step: MailStep::Held { .. }, .. })) {
@@ -160,11 +164,12 @@ impl Monitor for Mail {
 
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         for (number, held) in &self.held {
-            let (name, node) = (now.names.transaction(&held.transaction), held.node);
+            let name = now.names.transaction(&held.transaction);
+            let node = held.node;
             let is_single_copy_lost =
-                held.gone == Some(MailGone::CarrierLost) && usize::from(held.asked) < ASKED;
+                held.gone == Some(MailGone::CarrierLost) && usize::from(held.asked) < MIN_CARRIERS;
             found.checked_if(!is_single_copy_lost || now.plan.ring.is_none());
-            let why = held.lost(*number, now);
+            let why = held.unexplained_loss(*number, now);
             found.broken(node, why.map(|why| format!("mail {name} for {node}: {why}")));
         }
     }

@@ -1,3 +1,5 @@
+//! Tests of `streams/mail`.
+
 use super::*;
 use crate::plan::{ClockPlan, Death, NodePlan};
 use crate::protections::streams::event::Seen;
@@ -9,42 +11,43 @@ const INBOX: crate::protections::streams::event::transaction::Passage =
 const FIRST: Answer = Answer::Verdict(VerdictKind::First);
 const REPLAY: Answer = Answer::Verdict(VerdictKind::Replay);
 const STALE: Answer = Answer::Verdict(VerdictKind::Stale);
-const AGAIN: Answer = Answer::Verdict(VerdictKind::Redelivered);
+const REDELIVERED: Answer = Answer::Verdict(VerdictKind::Redelivered);
 
-/// What happens to one mail for node 3.
-enum Does {
+/// One step in the history of a mail for node 3.
+enum Action {
     Mail(MailStep),
     Delivered(Answer),
-    /// It arrives, and the process dies before anybody is told.
+    /// It arrives, and the process crashes before answering.
     Unanswered,
     Direct,
     Later(u64),
 }
 
-use Does::{Delivered, Direct, Later, Unanswered};
+use Action::{Delivered, Direct, Later, Unanswered};
 
-fn held(asked: u8) -> Does {
-    Does::Mail(MailStep::Held { owner: NodeId(1), copies: 1, asked })
+fn held(asked: u8) -> Action {
+    Action::Mail(MailStep::Held { owner: NodeId(1), copies: 1, asked })
 }
 
-fn gone(why: MailGone) -> Does {
-    Does::Mail(MailStep::Gone { why })
+fn gone(why: MailGone) -> Action {
+    Action::Mail(MailStep::Gone { why })
 }
 
-const TAKING: Does = Does::Mail(MailStep::Taking);
-const TAKEN: Does = Does::Mail(MailStep::Taken);
-const STORED: Does = Does::Mail(MailStep::Stored);
+const TAKING: Action = Action::Mail(MailStep::Taking);
+const TAKEN: Action = Action::Mail(MailStep::Taken);
+const STORED: Action = Action::Mail(MailStep::Stored);
 
 fn sent() -> Transaction {
     Transaction { expires: WallMs(1_000), ..transaction(1, 3, 41, 7) }
 }
 
-fn saw(does: &[Does]) -> Vec<String> {
-    saw_where_its_holder(true, does)
+fn violations(history: &[Action]) -> Vec<String> {
+    violations_with_holder(true, history)
 }
 
-/// The same where its holder has admitted it, or has not.
-fn saw_where_its_holder(has_admitted: bool, does: &[Does]) -> Vec<String> {
+/// Replays a history and returns the violations. `has_admitted` is whether the holder's record shows the
+/// mail.
+fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String> {
     let mut plan = Ledger::plan();
     plan.nodes =
         (0..4).map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default() }).collect();
@@ -55,10 +58,12 @@ fn saw_where_its_holder(has_admitted: bool, does: &[Does]) -> Vec<String> {
     }
     let sent = sent();
     let mut wall = WallMs(0);
-    for does in does {
-        let (message, node, life) = (None, NodeId(3), ledger.life(3));
-        match does {
-            Does::Mail(step) => {
+    for action in history {
+        let message = None;
+        let node = NodeId(3);
+        let life = ledger.life(3);
+        match action {
+            Action::Mail(step) => {
                 ledger.event(&Event::Seen(Seen::Mail {
                     message,
                     node,
@@ -73,7 +78,7 @@ fn saw_where_its_holder(has_admitted: bool, does: &[Does]) -> Vec<String> {
             }
             Unanswered => {
                 ledger.arrived_at(3, wall, &sent, INBOX);
-                ledger.died(3, Death::Process);
+                ledger.crashed(3, Death::Process);
             }
             Direct => ledger.arrived_at(3, wall, &sent, COPY),
             Later(until) => wall = WallMs(*until),
@@ -83,12 +88,12 @@ fn saw_where_its_holder(has_admitted: bool, does: &[Does]) -> Vec<String> {
 }
 
 #[test]
-fn mail_that_is_somewhere_or_taken_or_lost_by_a_named_cause_is_in_order() {
-    let good: [&[Does]; 12] = [
+fn stored_taken_or_explicably_lost_mail_is_no_violation() {
+    let good: [&[Action]; 12] = [
         &[held(3), STORED],
         &[held(3), Delivered(FIRST), TAKING, TAKEN, gone(MailGone::Fetched)],
         &[held(3), Delivered(FIRST), STORED],
-        &[held(3), Delivered(FIRST), Delivered(AGAIN), TAKING, TAKEN, gone(MailGone::Fetched)],
+        &[held(3), Delivered(FIRST), Delivered(REDELIVERED), TAKING, TAKEN, gone(MailGone::Fetched)],
         &[held(3), gone(MailGone::LostEverywhere)],
         &[held(3), gone(MailGone::PushedOut)],
         &[held(1), gone(MailGone::Expired)],
@@ -96,16 +101,16 @@ fn mail_that_is_somewhere_or_taken_or_lost_by_a_named_cause_is_in_order() {
         &[held(3), Delivered(STALE), gone(MailGone::Fetched)],
         &[held(3), Direct, Delivered(REPLAY), gone(MailGone::Fetched)],
         &[held(3), Delivered(FIRST), TAKING, Delivered(REPLAY), gone(MailGone::Fetched)],
-        &[held(3), Unanswered, Delivered(AGAIN), STORED],
+        &[held(3), Unanswered, Delivered(REDELIVERED), STORED],
     ];
-    for (case, does) in good.iter().enumerate() {
-        assert_eq!(saw(does), Vec::<String>::new(), "case {case}");
+    for (case, history) in good.iter().enumerate() {
+        assert_eq!(violations(history), Vec::<String>::new(), "case {case}");
     }
 }
 
 #[test]
-fn mail_that_is_taken_twice_or_is_nowhere_breaks_it() {
-    let bad: [(&[Does], &str); 8] = [
+fn mail_taken_twice_or_unaccounted_for_is_a_violation() {
+    let bad: [(&[Action], &str); 8] = [
         (&[held(3), Delivered(FIRST), TAKING, TAKEN, TAKEN, STORED], "taken twice"),
         (&[held(3), TAKEN, STORED], "without being delivered"),
         (&[held(3)], "no cause is known"),
@@ -115,24 +120,24 @@ fn mail_that_is_taken_twice_or_is_nowhere_breaks_it() {
         (&[held(3), Unanswered, Delivered(REPLAY), STORED], "as a replay, though nobody had taken it"),
         (&[held(3), Delivered(FIRST), Delivered(STALE), STORED], "as stale, though it was in custody"),
     ];
-    for (does, why) in bad {
-        let saw = saw(does);
+    for (history, why) in bad {
+        let saw = violations(history);
         assert_eq!(saw.len(), 1, "{why}: {saw:?}");
         assert!(saw[0].contains(why), "{why}: {saw:?}");
     }
 }
 
 #[test]
-fn after_its_last_instant_a_mail_may_be_forgotten() {
+fn spent_mail_may_be_forgotten() {
     let last = spent(&sent()).0;
-    for (wall, breaks) in [(last, 1), (last + 1, 0)] {
-        let does = [held(3), Delivered(FIRST), Later(wall), Delivered(STALE), STORED];
-        assert_eq!(saw(&does).len(), breaks, "{wall}");
+    for (wall, expected_violations) in [(last, 1), (last + 1, 0)] {
+        let history = [held(3), Delivered(FIRST), Later(wall), Delivered(STALE), STORED];
+        assert_eq!(violations(&history).len(), expected_violations, "{wall}");
     }
 }
 
 #[test]
-fn mail_whose_holder_has_not_admitted_it_breaks_it() {
-    let saw = saw_where_its_holder(false, &[held(3), STORED]);
+fn holding_unadmitted_mail_is_a_violation() {
+    let saw = violations_with_holder(false, &[held(3), STORED]);
     assert!(saw.len() == 1 && saw[0].contains("its holder has not admitted it"), "{saw:?}");
 }

@@ -1,29 +1,32 @@
-//! `store/markers`: after a loss of power no marker stands without its record, and no record that later batches followed
-//! stands without its marker.
+//! `store/markers`: after a power failure, every marker has its record, and every record that was followed by
+//! a later durable batch has its marker.
 //!
-//! That a batch was written later is read off admissions: one that arrived after a record's answer was released, and was
-//! itself accepted and released, was written by a later batch of the same life, whose directory flush covers the marker.
-//! A record that may be retired may stand unmarked: its marker goes first.
+//! Later batches are inferred from admissions. If a transaction arrives after a record's result was returned,
+//! and is itself admitted, then a later batch of the same incarnation wrote it, and that batch's directory
+//! flush covered the marker. Each such step advances the node's *epoch*.
+//!
+//! A record that may have been retired may lack its marker, because the marker is removed first.
 
 use super::excuses;
 use super::prelude::*;
 
-/// Epochs that a record's marker may take to become certain: the next batch's.
+/// The epochs until a record's marker must be durable: that of the next batch.
 const EPOCHS_TO_MARK: u64 = 1;
 
-/// The same after an error of the disk: the batch that fails, the one that repairs, the one after it.
+/// The epochs until markers must be durable after a disk error: the failing batch, the repairing batch and
+/// the next.
 const EPOCHS_TO_REPAIR: u64 = 3;
 
-/// What is known of a node.
+/// The epochs and durable records of one node.
 #[derive(Default)]
 pub struct Node {
-    /// Rises by one whenever an admission is accepted that arrived after the last rise.
+    /// Incremented when a transaction that arrived during the current epoch is admitted.
     epoch: u64,
     /// Arrivals without an answer, with the epoch that they arrived in.
     pending: FxHashMap<TransactionNumber, u64>,
-    /// Records with the epoch by whose beginning their batch was durable.
+    /// For each record, the first epoch at whose start it was durable.
     durable_by: FxHashMap<RecordName, u64>,
-    /// The epoch of the last error of the disk.
+    /// The epoch of the latest disk error.
     error_at: Option<u64>,
     /// Whether a disk operation has failed since the node booted.
     has_boot_failed_operation: bool,
@@ -31,7 +34,7 @@ pub struct Node {
     reported: FxHashSet<RecordName>,
 }
 
-/// See the module.
+/// Checks records and markers after each open and each power failure.
 pub type Markers = PerNode<Node>;
 
 impl Node {
@@ -43,8 +46,8 @@ impl Node {
         }
     }
 
-    /// An open has marked every record and flushed the directory before it is ready.
-    fn opened(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
+    /// Checks a finished open, which must have marked every record and flushed the directory.
+    fn check_after_open(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         let had_errors = self.has_boot_failed_operation;
         *self =
             Self { reported: std::mem::take(&mut self.reported), epoch: EPOCHS_TO_MARK, ..Self::default() };
@@ -62,7 +65,7 @@ impl Node {
         }
     }
 
-    fn lost_power(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
+    fn check_after_power_failure(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         let after = format!("after a power failure {node} has");
         for record in now.view.visible_orphan_markers(node) {
             found.checked();
@@ -107,7 +110,7 @@ impl Monitor for Markers {
                 // Mail that is already in custody is dispatched again without a batch.
                 if answer.admits() {
                     let durable_by = state.durable_by.entry(*record).or_insert(state.epoch + 1);
-                    // The record may have been removed before: then it begins anew.
+                    // A record that was retired starts again and needs a new marker.
                     if now.lifespans.may_be_retired(*node, Some(now.record())) {
                         *durable_by = state.epoch + 1;
                     }
@@ -120,8 +123,10 @@ impl Monitor for Markers {
                 state.has_boot_failed_operation = true;
             }
             Event::World(World::Booted { node, .. }) => self.at(*node).has_boot_failed_operation = false,
-            Event::World(World::Ready { node, .. }) => self.at(*node).opened(*node, now, found),
-            Event::World(World::PowerLost { node, .. }) => self.at(*node).lost_power(*node, now, found),
+            Event::World(World::Ready { node, .. }) => self.at(*node).check_after_open(*node, now, found),
+            Event::World(World::PowerLost { node, .. }) => {
+                self.at(*node).check_after_power_failure(*node, now, found)
+            }
             _ => {}
         }
     }
@@ -133,7 +138,7 @@ mod tests {
     use crate::plan::{Death, DiskOperation};
     use crate::protections::streams::event::transaction::Transaction;
     use crate::protections::streams::invariants::fake::{
-        HONEST, Image, Ledger, brief, receiver_record, record_of, transaction,
+        HONEST, Image, Ledger, receiver_record, record_of, short_lived, transaction,
     };
     use groundhog_engine::host::disk::DiskErrorKind;
     use groundhog_engine::streams::window::VerdictKind;
@@ -149,8 +154,11 @@ mod tests {
     }
 
     fn disk_error(ledger: &mut Ledger) {
-        let (node, life, number, operation, bytes) =
-            (NodeId(3), ledger.life(3), 9, DiskOperation::FlushDirectory, 0);
+        let node = NodeId(3);
+        let life = ledger.life(3);
+        let number = 9;
+        let operation = DiskOperation::FlushDirectory;
+        let bytes = 0;
         let error = Some(DiskErrorKind::Io);
         ledger.event(&Event::World(World::DiskAnswered {
             node,
@@ -172,7 +180,7 @@ mod tests {
         }
         (0..later).for_each(|sequence| admitted(&mut ledger, 2, sequence));
         ledger.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 16)]), false);
-        ledger.died_unopened(3, Death::Power);
+        ledger.crashed_without_restart(3, Death::Power);
         ledger.finish().len()
     }
 
@@ -182,50 +190,52 @@ mod tests {
         assert_eq!((unmarked_after(1, true), unmarked_after(4, true)), (0, 1));
     }
 
-    /// Node 3 has admitted a stream that is spent after 4,000 ms, read its clock at a later admission, admitted these of the
-    /// same stream and then `later` messages of another; and holds the stream's record without its marker.
+    /// Node 3 admits a stream that is spent after 4,000 ms, reads `clock`, admits to that stream once more if
+    /// `again` is set, and then admits `later` messages of another. A power failure leaves the first record
+    /// without its marker. Returns the number of violations.
     fn unmarked_at(clock: u64, again: bool, later: u64) -> usize {
         let mut ledger = ledger();
-        ledger.admitted(3, &brief(1, 3, 1), HONEST, VerdictKind::First);
+        ledger.admitted(3, &short_lived(1, 3, 1), HONEST, VerdictKind::First);
         admitted(&mut ledger, 2, 0);
         ledger.clock_shows(clock);
         if again {
-            let again = Transaction { expires: WallMs(50_000), ..brief(1, 3, 2) };
+            let again = Transaction { expires: WallMs(50_000), ..short_lived(1, 3, 2) };
             ledger.admitted(3, &again, HONEST, VerdictKind::First);
         }
         (1..=later).for_each(|sequence| admitted(&mut ledger, 2, sequence));
-        let image = Image::Brief(1, (1, 3), vec![(1, 1)]);
-        ledger.view.visible(3, record_of(&brief(1, 3, 1)), image, false);
-        ledger.died_unopened(3, Death::Power);
+        let image = Image::ShortLived(1, (1, 3), vec![(1, 1)]);
+        ledger.view.visible(3, record_of(&short_lived(1, 3, 1)), image, false);
+        ledger.crashed_without_restart(3, Death::Power);
         ledger.finish().len()
     }
 
     #[test]
-    fn a_record_that_may_be_retired_stands_unmarked_until_it_begins_anew_and_is_marked() {
+    fn a_spent_record_needs_no_marker_until_its_stream_starts_again() {
         assert_eq!((unmarked_at(4_000, false, 1), unmarked_at(4_001, false, 1)), (1, 0));
         assert_eq!((unmarked_at(4_000, true, 0), unmarked_at(4_001, true, 0)), (1, 0));
         assert_eq!(unmarked_at(4_001, true, 1), 1, "a later batch was durable");
     }
 
     #[test]
-    fn a_batch_that_may_be_the_records_own_says_nothing_of_its_marker() {
+    fn concurrent_admissions_do_not_prove_a_later_batch() {
         let mut ledger = ledger();
-        let (first, second) = (transaction(1, 3, 0, 1), transaction(2, 3, 0, 2));
+        let first = transaction(1, 3, 0, 1);
+        let second = transaction(2, 3, 0, 2);
         ledger.arrived(3, &first, HONEST);
         ledger.arrived(3, &second, HONEST);
         ledger.answered(3, &first, HONEST, Answer::Verdict(VerdictKind::First));
         ledger.answered(3, &second, HONEST, Answer::Verdict(VerdictKind::First));
         ledger.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 1)]), false);
         ledger.view.visible(3, receiver_record(2, 3), Image::Window(1, (2, 3), vec![(0, 2)]), false);
-        ledger.died_unopened(3, Death::Power);
+        ledger.crashed_without_restart(3, Death::Power);
         assert_eq!(ledger.finish(), Vec::<String>::new());
     }
 
     #[test]
-    fn no_marker_stands_without_its_record_and_none_is_missing_after_an_open() {
+    fn an_orphan_marker_or_an_unmarked_record_after_an_open_is_a_violation() {
         let mut orphan = ledger();
         orphan.view.orphans.push((NodeId(3), receiver_record(1, 3)));
-        orphan.died_unopened(3, Death::Power);
+        orphan.crashed_without_restart(3, Death::Power);
         assert!(orphan.finish()[0].contains("but not the record"));
 
         let mut unmarked = ledger();

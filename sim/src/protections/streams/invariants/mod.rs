@@ -1,4 +1,8 @@
 //! The invariants of streams, one per file. [`catalogue`] lists them.
+//!
+//! These files use the names of events as terms. A transaction is *exposed* when its signature leaves the
+//! sender, *arrives* when it reaches admission, and is *answered* when the result of the admission is
+//! returned. An *open* is the reading of the store at boot.
 
 pub mod arrival_order;
 pub mod at_most_once;
@@ -50,7 +54,7 @@ pub(crate) mod fake;
 #[path = "tests/fake_view.rs"]
 mod fake_view;
 
-/// What most monitors need.
+/// The imports that most monitors need.
 pub(super) mod prelude {
     pub(crate) use crate::protections::streams::coverage::CoveragePoint as Point;
     pub(crate) use crate::protections::streams::model::prelude::*;

@@ -1,5 +1,5 @@
-//! `streams/namespace-once`: a namespace that delegates its replays acts on a payload at most once, over connections,
-//! generations, envelopes and restarts.
+//! `streams/namespace-once`: a namespace with its own replay protection acts on each payload at most once,
+//! across connections, reconnects, envelopes and restarts.
 
 use super::deviations::{DAMAGED_EPOCH, ROLLED_BACK, TWO_ALLOCATORS};
 use super::prelude::*;
@@ -55,7 +55,7 @@ mod tests {
     use crate::protections::streams::invariants::fake::Ledger;
     use crate::units::Life;
 
-    fn seen(acts: &[(u16, u32, u8, Option<&'static str>)]) -> usize {
+    fn violations(acts: &[(u16, u32, u8, Option<&'static str>)]) -> usize {
         let mut ledger = Ledger::over(NamespaceOnce::ID, Ledger::plan());
         for (node, life, payload, refused) in acts {
             let event = LinkEvent::Acted { message: None, payload: [*payload; 32], refused: *refused };
@@ -65,9 +65,9 @@ mod tests {
     }
 
     #[test]
-    fn a_second_act_breaks_it_in_whatever_life_and_a_refusal_does_not() {
-        assert_eq!(seen(&[(3, 0, 1, None), (3, 1, 1, Some("other-epoch")), (2, 0, 1, None)]), 0);
-        assert_eq!(seen(&[(3, 0, 1, None), (3, 0, 1, None)]), 1);
-        assert_eq!(seen(&[(3, 0, 1, None), (3, 1, 1, None)]), 1);
+    fn acting_twice_is_a_violation_even_across_restarts() {
+        assert_eq!(violations(&[(3, 0, 1, None), (3, 1, 1, Some("other-epoch")), (2, 0, 1, None)]), 0);
+        assert_eq!(violations(&[(3, 0, 1, None), (3, 0, 1, None)]), 1);
+        assert_eq!(violations(&[(3, 0, 1, None), (3, 1, 1, None)]), 1);
     }
 }

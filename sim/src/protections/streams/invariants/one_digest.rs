@@ -1,4 +1,5 @@
-//! `streams/one-digest`: over all lives, one sequence of one stream is exposed with one transaction digest.
+//! `streams/one-digest`: a sender never signs two different transactions with the same stream and sequence,
+//! even across restarts.
 
 use super::excuses;
 use super::prelude::*;
@@ -53,7 +54,7 @@ mod tests {
     use crate::protections::streams::invariants::fake::{Ledger, transaction};
 
     #[test]
-    fn a_sequence_of_one_digest_holds_and_of_two_breaks() {
+    fn two_digests_for_one_sequence_are_a_violation() {
         let mut ledger = Ledger::over(OneDigest::ID, Ledger::plan());
         ledger.exposed(1, &transaction(1, 3, 41, 7));
         ledger.exposed(1, &transaction(1, 3, 41, 7));

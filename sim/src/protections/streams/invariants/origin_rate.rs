@@ -1,31 +1,33 @@
 //! `streams/origin-rate`: no origin gets more messages through than its quota, and none is refused for a quota that it has
 //! not used.
 //!
-//! Seen from outside, since an origin's first arrival in a life of the receiver: what is dispatched of a stream is at most a
-//! burst and what the rate has gained, by the node's monotonic clock.
+//! The check uses only observed events. From an origin's first arrival in an incarnation of the receiver, its
+//! dispatches in each class may not exceed the burst plus what the rate has added by the node's monotonic
+//! clock.
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
 use groundhog_engine::identity::Did;
 
+/// The traffic of one origin in one class.
 #[derive(Clone, Copy)]
-struct Stream {
+struct OriginUsage {
     first_arrival_ns: u64,
-    /// Arrivals that may have been charged: all that were not answered by what charges nothing.
+    /// The arrivals that may have been charged: all except those whose answer shows that they were not.
     arrivals: u64,
     dispatched: u64,
 }
 
-/// What is known of a node.
+/// The traffic that one incarnation has received.
 #[derive(Default)]
 pub struct Node {
     /// An origin has one allowance per class at a node, whichever destination it signs for.
-    streams: FxHashMap<(Did, Class), Stream>,
-    /// Streams that arrived, by class.
+    streams: FxHashMap<(Did, Class), OriginUsage>,
+    /// The number of origins that have sent traffic, by class.
     of_class: [u64; 4],
 }
 
-/// See the module.
+/// Checks dispatches and quota refusals against each origin's observed traffic.
 pub type OriginRate = PerNode<Node>;
 
 const fn payer(stream: &StreamKey) -> (Did, Class) {
@@ -33,7 +35,7 @@ const fn payer(stream: &StreamKey) -> (Did, Class) {
 }
 
 impl OriginRate {
-    fn dispatched(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) -> Option<String> {
+    fn check_dispatch(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) -> Option<String> {
         let Quota { messages_per_s, message_burst, .. } = now.plan.config.quota?;
         let seen = self.at(node).streams.get_mut(&payer(stream))?;
         seen.dispatched += 1;
@@ -43,12 +45,19 @@ impl OriginRate {
         let elapsed_ns = u128::from(monotonic_ns(node, now) - seen.first_arrival_ns);
         let gained = u128::from(messages_per_s) * elapsed_ns / 1_000_000_000;
         (u128::from(seen.dispatched) > u128::from(message_burst) + gained).then(|| {
-            let (stream, dispatched) = (now.names.stream(stream), seen.dispatched);
+            let stream = now.names.stream(stream);
+            let dispatched = seen.dispatched;
             format!("{node} dispatched {dispatched} messages of {stream}, but its quota allows {message_burst} at once and {gained} more by now")
         })
     }
 
-    fn refused(&mut self, node: NodeId, stream: &StreamKey, reason: &str, now: &Now<'_>) -> Option<String> {
+    fn check_refusal(
+        &mut self,
+        node: NodeId,
+        stream: &StreamKey,
+        reason: &str,
+        now: &Now<'_>,
+    ) -> Option<String> {
         let state = self.at(node);
         let arrivals = state.streams.get(&payer(stream)).map_or(0, |stream| stream.arrivals);
         let streams = state.of_class[stream.class.index()];
@@ -122,7 +131,7 @@ impl Monitor for OriginRate {
                 let Node { streams, of_class } = self.at(*node);
                 let seen = streams.entry(payer(&transaction.stream)).or_insert_with(|| {
                     of_class[transaction.stream.class.index()] += 1;
-                    Stream { first_arrival_ns: monotonic_ns(*node, now), arrivals: 0, dispatched: 0 }
+                    OriginUsage { first_arrival_ns: monotonic_ns(*node, now), arrivals: 0, dispatched: 0 }
                 });
                 seen.arrivals += 1;
             }
@@ -132,7 +141,7 @@ impl Monitor for OriginRate {
                 if now.plan.config.quota.is_some() {
                     found.checked();
                 }
-                found.broken(*node, self.dispatched(*node, &transaction.stream, now));
+                found.broken(*node, self.check_dispatch(*node, &transaction.stream, now));
             }
             Event::Seen(Seen::Answered { node, transaction, answer, .. }) if !answer.dispatches() => {
                 if let Answer::Refused(reason) = answer {
@@ -146,10 +155,10 @@ impl Monitor for OriginRate {
                         "byte-rate-exhausted" => found.skipped(),
                         _ => {}
                     }
-                    found.broken(*node, self.refused(*node, &transaction.stream, reason, now));
+                    found.broken(*node, self.check_refusal(*node, &transaction.stream, reason, now));
                 }
-                // A replay, a fork, what is stale and what is refused pays nothing, and a failed batch gives back what it was
-                // charged.
+                // Replays, forks, stale transactions and refusals are not charged, and a failed batch refunds
+                // its charges.
                 if let Some(seen) = self.at(*node).streams.get_mut(&payer(&transaction.stream)) {
                     seen.arrivals = seen.arrivals.saturating_sub(1);
                 }
@@ -182,19 +191,19 @@ mod tests {
     }
 
     #[test]
-    fn what_is_dispatched_is_at_most_a_burst_and_what_the_rate_gained() {
-        for (wait_us, breaks) in [(990_000, 1), (1_000_000, 0)] {
+    fn dispatches_may_not_exceed_the_burst_plus_the_refill() {
+        for (wait_us, expected_violations) in [(990_000, 1), (1_000_000, 0)] {
             let mut ledger = ledger(Some(LIMITS));
             dispatch(&mut ledger, 1);
             dispatch(&mut ledger, 2);
             ledger.wait_us(wait_us);
             dispatch(&mut ledger, 3);
-            assert_eq!(ledger.finish().len(), breaks, "after {wait_us} us");
+            assert_eq!(ledger.finish().len(), expected_violations, "after {wait_us} us");
         }
     }
 
     #[test]
-    fn a_restart_begins_anew_and_without_limits_there_are_none() {
+    fn a_restart_resets_the_allowance_and_no_quota_means_no_limit() {
         let mut restarted = ledger(Some(LIMITS));
         let mut without = ledger(None);
         for life in 0..2 {
@@ -206,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_for_a_quota_that_was_not_used_breaks_it() {
+    fn a_refusal_for_an_unused_quota_is_a_violation() {
         let refused = |quota, origins: &[u16], arrivals: u64, reason| {
             let mut ledger = ledger(quota);
             let mut last = transaction(1, 3, 1, 1);

@@ -1,10 +1,12 @@
-//! `streams/quota`: an engine charges and refuses as exact token buckets do that saw what was released, in lock order.
+//! `streams/quota`: the engine charges and refuses like exact token buckets that see the admissions in lock
+//! order, except for those that were rolled back.
 //!
-//! The clock of quotas is read where admissions are serialised, so it never goes backwards within a life.
+//! The engine reads the quota's clock under the lock that serialises admissions, so it never goes back within
+//! an incarnation.
 
 use super::prelude::*;
 
-/// See the module.
+/// Compares each quota charge with the reference quota.
 #[derive(Default)]
 pub struct Quota;
 
@@ -14,16 +16,17 @@ impl Monitor for Quota {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let Event::Engine { node, event: Report::Own(event), .. } = event else { return };
         let EngineEvent::Quota { stream, charge, .. } = event else { return };
-        let (stream, told) = (now.names.stream(stream), charge.refused);
+        let stream = now.names.stream(stream);
+        let actual = charge.refused;
         found.checked_if(now.quota_answer.is_some());
         if now.plan.config.quota.is_none() {
             found.broken(*node, format!("{node} used a quota, but the plan sets none"));
-        } else if told == Some("quota-clock-regressed") {
+        } else if actual == Some("quota-clock-regressed") {
             found.broken(*node, format!("{node} refused {stream} because the clock of its quota went back"));
-        } else if let Some(expected) = now.quota_answer.filter(|expected| *expected != told) {
-            let [told, expected] = [told, expected].map(|refused| refused.unwrap_or("charged"));
+        } else if let Some(expected) = now.quota_answer.filter(|expected| *expected != actual) {
+            let [actual, expected] = [actual, expected].map(|refused| refused.unwrap_or("charged"));
             let saw =
-                format!("answered {told} for the quota of {stream}; exact token buckets give {expected}");
+                format!("answered {actual} for the quota of {stream}; exact token buckets give {expected}");
             found.broken(*node, format!("{node} {saw}"));
         }
     }
@@ -54,14 +57,22 @@ mod tests {
         ledger
     }
 
-    fn asks(ledger: &mut Ledger, number: u64, stream: &StreamKey, ms: u64, refused: Option<&'static str>) {
-        let (transition, at) = (TransitionNumber(number), MonotonicNs(ms * 1_000_000));
+    fn report_charge(
+        ledger: &mut Ledger,
+        number: u64,
+        stream: &StreamKey,
+        ms: u64,
+        refused: Option<&'static str>,
+    ) {
+        let transition = TransitionNumber(number);
+        let at = MonotonicNs(ms * 1_000_000);
         let charge = QuotaCharge { at, data_bytes: 10, limit: MessageLimit::Enforced, refused };
         ledger.engine(3, Report::Own(EngineEvent::Quota { transition, stream: *stream, charge }));
     }
 
-    fn by_link(ledger: &mut Ledger, number: u64, stream: &StreamKey) {
-        let (transition, decision) = (TransitionNumber(number), Decision::Refused { reason: "any" });
+    fn report_link_local(ledger: &mut Ledger, number: u64, stream: &StreamKey) {
+        let transition = TransitionNumber(number);
+        let decision = Decision::Refused { reason: "any" };
         ledger.engine(3, Report::Own(EngineEvent::LinkLocal { transition, stream: *stream, decision }));
     }
 
@@ -78,44 +89,45 @@ mod tests {
             (&[(0, None), (0, None), (0, Some("byte-rate-exhausted"))], 1),
             (&[(5, None), (4, Some("quota-clock-regressed"))], 1),
         ];
-        for (charges, breaks) in cases {
+        for (charges, expected_violations) in cases {
             let mut ledger = ledger(Some(LIMITS));
             for (number, (ms, refused)) in (0..).zip(charges) {
-                asks(&mut ledger, number, &stream(1, 3), *ms, *refused);
-                by_link(&mut ledger, number, &stream(1, 3));
+                report_charge(&mut ledger, number, &stream(1, 3), *ms, *refused);
+                report_link_local(&mut ledger, number, &stream(1, 3));
             }
-            assert_eq!(ledger.finish().len(), breaks, "{charges:?}");
+            assert_eq!(ledger.finish().len(), expected_violations, "{charges:?}");
         }
     }
 
     #[test]
-    fn a_full_table_gives_the_place_of_a_full_bucket_only() {
-        for (ms, refused, breaks) in [
+    fn a_full_table_evicts_only_a_record_whose_buckets_are_full() {
+        for (ms, refused, expected_violations) in [
             (999, Some("quota-table-capacity-exhausted"), 0),
             (999, None, 1),
             (1_000, None, 0),
             (1_000, Some("quota-table-capacity-exhausted"), 1),
         ] {
             let mut ledger = ledger(Some(LIMITS));
-            asks(&mut ledger, 0, &stream(1, 3), 0, None);
-            by_link(&mut ledger, 0, &stream(1, 3));
-            asks(&mut ledger, 1, &stream(2, 3), ms, refused);
-            assert_eq!(ledger.finish().len(), breaks, "after {ms} ms");
+            report_charge(&mut ledger, 0, &stream(1, 3), 0, None);
+            report_link_local(&mut ledger, 0, &stream(1, 3));
+            report_charge(&mut ledger, 1, &stream(2, 3), ms, refused);
+            assert_eq!(ledger.finish().len(), expected_violations, "after {ms} ms");
         }
     }
 
     #[test]
-    fn a_failed_batch_gives_back_what_its_transitions_and_those_on_top_were_charged() {
-        for (fails, refused, breaks) in [(true, None, 0), (true, RATE, 1), (false, RATE, 0), (false, None, 1)]
+    fn a_failed_batch_refunds_every_transition_that_waited_for_it() {
+        for (fails, refused, expected_violations) in
+            [(true, None, 0), (true, RATE, 1), (false, RATE, 0), (false, None, 1)]
         {
             let mut ledger = ledger(Some(LIMITS));
             let batch = BatchNumber(1);
-            asks(&mut ledger, 0, &stream(1, 3), 0, None);
+            report_charge(&mut ledger, 0, &stream(1, 3), 0, None);
             ledger.engine(3, admission(0, 5, 5, 1));
             ledger
                 .engine(3, Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }));
-            asks(&mut ledger, 1, &stream(1, 3), 0, None);
-            by_link(&mut ledger, 1, &stream(1, 3));
+            report_charge(&mut ledger, 1, &stream(1, 3), 0, None);
+            report_link_local(&mut ledger, 1, &stream(1, 3));
             ledger.engine(
                 3,
                 match fails {
@@ -125,21 +137,21 @@ mod tests {
                     false => Report::Commit(CommitEvent::BatchDurable { batch }),
                 },
             );
-            asks(&mut ledger, 2, &stream(1, 3), 0, refused);
-            assert_eq!(ledger.finish().len(), breaks, "fails: {fails}");
+            report_charge(&mut ledger, 2, &stream(1, 3), 0, refused);
+            assert_eq!(ledger.finish().len(), expected_violations, "fails: {fails}");
         }
     }
 
     #[test]
-    fn an_engine_that_has_no_quota_asks_none_and_a_restart_forgets_it() {
+    fn an_unconfigured_quota_is_never_charged_and_a_restart_refills_buckets() {
         let mut none = ledger(None);
-        asks(&mut none, 0, &stream(1, 3), 0, None);
+        report_charge(&mut none, 0, &stream(1, 3), 0, None);
         assert_eq!(none.finish().len(), 1);
         let mut again = ledger(Some(LIMITS));
         for life in 0..2 {
             for number in 0..2 {
-                asks(&mut again, number, &stream(1, 3), 0, None);
-                by_link(&mut again, number, &stream(1, 3));
+                report_charge(&mut again, number, &stream(1, 3), 0, None);
+                report_link_local(&mut again, number, &stream(1, 3));
             }
             let next_batch = BatchNumber(2 + life);
             again.engine(3, Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch }));

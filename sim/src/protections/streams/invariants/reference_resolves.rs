@@ -1,15 +1,17 @@
-//! `links/reference-resolves`: an honest reference resolves if its frame was under way for less than two delivery bounds.
+//! `links/reference-resolves`: an honest delegation reference resolves if its frame was in flight for less
+//! than two delivery timeouts.
 //!
-//! Under way is from the hand-over to the channel until the receiver's transport has the frame; how long it then waits in its
-//! lane does not count. Two delivery bounds are the receiver's retention less the sender's lease, each by its own clock.
+//! A frame is in flight from its hand-over to the channel until the receiver's transport has it. Time spent
+//! waiting in its lane does not count. Two timeouts are the receiver's retention minus the sender's lease,
+//! each by its own clock.
 
 use super::prelude::*;
 use crate::world::network::REPLAYED;
 
-/// How long a sender may refer to a delegation: the specified delivery bound.
+/// How long a sender may refer to a delegation: one delivery timeout.
 const LEASE_NS: u64 = 25_000_000_000;
 
-/// How long a receiver must keep it: two delivery bounds longer.
+/// How long a receiver must keep it: two delivery timeouts longer.
 const RETENTION_NS: u64 = 3 * LEASE_NS;
 
 struct Frame {
@@ -19,7 +21,7 @@ struct Frame {
     delivered: Option<SimTime>,
 }
 
-/// See the module.
+/// Checks the transit time of each frame that is dropped for an unknown reference.
 #[derive(Default)]
 pub struct ReferenceResolves {
     frames: FxHashMap<FrameNumber, Frame>,
@@ -57,13 +59,16 @@ impl Monitor for ReferenceResolves {
                 }
             }
             Event::World(World::FrameLost { frame: number, cause, .. }) => {
-                let missed = self.frames.remove(&number).filter(|_| cause == LossCause::REFERENCE_MISS);
-                let Some(frame) = missed else { return };
+                let Some(frame) = self.frames.remove(&number) else { return };
+                if cause != LossCause::REFERENCE_MISS {
+                    return;
+                }
                 let to = frame.to;
                 let transit_ns = frame.delivered.unwrap_or(now.at).0 - frame.sent.0;
                 let least_ns = least_miss_ns(&frame, now);
                 if transit_ns < least_ns {
-                    let (transit_ms, least_ms) = (transit_ns / 1_000_000, least_ns / 1_000_000);
+                    let transit_ms = transit_ns / 1_000_000;
+                    let least_ms = least_ns / 1_000_000;
                     let saw = format!(
                         "{to} dropped frame {} because it no longer knew the delegation that it refers to, though the frame was in transit for {transit_ms} ms, less than {least_ms} ms",
                         number.0
@@ -83,15 +88,21 @@ mod tests {
     use crate::protections::streams::{Config, ReferencesPlan};
     use groundhog_engine::streams::key::Class;
 
-    /// A frame of this copy arrives after so long and misses so long after that.
+    /// Counts the violations if a frame arrives after `transit_ms` and is dropped for an unknown reference
+    /// `waited_ms` later.
     fn missed(copy: u32, transit_ms: u64, waited_ms: u64) -> usize {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| {
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
         });
         let mut ledger = Ledger::over(ReferenceResolves::ID, plan);
-        let (frame, message, from, to) = (FrameNumber(7), Some(message(0)), NodeId(1), NodeId(3));
-        let (class, channel, bytes) = (Class::E2e, 0, 64);
+        let frame = FrameNumber(7);
+        let message = Some(message(0));
+        let from = NodeId(1);
+        let to = NodeId(3);
+        let class = Class::E2e;
+        let channel = 0;
+        let bytes = 64;
         ledger.event(&Event::World(World::FrameSent {
             frame,
             message,
@@ -110,9 +121,9 @@ mod tests {
     }
 
     #[test]
-    fn only_a_frame_that_was_under_way_for_two_delivery_bounds_may_miss() {
+    fn a_reference_may_miss_only_after_two_delivery_timeouts_in_flight() {
         assert_eq!((missed(0, 49_000, 0), missed(0, 50_000, 0)), (1, 0));
         assert_eq!(missed(0, 1_000, 60_000), 1, "waiting in its lane does not count");
-        assert_eq!(missed(REPLAYED, 1, 0), 0, "an adversary's");
+        assert_eq!(missed(REPLAYED, 1, 0), 0, "an adversary's frame may refer to anything");
     }
 }

@@ -1,11 +1,11 @@
-//! `streams/refusal-ends`: a refusal for lack of room ends with the first admission at which the edge has less than its
-//! floor, or its share, of streams that are not spent.
+//! `streams/refusal-ends`: refusals for lack of room end as soon as the introducer has fewer unspent streams
+//! than its floor or share.
 
 use super::prelude::*;
 use crate::protections::streams::model::fair_claim::sum_of_shares;
 use crate::protections::streams::model::reference_slots::RefusedNew;
 
-/// See the module.
+/// Checks each refusal for lack of room against the upper bound on its introducer's unspent streams.
 #[derive(Default)]
 pub struct RefusalEnds;
 
@@ -41,12 +41,13 @@ mod tests {
     use crate::protections::streams::Config;
     use crate::protections::streams::event::transaction::{Answer, Transaction};
     use crate::protections::streams::invariants::available::CAPACITY;
-    use crate::protections::streams::invariants::fake::{BRIEF_SPENT_MS, COPY, Ledger, brief};
+    use crate::protections::streams::invariants::fake::{COPY, Ledger, SHORT_LIVED_SPENT_MS, short_lived};
     use groundhog_engine::streams::slots::SlotLimits;
     use groundhog_engine::streams::window::VerdictKind;
     use groundhog_engine::units::WallMs;
 
-    /// One slot with a floor of two; two streams are charged to it, and a third is refused when the clock shows `wall`.
+    /// Charges `streams` streams to a slot with a floor of two, and refuses another at `wall`. Returns the
+    /// number of violations.
     fn refused_at(wall: u64, streams: u16) -> usize {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| {
@@ -56,26 +57,26 @@ mod tests {
         let slot: Introducer =
             serde_json::from_value(serde_json::json!({ "Slot": 0 })).expect("an introducer");
         for origin in 0..streams {
-            let first = brief(origin, 3, 1);
+            let first = short_lived(origin, 3, 1);
             ledger.introduced(3, WallMs(1), &first, (COPY, slot));
             ledger.answered(3, &first, COPY, Answer::Verdict(VerdictKind::First));
         }
-        let third = brief(5, 3, 1);
+        let third = short_lived(5, 3, 1);
         ledger.introduced(3, WallMs(wall), &third, (COPY, slot));
         ledger.answered(3, &third, COPY, Answer::Refused(CAPACITY));
         ledger.finish().len()
     }
 
     #[test]
-    fn an_edge_is_refused_while_its_floor_is_taken_by_what_is_not_spent() {
-        assert_eq!(refused_at(BRIEF_SPENT_MS, 2), 0);
-        assert_eq!(refused_at(BRIEF_SPENT_MS + 1, 2), 1, "what was there is spent");
+    fn a_slot_may_refuse_only_while_unspent_streams_fill_its_floor() {
+        assert_eq!(refused_at(SHORT_LIVED_SPENT_MS, 2), 0);
+        assert_eq!(refused_at(SHORT_LIVED_SPENT_MS + 1, 2), 1, "the earlier streams are spent");
         assert_eq!(refused_at(2, 1), 1, "one stream of two");
     }
 
     #[test]
-    fn what_follows_a_first_and_is_told_before_it_counts_for_as_long_as_it_lasts() {
-        for (told, second, breaks) in [
+    fn an_advance_answered_before_the_first_admission_extends_the_stream() {
+        for (answer_order, second, expected_violations) in [
             ([0, 1], VerdictKind::Advance, 0),
             ([1, 0], VerdictKind::Advance, 0),
             ([1, 0], VerdictKind::Stale, 1),
@@ -87,18 +88,19 @@ mod tests {
             let mut ledger = Ledger::over(RefusalEnds::ID, plan);
             let slot: Introducer =
                 serde_json::from_value(serde_json::json!({ "Slot": 0 })).expect("an introducer");
-            // One batch holds a first, and what is spent later.
-            let of_batch = [(brief(0, 3, 1), VerdictKind::First), (later(brief(0, 3, 2)), second)];
+            // One batch holds the stream's first transaction and one that is spent later.
+            let of_batch =
+                [(short_lived(0, 3, 1), VerdictKind::First), (longer_lived(short_lived(0, 3, 2)), second)];
             for (transaction, _) in &of_batch {
                 ledger.introduced(3, WallMs(1), transaction, (COPY, slot));
             }
-            for (transaction, verdict) in told.map(|place: usize| &of_batch[place]) {
+            for (transaction, verdict) in answer_order.map(|index: usize| &of_batch[index]) {
                 ledger.answered(3, transaction, COPY, Answer::Verdict(*verdict));
             }
-            let new = brief(5, 3, 1);
-            ledger.introduced(3, WallMs(BRIEF_SPENT_MS + 1), &new, (COPY, slot));
+            let new = short_lived(5, 3, 1);
+            ledger.introduced(3, WallMs(SHORT_LIVED_SPENT_MS + 1), &new, (COPY, slot));
             ledger.answered(3, &new, COPY, Answer::Refused(CAPACITY));
-            assert_eq!(ledger.finish().len(), breaks, "{told:?}, {second:?}");
+            assert_eq!(ledger.finish().len(), expected_violations, "{answer_order:?}, {second:?}");
         }
     }
 
@@ -115,48 +117,48 @@ mod tests {
     }
 
     #[test]
-    fn what_went_on_through_another_slot_and_is_not_told_yet_lasts_all_the_same() {
-        for (goes_on, breaks) in [(true, 0), (false, 1)] {
+    fn a_pending_arrival_through_another_slot_may_extend_a_stream() {
+        for (is_extended, expected_violations) in [(true, 0), (false, 1)] {
             let mut ledger = two_slots_with_a_floor_of_one();
-            let first = brief(0, 3, 1);
+            let first = short_lived(0, 3, 1);
             ledger.introduced(3, WallMs(1), &first, (COPY, slot(0)));
-            if goes_on {
-                ledger.introduced(3, WallMs(1), &later(brief(0, 3, 2)), (COPY, slot(1)));
+            if is_extended {
+                ledger.introduced(3, WallMs(1), &longer_lived(short_lived(0, 3, 2)), (COPY, slot(1)));
             }
             ledger.answered(3, &first, COPY, Answer::Verdict(VerdictKind::First));
-            let new = brief(5, 3, 1);
-            ledger.introduced(3, WallMs(BRIEF_SPENT_MS + 1), &new, (COPY, slot(0)));
+            let new = short_lived(5, 3, 1);
+            ledger.introduced(3, WallMs(SHORT_LIVED_SPENT_MS + 1), &new, (COPY, slot(0)));
             ledger.answered(3, &new, COPY, Answer::Refused(CAPACITY));
-            assert_eq!(ledger.finish().len(), breaks, "goes on: {goes_on}");
+            assert_eq!(ledger.finish().len(), expected_violations, "extended: {is_extended}");
         }
     }
 
     #[test]
-    fn what_left_after_a_refusal_was_there_when_it_was_refused() {
-        for (leaves, breaks) in [(true, 0), (false, 1)] {
+    fn a_stream_that_moves_after_a_refusal_still_justifies_it() {
+        for (moves, expected_violations) in [(true, 0), (false, 1)] {
             let mut ledger = two_slots_with_a_floor_of_one();
-            let first = brief(0, 3, 1);
-            // Where it does not leave, it was never this slot's.
-            let begins = if leaves { slot(0) } else { slot(1) };
+            let first = short_lived(0, 3, 1);
+            // In the control case, the stream never belonged to slot 0.
+            let begins = if moves { slot(0) } else { slot(1) };
             ledger.introduced(3, WallMs(1), &first, (COPY, begins));
             ledger.answered(3, &first, COPY, Answer::Verdict(VerdictKind::First));
-            let new = brief(5, 3, 1);
+            let new = short_lived(5, 3, 1);
             ledger.introduced(3, WallMs(2), &new, (COPY, slot(0)));
-            let anew = later(brief(0, 3, 2));
-            ledger.introduced(3, WallMs(BRIEF_SPENT_MS + 1), &anew, (COPY, slot(1)));
-            ledger.answered(3, &anew, COPY, Answer::Verdict(VerdictKind::First));
+            let restart = longer_lived(short_lived(0, 3, 2));
+            ledger.introduced(3, WallMs(SHORT_LIVED_SPENT_MS + 1), &restart, (COPY, slot(1)));
+            ledger.answered(3, &restart, COPY, Answer::Verdict(VerdictKind::First));
             ledger.answered(3, &new, COPY, Answer::Refused(CAPACITY));
-            assert_eq!(ledger.finish().len(), breaks, "leaves: {leaves}");
+            assert_eq!(ledger.finish().len(), expected_violations, "moves: {moves}");
         }
     }
 
-    fn later(mut transaction: Transaction) -> Transaction {
+    fn longer_lived(mut transaction: Transaction) -> Transaction {
         transaction.expires = transaction.expires.plus_ms(60_000);
         transaction
     }
 
     #[test]
-    fn by_a_clock_that_was_set_back_nothing_is_judged() {
+    fn a_refusal_is_skipped_after_the_clock_was_set_back() {
         assert_eq!(refused_at(0, 1), 0);
     }
 }

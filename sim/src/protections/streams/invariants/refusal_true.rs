@@ -1,19 +1,22 @@
-//! `streams/refusal-true`: a refusal by verdict is told only when no power failure could take back what it was computed from.
+//! `streams/refusal-true`: a replay, fork or stale verdict is returned only when no power failure could undo
+//! the record that justifies it.
 //!
-//! Until it is told, what it was computed from may have been retired: then a later admission's clock was past all of it.
+//! That record may have been retired before the verdict is returned, if a later admission's clock was past
+//! its spent time.
 
 use super::excuses;
 use super::prelude::*;
 
-/// See the module.
+/// Checks each refusing verdict against every version of its record that could survive a power failure.
 #[derive(Default)]
 pub struct RefusalTrue;
 
-/// Whether a record in this state refuses the transaction as it was refused, or as too old for its window by now.
-fn refuses(image: &RecordImage, transaction: &Transaction, told: VerdictKind) -> bool {
+/// Whether `image` gives the transaction the `returned` verdict, or has advanced so far that the transaction
+/// is stale.
+fn refuses(image: &RecordImage, transaction: &Transaction, returned: VerdictKind) -> bool {
     let Some(window) = window_in(image) else { return false };
     let verdict = window.classify(transaction.sequence.0, DigestKey::word(&transaction.digest));
-    verdict == told || verdict == VerdictKind::Stale
+    verdict == returned || verdict == VerdictKind::Stale
 }
 
 impl Monitor for RefusalTrue {
@@ -29,7 +32,8 @@ impl Monitor for RefusalTrue {
         if !images.is_empty() && images.iter().all(|image| refuses(image, transaction, *verdict)) {
             return found.checked();
         }
-        // The record may have been retired since; a transaction that is a replay is among what it accepted.
+        // The record may have been retired since. It had accepted a replayed transaction, so it lasts at
+        // least as long.
         let replayed = (*verdict == VerdictKind::Replay).then(|| spent(transaction));
         // A slow handler can delay this answer until the stream has also begun again, with a later spent instant.
         let at_arrival = now.lifespans.at_arrival(now.transaction());
@@ -37,7 +41,8 @@ impl Monitor for RefusalTrue {
         if found.checked_if(!accepted.is_some_and(|spent| now.lifespans.is_past(*node, spent))) {
             let subject = Subject::of(*node, *record, now);
             let excuse = excuses::lost_evidence(subject, now, |image| refuses(image, transaction, *verdict));
-            let (name, verdict) = (now.names.transaction(transaction), verdict.id());
+            let name = now.names.transaction(transaction);
+            let verdict = verdict.id();
             let saw =
                 "before the record that justifies the refusal was durable: a power failure now could undo it";
             found.broken_unless(excuse, *node, subject, format!("{node} refused {name} as {verdict} {saw}"));
@@ -49,7 +54,7 @@ impl Monitor for RefusalTrue {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        COPY, Image, Ledger, brief, receiver_record, record_of, transaction,
+        COPY, Image, Ledger, receiver_record, record_of, short_lived, transaction,
     };
     use groundhog_engine::units::WallMs;
 
@@ -61,26 +66,28 @@ mod tests {
     }
 
     #[test]
-    fn what_was_retired_meanwhile_need_not_be_there() {
-        let sent = brief(1, 3, 7);
+    fn a_retired_record_need_not_justify_a_refusal() {
+        let sent = short_lived(1, 3, 7);
         let fork = Transaction { digest: [8; 32], expires: WallMs(90_000), ..sent };
-        for (clock, told, breaks) in [(4_000, true, true), (4_001, true, false), (4_001, false, true)] {
+        for (clock, was_admitted, is_violation) in
+            [(4_000, true, true), (4_001, true, false), (4_001, false, true)]
+        {
             for (refused, verdict) in [(sent, VerdictKind::Replay), (fork, VerdictKind::Fork)] {
                 let mut ledger = Ledger::over(RefusalTrue::ID, Ledger::plan());
                 ledger.view.surviving(3, record_of(&sent), &[Image::Absent]);
-                if told {
+                if was_admitted {
                     ledger.admitted(3, &sent, COPY, VerdictKind::First);
                 }
                 ledger.clock_shows(clock);
                 ledger.answered(3, &refused, COPY, Answer::Verdict(verdict));
-                let breaks = breaks && (told || verdict == VerdictKind::Fork);
-                assert_eq!(ledger.finish().len(), usize::from(breaks), "{verdict:?} at {clock}");
+                let is_violation = is_violation && (was_admitted || verdict == VerdictKind::Fork);
+                assert_eq!(ledger.finish().len(), usize::from(is_violation), "{verdict:?} at {clock}");
             }
         }
     }
 
     #[test]
-    fn a_refusal_is_true_of_every_surviving_state() {
+    fn every_surviving_version_must_justify_a_refusal() {
         let before = Image::Window(1, (1, 3), vec![(6, 6)]);
         let holds = Image::Window(2, (1, 3), vec![(6, 6), (7, 7)]);
         let other = Image::Window(2, (1, 3), vec![(6, 6), (7, 9)]);

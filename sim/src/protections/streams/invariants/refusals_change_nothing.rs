@@ -1,18 +1,20 @@
 //! `streams/refusals-change-nothing`: a refused transaction leaves no trace in its stream's record.
 //!
-//! Seen on the disk where nothing else explains a trace: the transaction arrived once, or its stream was only ever refused.
+//! The record is checked only if nothing else could explain a trace: the transaction has arrived just once,
+//! or every arrival of its stream was refused.
 
 use super::prelude::*;
 
-/// See the module.
+/// Inspects the stream's record after each refusal.
 #[derive(Default)]
 pub struct RefusalsChangeNothing {
-    /// Arrivals of each stream that were not refused.
-    others: Each<StreamNumber, u64>,
+    /// The number of arrivals in each stream that were not refused.
+    unrefused: Each<StreamNumber, u64>,
 }
 
 impl RefusalsChangeNothing {
-    fn trace(
+    /// Describes the trace that the refused transaction has left in its record, if any.
+    fn find_trace(
         &mut self,
         node: NodeId,
         transaction: &Transaction,
@@ -21,13 +23,13 @@ impl RefusalsChangeNothing {
     ) -> Option<&'static str> {
         let name = now.numbers.name(now.record());
         let image = now.view.visible_image(node, name);
-        // Whatever else lies there, it is not the stream's.
+        // A damaged or misfiled file shows nothing about this stream.
         if image == RecordImage::Absent || !is_in_place(name, &image) {
             found.checked_if(image == RecordImage::Absent);
             return None;
         }
         let word = DigestKey::word(&transaction.digest);
-        let only_refused = *self.others.at(now.numbers.stream()) == 0;
+        let only_refused = *self.unrefused.at(now.numbers.stream()) == 0;
         found.checked_if(only_refused || now.arrivals(word) == 1);
         if let Some(window) = window_in(&image)
             && now.arrivals(word) == 1
@@ -45,15 +47,15 @@ impl Monitor for RefusalsChangeNothing {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::Seen(Seen::Arrived { .. }) => *self.others.at(now.numbers.stream()) += 1,
+            Event::Seen(Seen::Arrived { .. }) => *self.unrefused.at(now.numbers.stream()) += 1,
             Event::Seen(Seen::Answered { node, transaction, answer, .. }) => {
                 if let Answer::Refused(_) = answer {
-                    let others = self.others.at(now.numbers.stream());
-                    *others = others.saturating_sub(1);
+                    let unrefused = self.unrefused.at(now.numbers.stream());
+                    *unrefused = unrefused.saturating_sub(1);
                 } else if !matches!(answer, Answer::Verdict(VerdictKind::Fork | VerdictKind::Stale)) {
                     return;
                 }
-                if let Some(trace) = self.trace(*node, transaction, now, found) {
+                if let Some(trace) = self.find_trace(*node, transaction, now, found) {
                     let saw = format!("{node} refused {}, but {trace}", now.names.transaction(transaction));
                     found.broken(*node, saw);
                 }
@@ -84,12 +86,12 @@ mod tests {
     #[test]
     fn a_refused_transaction_leaves_no_trace() {
         let refusal = Answer::Refused("stream-capacity-exceeded");
-        let (without, with) =
-            (Image::Window(1, (1, 3), vec![(5, 5)]), Image::Window(2, (1, 3), vec![(5, 5), (6, 6)]));
+        let without = Image::Window(1, (1, 3), vec![(5, 5)]);
+        let with = Image::Window(2, (1, 3), vec![(5, 5), (6, 6)]);
         assert_eq!(refused(true, refusal, without.clone()), 0);
         assert_eq!(refused(true, refusal, with.clone()), 1);
         assert_eq!(refused(true, Answer::Verdict(VerdictKind::Fork), with.clone()), 1);
-        assert_eq!(refused(true, Answer::FailedBatch, with), 0, "a failed batch may have landed");
+        assert_eq!(refused(true, Answer::FailedBatch, with), 0, "a failed batch may have reached the disk");
         assert_eq!(refused(false, refusal, Image::Absent), 0);
         assert_eq!(refused(false, refusal, without), 1);
     }

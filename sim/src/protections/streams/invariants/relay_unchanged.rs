@@ -1,22 +1,22 @@
 //! `streams/relay-unchanged`: a node that relays keeps no record of the streams that it relays, and runs none of their messages.
 //!
-//! What ends at a node is admitted there whoever it was signed for: mail that it is to hold, and requests that
-//! look for their end on the way.
+//! Two kinds of message are admitted by a node that they were not signed for: mail that it is to hold, and
+//! search requests whose route ends there.
 
 use super::prelude::*;
 use crate::protections::streams::{Accounts, Route};
 
-/// See the module.
+/// Checks each dispatch, and each relay's store at restarts and at the end of the run.
 #[derive(Default)]
 pub struct RelayUnchanged {
     relays: BTreeSet<NodeId>,
     accounts: Accounts,
-    /// Where requests end that look for that on the way.
+    /// The node at which each search request must end.
     requests: FxHashMap<DigestKey, NodeId>,
 }
 
 impl RelayUnchanged {
-    fn look(&self, node: NodeId, now: &Now<'_>, found: &mut Found) {
+    fn check_store(&self, node: NodeId, now: &Now<'_>, found: &mut Found) {
         for (record, _) in now.view.visible_records(node) {
             let Some(read) = read_record(&now.view.visible_image(node, record)) else {
                 found.skipped();
@@ -27,9 +27,10 @@ impl RelayUnchanged {
                 Stored::Sender { key, .. } => &key.origin,
                 Stored::Receiver { key, .. } => &key.destination,
             };
-            let is_of_another = now.names.node(owner).is_some_and(|owner| owner != self.accounts.of(node));
-            // What was named at this node has ended here.
-            if is_of_another && now.numbers.of_name(node, record).is_none() {
+            let belongs_to_another =
+                now.names.node(owner).is_some_and(|owner| owner != self.accounts.of(node));
+            // If an event has named the record at this node, the stream's route ended here.
+            if belongs_to_another && now.numbers.of_name(node, record).is_none() {
                 let stream = now.names.stream(read.key());
                 found.broken(node, format!("{node} has a record of {stream}, which it only relayed"));
             }
@@ -46,9 +47,10 @@ impl Monitor for RelayUnchanged {
             Act::Flood(flood) => flood.via,
             _ => None,
         });
-        // Any member may relay what goes by the ring.
+        // On a ring, any member may act as a relay.
         let members = plan.nodes.iter().filter(|_| plan.ring.is_some()).map(|node| node.id);
-        (self.relays, self.accounts) = (relays.chain(members).collect(), plan.accounts());
+        self.relays = relays.chain(members).collect();
+        self.accounts = plan.accounts();
         true
     }
 
@@ -71,12 +73,12 @@ impl Monitor for RelayUnchanged {
             && life.0 > 0
             && self.relays.contains(node)
         {
-            self.look(*node, now, found);
+            self.check_store(*node, now, found);
         }
     }
 
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
-        self.relays.iter().for_each(|node| self.look(*node, now, found));
+        self.relays.iter().for_each(|node| self.check_store(*node, now, found));
     }
 }
 

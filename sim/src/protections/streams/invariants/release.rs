@@ -1,15 +1,16 @@
-//! `commit/release`: no result is returned before every table state that it was computed from is certain on the disk.
+//! `commit/release`: a result is returned only after every record version that it depends on is durable.
 //!
-//! A state that a later batch removed, as the engine has reported, need not be there any more.
+//! A record need not exist if the engine has reported that a later batch removes it.
 
 use super::excuses;
 use super::prelude::*;
 
-/// See the module.
+/// Checks the dependencies of each result against the versions that could survive a power failure.
 #[derive(Default)]
 pub struct Release {
+    /// A buffer that is reused between checks.
     surviving: Vec<Option<u64>>,
-    /// The batch that removes each record that was retired in its node's life.
+    /// For each record retired in the node's current incarnation, the batch that removes it.
     retired: PerNode<FxHashMap<RecordName, BatchNumber>>,
 }
 
@@ -19,8 +20,15 @@ impl Release {
         self.retired.at(node).get(&record).is_some_and(|removed_by| removed_by.0 > batch)
     }
 
-    /// What a power failure could do to a state that a result was computed from.
-    fn uncertain(&mut self, node: NodeId, record: RecordName, batch: u64, now: &Now<'_>) -> Option<String> {
+    /// Describes how a power failure could undo the version of `record` that `batch` wrote. `None` if it is
+    /// durable.
+    fn possible_loss(
+        &mut self,
+        node: NodeId,
+        record: RecordName,
+        batch: u64,
+        now: &Now<'_>,
+    ) -> Option<String> {
         self.surviving.clear();
         now.view.surviving_generations(node, record, &mut self.surviving);
         let removed = self.is_removed(node, record, batch);
@@ -28,7 +36,8 @@ impl Release {
         match (self.surviving.iter().find(lacks), self.surviving.is_empty()) {
             (None, false) => None,
             (Some(Some(generation)), _) => Some(format!("roll it back to batch {generation}")),
-            // No surviving state at all would be a fault of the view, and is told as one: a record is there or it is not.
+            // An empty list would be a bug in the view, since even an absent record is a state. It is
+            // reported as a loss.
             (Some(None), _) | (None, true) => Some(String::from("lose it")),
         }
     }
@@ -47,7 +56,7 @@ impl Monitor for Release {
             Report::Commit(CommitEvent::Released { transition, depends }) => {
                 for (record, batch) in *depends {
                     found.checked();
-                    let Some(could) = self.uncertain(node, *record, batch.0, now) else { continue };
+                    let Some(could) = self.possible_loss(node, *record, batch.0, now) else { continue };
                     let saw = format!(
                         "transition {} before batch {} of {} was durable: a power failure now could {could}",
                         transition.0,
@@ -83,7 +92,7 @@ impl Monitor for Release {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{Image, Ledger, brief, record, record_of};
+    use crate::protections::streams::invariants::fake::{Image, Ledger, record, record_of, short_lived};
 
     fn released_over(images: &[Image]) -> Vec<String> {
         let mut ledger = Ledger::over(Release::ID, Ledger::plan());
@@ -93,19 +102,23 @@ mod tests {
     }
 
     #[test]
-    fn only_a_later_batch_that_retires_a_record_may_take_it_away() {
-        for (removed_by, failed, breaks) in
+    fn only_retirement_in_a_later_batch_may_remove_a_dependency() {
+        for (removed_by, failed, expected_violations) in
             [(6, None, 0), (5, None, 1), (6, Some(6), 1), (6, Some(5), 1), (6, Some(7), 0)]
         {
             let mut ledger = Ledger::over(Release::ID, Ledger::plan());
-            ledger.retired(3, &brief(1, 3, 1), removed_by);
+            ledger.retired(3, &short_lived(1, 3, 1), removed_by);
             if let Some(batch) = failed {
                 ledger.failed(3, batch, 1);
             }
-            let record = record_of(&brief(1, 3, 1));
+            let record = record_of(&short_lived(1, 3, 1));
             ledger.view.surviving(3, record, &[Image::Absent, Image::Generation(5)]);
             ledger.released(3, 0, &[(record, 5)]);
-            assert_eq!(ledger.finish().len(), breaks, "removed by {removed_by}, failed {failed:?}");
+            assert_eq!(
+                ledger.finish().len(),
+                expected_violations,
+                "removed by {removed_by}, failed {failed:?}"
+            );
         }
     }
 

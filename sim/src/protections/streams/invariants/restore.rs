@@ -7,6 +7,7 @@ use groundhog_engine::store::name::record_name;
 /// Reasons that concern the file, whatever its value is.
 const FILE_REASONS: [&str; 3] = ["unreadable", "misfiled", "missing"];
 
+/// Checks each report of a bad record.
 #[derive(Default)]
 pub struct Restore {
     last_reported: PerNode<Option<(Life, RecordName)>>,

@@ -1,9 +1,12 @@
-//! `streams/slots`: the shares of the receiver's table hold, whoever floods it.
+//! `streams/slots`: the shares of the receiver table hold under any flood.
 //!
-//! A refusal through a slot with fewer streams than its floor, or with less than its fair claim while the pool has room; an
-//! admission through one that has its claim; a share or the pool or the table beyond its limit; and a connection on a dirtier
-//! slot than a free one: each is seen from arrivals, answers and connections alone. Below its floor nobody is refused where
-//! the table's hard limit cannot be met first.
+//! These violations are detected from arrivals, answers and connection changes alone:
+//!
+//! - A stream is refused although its slot is below its floor, or below its fair share while the pool has
+//!   room. This applies only if the table is large enough for all shares.
+//! - A stream is admitted although its slot has used up its fair share.
+//! - A share, the pool or the table exceeds its limit.
+//! - A connection is given a slot although a free one has fewer streams.
 
 use super::available::CAPACITY;
 use super::prelude::*;
@@ -11,22 +14,22 @@ use crate::protections::streams::model::fair_claim::{floor_of, sum_of_shares};
 use crate::protections::streams::model::reference_slots::ReferenceSlots;
 use crate::words::counted;
 
-/// The tolerated deviation that stands for connections that were refused for what others had charged to their slots.
+/// The tolerated deviation for a refusal caused by the streams that earlier connections left in a slot.
 pub const NEWCOMER: &str = "newcomer-in-a-charged-slot";
 
-/// See the module.
+/// Checks new streams, refusals and slot assignments against the slot model.
 #[derive(Default)]
 pub struct Slots;
 
-/// A limit that what surely is charged exceeds.
-fn beyond(slots: &ReferenceSlots, limits: &SlotLimits, capacity: u64) -> Option<String> {
+/// Describes the first limit that the certainly charged streams exceed, if any.
+fn exceeded_limit(slots: &ReferenceSlots, limits: &SlotLimits, capacity: u64) -> Option<String> {
     let SlotLimits { pool, inbox, self_share, .. } = *limits;
-    let surely = slots.surely();
-    let of = |introducer| surely.get(&introducer).copied().unwrap_or(0);
+    let certain = slots.surely();
+    let of = |introducer| certain.get(&introducer).copied().unwrap_or(0);
     let above = |(by, charged): (&Introducer, &u64)| Some(charged.saturating_sub(floor_of(*by, limits)?));
-    let pooled: u64 = surely.iter().filter_map(above).sum();
+    let pooled: u64 = certain.iter().filter_map(above).sum();
     let limits = [
-        ("the table", surely.values().sum(), sum_of_shares(limits).min(capacity)),
+        ("the table", certain.values().sum(), sum_of_shares(limits).min(capacity)),
         ("the pool", pooled, pool.into()),
         ("the inbox", of(Introducer::Inbox), inbox.into()),
         ("the node itself", of(Introducer::Own), self_share.into()),
@@ -41,7 +44,8 @@ impl Monitor for Slots {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let Event::Seen(Seen::Answered { node, .. } | Seen::Arrived { node, .. }) = event else { return };
-        let (limits, capacity) = (&now.limits, u64::from(now.plan.config.stream_capacity));
+        let limits = &now.limits;
+        let capacity = u64::from(now.plan.config.stream_capacity);
         let Some(slots) = now.slots.get(*node) else { return };
         match (now.told, event) {
             // Counted below.
@@ -63,7 +67,9 @@ impl Monitor for Slots {
             }
             (Some(Told::BegunBeyond(over)), _) => Some(format!("admitted a new stream through {over}")),
             (Some(Told::Refused(refused)), _) => {
-                let (most, introducer, floor) = (refused.most, refused.introducer, u64::from(limits.floor));
+                let most = refused.most;
+                let introducer = refused.introducer;
+                let floor = u64::from(limits.floor);
                 let is_honest = matches!(event, Event::Seen(Seen::Answered { message: Some(_), .. }));
                 if is_honest && refused.own < floor && most >= floor {
                     found.tolerated(NEWCOMER);
@@ -83,7 +89,7 @@ impl Monitor for Slots {
                 if is_crowded_out { None } else { wrong }
             }
             (None, Event::Seen(Seen::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
-                beyond(slots, limits, capacity)
+                exceeded_limit(slots, limits, capacity)
             }
             _ => None,
         };

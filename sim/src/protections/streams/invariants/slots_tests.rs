@@ -1,8 +1,10 @@
+//! Tests of `streams/slots`.
+
 use super::*;
 use crate::protections::streams::Config;
 use crate::protections::streams::event::Seen;
 use crate::protections::streams::invariants::available::CAPACITY;
-use crate::protections::streams::invariants::fake::{COPY, Ledger, brief};
+use crate::protections::streams::invariants::fake::{COPY, Ledger, short_lived};
 use crate::units::NodeId;
 use groundhog_engine::streams::slots::{SlotIndex, SlotLimits};
 use groundhog_engine::units::WallMs;
@@ -28,60 +30,61 @@ fn ledger_with(floor: u32, pool: u32) -> Ledger {
     Ledger::over(Slots::ID, plan)
 }
 
-fn ask(ledger: &mut Ledger, origin: u16, introducer: Introducer, answer: Answer) {
-    let first = brief(origin, 3, 1);
+fn request(ledger: &mut Ledger, origin: u16, introducer: Introducer, answer: Answer) {
+    let first = short_lived(origin, 3, 1);
     ledger.introduced(3, WallMs(1), &first, (COPY, introducer));
     ledger.answered(3, &first, COPY, answer);
 }
 
 fn admitted(ledger: &mut Ledger, origin: u16, introducer: Introducer) {
-    ask(ledger, origin, introducer, Answer::Verdict(VerdictKind::First));
+    request(ledger, origin, introducer, Answer::Verdict(VerdictKind::First));
 }
 
 fn refused(ledger: &mut Ledger, origin: u16, introducer: Introducer) {
-    ask(ledger, origin, introducer, Answer::Refused(CAPACITY));
+    request(ledger, origin, introducer, Answer::Refused(CAPACITY));
 }
 
 #[test]
-fn below_its_floor_nobody_is_refused_whatever_the_others_have() {
-    // With four it has all of the pool.
-    for (own, breaks) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 0)] {
+fn a_slot_is_not_refused_while_its_floor_or_the_pool_has_room() {
+    // With four streams, the slot has used the whole pool.
+    for (own, expected_violations) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 0)] {
         let mut ledger = ledger();
         (0..own).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
         (5..7).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(1))));
         refused(&mut ledger, 7, Introducer::Slot(slot(0)));
-        assert_eq!(ledger.finish().len(), breaks, "{own} streams of its own");
+        assert_eq!(ledger.finish().len(), expected_violations, "{own} streams of its own");
     }
 }
 
 #[test]
-fn the_shares_and_the_pool_hold_for_what_is_not_spent() {
-    let beyond = |introducers: &[Introducer]| {
+fn unspent_streams_may_not_exceed_a_share_or_the_pool() {
+    let violations = |introducers: &[Introducer]| {
         let mut ledger = ledger();
         (0..).zip(introducers).for_each(|(origin, introducer)| admitted(&mut ledger, origin, *introducer));
         ledger.finish().len()
     };
     let on = |index| Introducer::Slot(slot(index));
-    assert_eq!(beyond(&[on(0), on(0), on(0), on(0), on(1), on(1)]), 0);
-    assert_eq!(beyond(&[on(0), on(0), on(0), on(0), on(1), on(1), on(1)]), 1, "the pool has two");
-    assert_eq!(beyond(&[Introducer::Own, Introducer::Inbox]), 0);
-    assert_eq!(beyond(&[Introducer::Own, Introducer::Own]), 1);
-    assert_eq!(beyond(&[Introducer::Inbox, Introducer::Inbox]), 1);
+    assert_eq!(violations(&[on(0), on(0), on(0), on(0), on(1), on(1)]), 0);
+    assert_eq!(violations(&[on(0), on(0), on(0), on(0), on(1), on(1), on(1)]), 1, "the pool has two");
+    assert_eq!(violations(&[Introducer::Own, Introducer::Inbox]), 0);
+    assert_eq!(violations(&[Introducer::Own, Introducer::Own]), 1);
+    assert_eq!(violations(&[Introducer::Inbox, Introducer::Inbox]), 1);
 }
 
 #[test]
-fn a_restart_keeps_what_is_charged() {
+fn charges_survive_a_restart() {
     let mut ledger = ledger();
     (0..4).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
     ledger.restarted(3);
     (4..7).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(1))));
-    assert_eq!(ledger.finish().len(), 1, "three of the pool");
+    assert_eq!(ledger.finish().len(), 1, "three streams exceed the pool of two");
 }
 
 #[test]
-fn a_connection_takes_the_cleanest_free_slot() {
-    let (less, full) = (&[0, 0, 0, 1][..], &[0, 0, 0, 1, 1][..]);
-    for (floor, streams, slots, breaks) in [
+fn a_connection_gets_the_least_used_free_slot() {
+    let less = &[0, 0, 0, 1][..];
+    let full = &[0, 0, 0, 1, 1][..];
+    for (floor, streams, slots, expected_violations) in [
         (2, less, &[2, 1, 0][..], 0),
         (2, less, &[2, 0], 1),
         (2, less, &[1], 1),
@@ -90,7 +93,8 @@ fn a_connection_takes_the_cleanest_free_slot() {
         (0, &less[..1], &[0], 0),
     ] {
         let mut ledger = ledger_with(floor, 2);
-        let (node, life) = (NodeId(3), ledger.life(3));
+        let node = NodeId(3);
+        let life = ledger.life(3);
         for (origin, index) in (0..).zip(streams) {
             admitted(&mut ledger, origin, Introducer::Slot(slot(*index)));
         }
@@ -101,14 +105,16 @@ fn a_connection_takes_the_cleanest_free_slot() {
                 peer: NodeId(1),
                 slot: slot(*index),
             }));
-            ledger.introduced(3, WallMs(1), &brief(9, 3, 1), (COPY, Introducer::Own));
+            ledger.introduced(3, WallMs(1), &short_lived(9, 3, 1), (COPY, Introducer::Own));
         }
         let broken = ledger.finish();
-        assert_eq!(broken.len(), breaks, "{streams:?}, {slots:?}: {broken:?}");
+        assert_eq!(broken.len(), expected_violations, "{streams:?}, {slots:?}: {broken:?}");
     }
 }
 
-/// Two slots have so many streams of floors of two and a pool of four; then a stream comes through the first.
+/// Gives two slots `streams` streams, with floors of two and a pool of four, and leaves `pending` arrivals
+/// unanswered at the second. A new stream through the first then gets `answer`. Returns the number of
+/// violations.
 fn one_more(streams: [u16; 2], pending: u16, answer: Answer) -> usize {
     let mut ledger = ledger_with_pool(4);
     let mut origins = (10..).step_by(1);
@@ -118,10 +124,10 @@ fn one_more(streams: [u16; 2], pending: u16, answer: Answer) -> usize {
         }
     }
     for _ in 0..pending {
-        let first = brief(origins.next().unwrap(), 3, 1);
+        let first = short_lived(origins.next().unwrap(), 3, 1);
         ledger.introduced(3, WallMs(1), &first, (COPY, Introducer::Slot(slot(1))));
     }
-    ask(&mut ledger, origins.next().unwrap(), Introducer::Slot(slot(0)), answer);
+    request(&mut ledger, origins.next().unwrap(), Introducer::Slot(slot(0)), answer);
     ledger.finish().len()
 }
 
@@ -131,8 +137,8 @@ fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
     for (streams, claim_left) in
         [([2, 2], true), ([5, 2], true), ([3, 3], true), ([4, 3], false), ([5, 3], false), ([2, 5], true)]
     {
-        let (admits, refuses) =
-            (one_more(streams, 0, first), one_more(streams, 0, Answer::Refused(CAPACITY)));
+        let admits = one_more(streams, 0, first);
+        let refuses = one_more(streams, 0, Answer::Refused(CAPACITY));
         assert_eq!((admits, refuses), (usize::from(!claim_left), usize::from(claim_left)), "{streams:?}");
     }
     let full = [4, 4];
@@ -140,8 +146,12 @@ fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
 }
 
 #[test]
-fn what_may_be_charged_meanwhile_lets_a_refusal_be_right() {
+fn a_pending_arrival_can_justify_a_refusal() {
     assert_eq!(one_more([4, 2], 0, Answer::Refused(CAPACITY)), 1);
     assert_eq!(one_more([4, 2], 1, Answer::Refused(CAPACITY)), 0, "the other may be above its floor by now");
-    assert_eq!(one_more([4, 2], 1, Answer::Verdict(VerdictKind::First)), 0, "and may not be");
+    assert_eq!(
+        one_more([4, 2], 1, Answer::Verdict(VerdictKind::First)),
+        0,
+        "the other slot may also still be at its floor"
+    );
 }

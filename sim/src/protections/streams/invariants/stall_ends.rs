@@ -1,39 +1,41 @@
-//! `streams/stall-ends`: relay custody holds at most 64 deliveries, refuses only while it does, and a stall ends at the first
-//! delivery after the earliest of them is spent.
+//! `streams/stall-ends`: custody holds at most 64 mails and refuses mail only while it is full. A stall
+//! therefore ends with the first delivery after the earliest of them is spent.
 //!
-//! Both sides are bounded from what was seen: a refusal needs 64 deliveries that may be in custody by the clock of that
-//! arrival, and a new one must not find 64 that are certain to be.
+//! Observed events give only bounds. A refusal requires 64 mails that are possibly in custody by the clock at
+//! its arrival, and an admission requires fewer than 64 that are certainly in custody.
 
 use super::prelude::*;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
 use crate::protections::streams::model::reference_custody::CUSTODY_MAX;
 
-/// The refusal's name.
+/// The engine's reason for refusing mail because custody is full.
 pub const CUSTODY_FULL: &str = "relay-custody-full";
 
-/// See the module.
+/// Checks each answer to mail against the custody model.
 #[derive(Default)]
 pub struct StallEnds;
 
-/// What is wrong with a refusal of one more delivery in this life, for a full custody.
-fn refused(node: NodeId, life: Life, now: &Now<'_>) -> Option<String> {
-    let own = now.custody.get(node, now.transaction())?;
+/// Describes why refusing the current mail for full custody is wrong, if it is.
+fn check_refusal(node: NodeId, life: Life, now: &Now<'_>) -> Option<String> {
+    let current = now.custody.get(node, now.transaction())?;
     let lifetime_ms = now.plan.config.transaction_lifetime_ms;
     let longest_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 4 * CLOCK_TOLERANCE_MS;
-    let (mut may, mut is_too_long) = (0, false);
+    let mut possibly_held = 0;
+    let mut is_too_long = false;
     let mut in_stream = 0;
-    for delivery in now.custody.of_node(node).filter(|delivery| delivery.may_have_entered(life, own.wall)) {
-        may += 1;
-        in_stream += usize::from(delivery.stream == own.stream);
-        is_too_long |= own.wall > delivery.first_wall.plus_ms(longest_ms);
+    for delivery in now.custody.of_node(node).filter(|delivery| delivery.may_have_entered(life, current.wall))
+    {
+        possibly_held += 1;
+        in_stream += usize::from(delivery.stream == current.stream);
+        is_too_long |= current.wall > delivery.first_wall.plus_ms(longest_ms);
     }
-    // What is refused is not in custody itself.
-    if own.may_have_entered(life, own.wall) {
-        may -= 1;
+    // The refused mail itself does not count.
+    if current.may_have_entered(life, current.wall) {
+        possibly_held -= 1;
         in_stream -= 1;
     }
-    if may < now.plan.tuning.custody_entries.get() && in_stream < CUSTODY_MAX {
-        return Some(format!("it held at most {may} mails"));
+    if possibly_held < now.plan.tuning.custody_entries.get() && in_stream < CUSTODY_MAX {
+        return Some(format!("it held at most {possibly_held} mails"));
     }
     is_too_long.then(|| "some mail in it had stayed longer than allowed".to_owned())
 }
@@ -51,14 +53,14 @@ impl Monitor for StallEnds {
         let named = || now.names.transaction(transaction);
         if *answer == Answer::Refused(CUSTODY_FULL) {
             found.checked();
-            let wrong = refused(*node, *life, now);
+            let wrong = check_refusal(*node, *life, now);
             let saw = |wrong| format!("{node} refused {} because custody was full, but {wrong}", named());
             found.broken(*node, wrong.map(saw));
         } else if answer.admits() {
-            let Some(own) = now.custody.get(*node, now.transaction()) else { return };
+            let Some(current) = now.custody.get(*node, now.transaction()) else { return };
             found.checked();
-            let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(own.wall)).count();
-            if !own.is_held(own.wall) && held >= now.plan.tuning.custody_entries.get() {
+            let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(current.wall)).count();
+            if !current.is_held(current.wall) && held >= now.plan.tuning.custody_entries.get() {
                 let saw = format!("from its relay inbox, but custody was full with {held} mails");
                 found.broken(*node, format!("{node} admitted {} {saw}", named()));
             }

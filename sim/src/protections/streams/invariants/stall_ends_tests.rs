@@ -1,3 +1,5 @@
+//! Tests of `streams/stall-ends`.
+
 use super::*;
 use crate::invariants::EffectCause;
 use crate::protections::streams::event::Seen;
@@ -21,7 +23,8 @@ fn deliver(ledger: &mut Ledger, wall: u64, mail: &Transaction, answer: Answer) {
     ledger.answered(3, mail, INBOX, answer);
 }
 
-/// So many deliveries are in custody, the first of which is spent after `spent`; then one more is answered at `wall`.
+/// Puts `held` mails in custody, of which the first expires earliest, and takes one if `taken` is set. One
+/// more mail then gets `answer` at `wall`. Returns the number of violations.
 fn after(held: u8, taken: bool, wall: u64, answer: Answer) -> usize {
     let mut ledger = Ledger::over(StallEnds::ID, Ledger::plan());
     for sequence in 1..=held {
@@ -29,7 +32,9 @@ fn after(held: u8, taken: bool, wall: u64, answer: Answer) -> usize {
         deliver(&mut ledger, 0, &mail(sequence, expires), Answer::Verdict(VerdictKind::Advance));
     }
     if taken {
-        let (message, node, life) = (None, NodeId(3), ledger.life(3));
+        let message = None;
+        let node = NodeId(3);
+        let life = ledger.life(3);
         for step in [MailStep::Taking, MailStep::Taken] {
             ledger.event(&Event::Seen(Seen::Mail { message, node, life, transaction: mail(2, 2_000), step }));
         }
@@ -48,7 +53,7 @@ fn a_refusal_needs_64_deliveries_that_may_be_in_custody() {
 }
 
 #[test]
-fn a_65th_does_not_enter_custody() {
+fn a_65th_mail_may_not_enter_custody() {
     let first = Answer::Verdict(VerdictKind::First);
     assert_eq!(after(63, false, 0, first), 0);
     assert_eq!(after(64, false, 0, first), 1);
@@ -56,16 +61,18 @@ fn a_65th_does_not_enter_custody() {
 }
 
 #[test]
-fn a_stall_ends_with_the_first_of_them_that_is_spent() {
+fn a_stall_ends_when_the_earliest_mail_is_spent() {
     let last = spent(&mail(1, 1_000)).0;
-    let (full, first) = (Answer::Refused(CUSTODY_FULL), Answer::Verdict(VerdictKind::First));
+    let full = Answer::Refused(CUSTODY_FULL);
+    let first = Answer::Verdict(VerdictKind::First);
     assert_eq!((after(64, false, last, full), after(64, false, last, first)), (0, 1));
     assert_eq!((after(64, false, last + 1, full), after(64, false, last + 1, first)), (1, 0));
 }
 
 #[test]
 fn a_lost_record_ends_a_stall_at_the_next_boot() {
-    let (full, first) = (Answer::Refused(CUSTODY_FULL), Answer::Verdict(VerdictKind::First));
+    let full = Answer::Refused(CUSTODY_FULL);
+    let first = Answer::Verdict(VerdictKind::First);
     for (origin, left, restarts, expected) in [
         (1, Image::Absent, true, (1, 0)),
         (1, Image::Torn, true, (1, 0)),
@@ -79,7 +86,7 @@ fn a_lost_record_ends_a_stall_at_the_next_boot() {
                 let advance = Answer::Verdict(VerdictKind::Advance);
                 deliver(&mut ledger, 0, &mail(sequence, 2_000), advance);
             }
-            ledger.strike(3, receiver_record(origin, 3), EffectCause::Operator, left.clone());
+            ledger.apply_fault(3, receiver_record(origin, 3), EffectCause::Operator, left.clone());
             if restarts {
                 ledger.restarted(3);
             }

@@ -1,29 +1,31 @@
-//! `streams/stalled-class`: a stalled handler or channel holds only the class that it is pinned to.
+//! `streams/stalled-class`: a stalled handler or channel delays only the classes that are pinned to its
+//! channel.
 //!
-//! Judged are messages sent straight to their destination while such a stall is on between the two, in a class of
-//! another channel, unless another fault has held up either node or their link within the bound before, or since. They are dispatched within the bound,
-//! which follows from the plan: the way there, and every frame that can be in flight to one node worked off ahead of
-//! it, twice.
+//! A message is checked if it is sent directly to its destination on another channel while a stall is active
+//! between the two nodes. It must be dispatched within a bound that follows from the plan: twice the time to
+//! cross the link and to process every frame that can be in flight to one node.
+//!
+//! It is skipped if another fault has delayed either node or their link since one bound before it was sent.
 
 use super::prelude::*;
 pub use crate::protections::streams::model::stalls::Stall;
 
-/// Frames in flight of one link: four lanes of eight.
-const IN_FLIGHT_OF_A_LINK: u64 = 32;
+/// The frames in flight on one link: four lanes of eight.
+const FRAMES_IN_FLIGHT_PER_LINK: u64 = 32;
 
 /// Signatures verified for one frame: the transaction's, the hop's, and a delegation for each.
-const VERIFICATIONS_OF_A_FRAME: u64 = 4;
+const VERIFICATIONS_PER_FRAME: u64 = 4;
 
-/// Bytes of a frame beside its data.
+/// The size of a frame without its data.
 const FRAME_OVERHEAD_BYTES: u64 = 1_024;
 
-/// See the module.
+/// Times the messages that should bypass a stall.
 #[derive(Default)]
 pub struct StalledClass {
     bound_ns: u64,
     /// When each node last became ready.
     ready_at: PerNode<SimTime>,
-    /// When each message was sent, and between whom.
+    /// The send time and stream of each message that is being timed.
     sent: IndexMap<MessageId, (SimTime, Ends), FxBuildHasher>,
 }
 
@@ -38,14 +40,21 @@ impl StalledClass {
         was_stopped(from) || was_stopped(to) || now.view.delayed_until(from, to) > Some(since)
     }
 
-    fn late(&self, message: MessageId, (sent, ends): (SimTime, Ends), now: &Now<'_>, found: &mut Found) {
+    fn check_delay(
+        &self,
+        message: MessageId,
+        (sent, ends): (SimTime, Ends),
+        now: &Now<'_>,
+        found: &mut Found,
+    ) {
         if !found.checked_if(!self.was_disturbed(sent, ends, now)) {
             return;
         }
         let waited_ns = now.at.0 - sent.0;
         if waited_ns > self.bound_ns {
             let (from, to, class) = ends;
-            let (waited_ms, bound_ms) = (waited_ns / 1_000_000, self.bound_ns / 1_000_000);
+            let waited_ms = waited_ns / 1_000_000;
+            let bound_ms = self.bound_ns / 1_000_000;
             let saw = format!(
                 "{class} message {message} from {from} to {to} took over {waited_ms} ms while another channel was stalled; at most {bound_ms} ms is allowed"
             );
@@ -54,8 +63,8 @@ impl StalledClass {
     }
 }
 
-/// Whether a stall that is on lies between the two, and none of those holds the class.
-fn is_beside_a_stall(now: &Now<'_>, (from, to, class): Ends) -> bool {
+/// Whether a stall is active between the two nodes, and no active stall blocks the class.
+fn bypasses_stall(now: &Now<'_>, (from, to, class): Ends) -> bool {
     let nodes = (from.min(to), from.max(to));
     let Some(link) = now.plan.links.iter().find(|link| (link.a, link.b) == nodes) else { return false };
     let channels = usize::from(link.channels);
@@ -75,7 +84,7 @@ impl Monitor for StalledClass {
         match event {
             // A new stall may hold up the class of a message in flight.
             Event::World(World::FaultBegan { .. }) => {
-                self.sent.retain(|_, (_, ends)| is_beside_a_stall(now, *ends))
+                self.sent.retain(|_, (_, ends)| bypasses_stall(now, *ends))
             }
             Event::World(World::FaultEnded { fault })
                 if now.fault(*fault).is_some_and(|fault| Stall::of(&now.plan, fault).is_some()) =>
@@ -88,7 +97,7 @@ impl Monitor for StalledClass {
             {
                 let ends = (*from, *to, (*lane).into());
                 let is_relayed = now.burst(*message).is_some_and(|(_, burst)| burst.is_relayed());
-                if is_beside_a_stall(now, ends) {
+                if bypasses_stall(now, ends) {
                     if is_relayed {
                         return found.skipped();
                     }
@@ -98,7 +107,7 @@ impl Monitor for StalledClass {
             _ if self.sent.is_empty() => {}
             Event::Seen(Seen::Dispatched { message: Some(message), .. }) => {
                 if let Some(sent) = self.sent.swap_remove(message) {
-                    self.late(*message, sent, now, found);
+                    self.check_delay(*message, sent, now, found);
                 }
             }
             Event::Seen(Seen::Answered { answer, .. }) if answer.dispatches() => {}
@@ -114,7 +123,7 @@ impl Monitor for StalledClass {
 
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         for (message, sent) in std::mem::take(&mut self.sent) {
-            self.late(message, sent, now, found);
+            self.check_delay(message, sent, now, found);
         }
     }
 }
@@ -128,25 +137,29 @@ fn largest_frame_bytes(plan: &Plan) -> u64 {
     bytes.max().unwrap_or(0) + FRAME_OVERHEAD_BYTES
 }
 
+/// The longest that a message may take if no stall blocks it.
 fn bound_ns(plan: &Plan) -> u64 {
     let links = |node| plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count() as u64;
     let most_links = plan.nodes.iter().map(|node| links(node.id)).max().unwrap_or(0).max(1);
-    let link_frames = IN_FLIGHT_OF_A_LINK.max(Class::ALL.len() as u64 * plan.tuning.lane_window.get());
+    let link_frames = FRAMES_IN_FLIGHT_PER_LINK.max(Class::ALL.len() as u64 * plan.tuning.lane_window.get());
     let in_flight = most_links * link_frames;
     let frame_bytes = largest_frame_bytes(plan);
-    let way_us = plan.links.iter().map(|link| link.latency_us + link.jitter_us).max().unwrap_or(0);
-    let of_a_link = link_frames * frame_bytes * 1_000_000_000;
-    let wire = plan.links.iter().filter_map(|link| of_a_link.checked_div(link.bandwidth_bytes_per_s));
+    let transit_us = plan.links.iter().map(|link| link.latency_us + link.jitter_us).max().unwrap_or(0);
+    let link_bytes_times_ns_per_s = link_frames * frame_bytes * 1_000_000_000;
+    let wire = plan
+        .links
+        .iter()
+        .filter_map(|link| link_bytes_times_ns_per_s.checked_div(link.bandwidth_bytes_per_s));
     let disk = plan.disk_latency_bound();
     let blocks = frame_bytes.div_ceil(4_096);
     let record_ns = 4 * disk.metadata_ns + blocks * disk.transfer_ns + disk.flush_ns;
     let batch_ns = in_flight * record_ns + disk.flush_directory_ns;
     let batch_ns = batch_ns + batch_ns.saturating_mul(disk.jitter_per_mille.into()) / 1_000;
     let costs = &plan.profile.costs;
-    let work_ns = VERIFICATIONS_OF_A_FRAME * costs.verification_ns
+    let work_ns = VERIFICATIONS_PER_FRAME * costs.verification_ns
         + frame_bytes.div_ceil(1_024) * (2 * costs.hash_kib_ns + costs.code_kib_ns)
         + costs.handler_ns;
-    2 * (1_000 * way_us + wire.max().unwrap_or(0) + 2 * batch_ns + in_flight * work_ns)
+    2 * (1_000 * transit_us + wire.max().unwrap_or(0) + 2 * batch_ns + in_flight * work_ns)
 }
 
 #[cfg(test)]
@@ -158,12 +171,19 @@ mod tests {
     use crate::units::{FrameNumber, Life};
     use groundhog_engine::streams::window::VerdictKind;
 
-    /// Control of node 3 is stalled; its other faults are a slow processor and a stall of another class.
+    /// A plan with three faults at node 3: a stalled control handler, a slow processor and a stalled e2e
+    /// handler.
     fn plan() -> crate::plan::Plan {
         let mut plan = plan_of_a_burst(1, 3, 9);
-        let (latency_us, jitter_us) = (1_000, 0);
-        let (loss_per_mille, duplicate_per_mille, bandwidth_bytes_per_s) = (0, 0, 0);
-        let (a, b, channels, ordered) = (NodeId(1), NodeId(3), 4, true);
+        let latency_us = 1_000;
+        let jitter_us = 0;
+        let loss_per_mille = 0;
+        let duplicate_per_mille = 0;
+        let bandwidth_bytes_per_s = 0;
+        let a = NodeId(1);
+        let b = NodeId(3);
+        let channels = 4;
+        let ordered = true;
         plan.links.push(LinkPlan {
             a,
             b,
@@ -188,12 +208,22 @@ mod tests {
     }
 
     /// `other` is another fault that begins, and whether it holds up any work.
-    fn took(class: Class, wait_us: u64, other: Option<(FaultId, bool)>, dispatched: bool) -> Vec<String> {
+    fn violations_after(
+        class: Class,
+        wait_us: u64,
+        other: Option<(FaultId, bool)>,
+        dispatched: bool,
+    ) -> Vec<String> {
         let mut ledger = Ledger::over(StalledClass::ID, plan());
         ledger.wait_us(1_000_000);
         ledger.event(&Event::World(World::FaultBegan { fault: FaultId(0) }));
-        let (frame, message, bytes) = (FrameNumber(0), Some(message(0)), 100);
-        let (from, to, copy, channel) = (NodeId(1), NodeId(3), 0, 0);
+        let frame = FrameNumber(0);
+        let message = Some(message(0));
+        let bytes = 100;
+        let from = NodeId(1);
+        let to = NodeId(3);
+        let copy = 0;
+        let channel = 0;
         ledger.event(&Event::World(World::FrameSent {
             frame,
             message,
@@ -207,12 +237,14 @@ mod tests {
         if let Some((fault, _)) = other {
             ledger.event(&Event::World(World::FaultBegan { fault }));
         }
-        if other.is_some_and(|(_, has_struck)| has_struck) {
+        if other.is_some_and(|(_, has_delayed)| has_delayed) {
             ledger.view.delayed_until = Some(SimTime::from_us(1_000_000 + wait_us));
         }
         ledger.wait_us(wait_us);
         let sent = transaction(1, 3, 0, 1);
-        let (node, life, verdict) = (to, Life(0), VerdictKind::First);
+        let node = to;
+        let life = Life(0);
+        let verdict = VerdictKind::First;
         if dispatched {
             ledger.event(&Event::Seen(Seen::Dispatched {
                 message,
@@ -229,23 +261,23 @@ mod tests {
     }
 
     #[test]
-    fn classes_beside_a_stalled_one_are_dispatched_within_the_bound() {
-        assert_eq!(took(Class::E2e, 5_000, None, true), Vec::<String>::new());
+    fn unstalled_classes_are_dispatched_within_the_bound() {
+        assert_eq!(violations_after(Class::E2e, 5_000, None, true), Vec::<String>::new());
         for dispatched in [true, false] {
-            let saw = took(Class::E2e, 500_000, None, dispatched);
+            let saw = violations_after(Class::E2e, 500_000, None, dispatched);
             assert!(saw.len() == 1 && saw[0].contains("took over 500 ms"), "{saw:?}");
         }
         assert_eq!(
-            took(Class::Control, 500_000, None, true),
+            violations_after(Class::Control, 500_000, None, true),
             Vec::<String>::new(),
             "the stalled class itself"
         );
-        for (other, has_struck, violations, why) in [
+        for (other, has_delayed, violations, why) in [
             (1, true, 0, "a slow processor has held up the receiver"),
             (1, false, 1, "a slow processor has had no effect"),
             (2, false, 0, "its own class is stalled while it is in flight"),
         ] {
-            let saw = took(Class::E2e, 500_000, Some((FaultId(other), has_struck)), true);
+            let saw = violations_after(Class::E2e, 500_000, Some((FaultId(other), has_delayed)), true);
             assert_eq!(saw.len(), violations, "{why}");
         }
     }

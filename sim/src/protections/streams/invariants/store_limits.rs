@@ -1,22 +1,23 @@
-//! `streams/store-bounds`: a store stays within its records and its bytes, and while it lives its record files fall by
-//! retirement alone.
+//! `streams/store-bounds`: a store stays within its limits on records and bytes, and a running node removes
+//! record files only by retirement.
 
 use super::excuses;
 use super::prelude::*;
 use crate::invariants::{Effect, FileId, FileVersion};
 
-/// Records in a full store: both tables full.
+/// The number of records in a store when both tables are full.
 pub const MOST_RECORDS: u64 = 32_768;
 
-/// See the module.
+/// Checks each store when its node becomes ready and when the run ends.
 #[derive(Default)]
 pub struct StoreLimits {
-    /// Records when the node was last ready, each with whether it may be retired one day; `None` while it is not.
+    /// The records that existed when the node became ready, each with whether it can ever be retired. `None`
+    /// while the node is not ready.
     at_ready: PerNode<Option<Vec<(RecordName, bool)>>>,
 }
 
-/// Counts the files of receiver records that may be retired. Such a file is unlinked only after the batch that gives its place
-/// to another stream, so a crash can leave both.
+/// Counts the files of receiver records that may be retired. Such a file is unlinked only after the batch
+/// that replaces its stream with another, so a crash can leave both.
 fn leftovers(node: NodeId, now: &Now<'_>) -> u64 {
     let is_left = |record: &RecordNumber| {
         now.lifespans.may_be_retired(node, Some(*record))
@@ -62,9 +63,9 @@ fn check_size(node: NodeId, now: &Now<'_>, found: &mut Found) {
 /// Checks that each record from the open is still there, unless an admission's clock was past all that it had accepted.
 fn check_kept(node: NodeId, at_ready: &[(RecordName, bool)], now: &Now<'_>, found: &mut Found) {
     let visible = now.view.visible_records(node);
-    for &(record, ages) in at_ready {
+    for &(record, can_retire) in at_ready {
         let is_visible = visible.binary_search_by_key(&record, |(name, _)| *name).is_ok();
-        if is_visible || ages && now.lifespans.may_be_retired(node, now.numbers.of_name(node, record)) {
+        if is_visible || can_retire && now.lifespans.may_be_retired(node, now.numbers.of_name(node, record)) {
             continue;
         }
         let subject = Subject::of(node, record, now);
@@ -85,14 +86,14 @@ impl Monitor for StoreLimits {
             Event::World(World::Ready { node, .. }) => {
                 found.checked();
                 check_size(*node, now, found);
-                let ages = |name| {
+                let can_retire = |name| {
                     let restored = now.store(*node).and_then(|store| store.open.restored.get(&name));
                     restored.is_some_and(|restored| restored.stored.table() == Table::Receiver)
                 };
                 let names = now.view.visible_records(*node).into_iter();
-                *self.at_ready.at(*node) = Some(names.map(|(name, _)| (name, ages(name))).collect());
+                *self.at_ready.at(*node) = Some(names.map(|(name, _)| (name, can_retire(name))).collect());
             }
-            // A death may take what was not durable; what it leaves behind is the matter of the other invariants.
+            // A crash may lose records that were not durable. Other invariants check what it leaves.
             Event::World(World::Died { node, .. }) => *self.at_ready.at(*node) = None,
             _ => {}
         }
@@ -113,11 +114,11 @@ impl Monitor for StoreLimits {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        HONEST, Image, Ledger, brief, record_of, sender_record,
+        HONEST, Image, Ledger, record_of, sender_record, short_lived,
     };
     use groundhog_engine::streams::window::VerdictKind;
 
-    /// Bytes and records at the end.
+    /// The violations if the store has this size at the end of the run.
     fn at_end(bytes: u64, records: u64) -> Vec<String> {
         let mut ledger = Ledger::over(StoreLimits::ID, Ledger::plan());
         ledger.restarted(3);
@@ -132,12 +133,13 @@ mod tests {
         assert!(at_end((40 << 20) + 1, 5)[0].contains("bytes"));
     }
 
-    /// Node 3 holds a lease and a window that is spent after 4,000 ms; its clock shows `clock`, and one of them is gone.
-    fn gone(record: RecordName, clock: u64) -> Vec<String> {
+    /// Node 3 holds a lease, and a window that is spent after 4,000 ms. It reads `clock`, and then `record`
+    /// disappears. Returns the violations.
+    fn after_removal(record: RecordName, clock: u64) -> Vec<String> {
         let mut ledger = Ledger::over(StoreLimits::ID, Ledger::plan());
-        ledger.admitted(3, &brief(1, 3, 1), HONEST, VerdictKind::First);
+        ledger.admitted(3, &short_lived(1, 3, 1), HONEST, VerdictKind::First);
         ledger.view.certain(3, sender_record(3, 1), Image::Lease(1, (3, 1), 63));
-        ledger.view.certain(3, record_of(&brief(1, 3, 1)), Image::Brief(1, (1, 3), vec![(1, 1)]));
+        ledger.view.certain(3, record_of(&short_lived(1, 3, 1)), Image::ShortLived(1, (1, 3), vec![(1, 1)]));
         ledger.restarted(3);
         ledger.clock_shows(clock);
         ledger.view.certain(3, record, Image::Absent);
@@ -145,10 +147,13 @@ mod tests {
     }
 
     #[test]
-    fn record_files_fall_by_retirement_alone() {
-        let window = record_of(&brief(1, 3, 1));
-        assert_eq!(gone(window, 4_001), Vec::<String>::new());
-        assert!(gone(window, 4_000)[0].contains("which was still needed"));
-        assert!(gone(sender_record(3, 1), u64::MAX)[0].contains("which was still needed"), "leases never");
+    fn only_retirement_may_remove_a_record_file() {
+        let window = record_of(&short_lived(1, 3, 1));
+        assert_eq!(after_removal(window, 4_001), Vec::<String>::new());
+        assert!(after_removal(window, 4_000)[0].contains("which was still needed"));
+        assert!(
+            after_removal(sender_record(3, 1), u64::MAX)[0].contains("which was still needed"),
+            "leases are never retired"
+        );
     }
 }

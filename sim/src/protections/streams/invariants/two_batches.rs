@@ -1,33 +1,38 @@
-//! `commit/two-batches`: one batch is in flight and one gathers, so that a transition waits for at most two writes.
+//! `commit/two-batches`: at most one batch is in flight while one gathers, so a transition waits for at most
+//! two writes.
 //!
-//! Seen as: a batch closes only after the one before it ended; what stages joins the one batch that gathers; that batch is
-//! the next to close, unless it was undone.
+//! A batch may close only after the previous one has ended. Every staged change must join the one gathering
+//! batch, and that batch must be the next to close unless it was rolled back.
 
 use super::prelude::*;
 
-/// What is known of a node.
+/// The unfinished batches of one node.
 #[derive(Clone, Copy, Default)]
 pub struct Node {
     in_flight: Option<BatchNumber>,
     gathering: Option<BatchNumber>,
 }
 
-/// See the module.
+/// Checks the order in which each node's batches gather, close and end.
 pub type TwoBatches = PerNode<Node>;
 
 impl Node {
-    fn wrong(&mut self, event: &Report<'_>) -> Option<String> {
+    /// Applies one report, and describes the violation if it is out of order.
+    fn check(&mut self, event: &Report<'_>) -> Option<String> {
         match event {
             Report::Own(EngineEvent::Transition { staged: Some(batch), transition, .. }) => {
                 let joined = self.gathering.replace(*batch).filter(|before| before != batch);
                 let other = joined.or(self.in_flight.filter(|in_flight| in_flight >= batch))?;
-                let (transition, batch, other) = (transition.0, batch.0, other.0);
+                let transition = transition.0;
+                let batch = batch.0;
+                let other = other.0;
                 Some(format!(
                     "put transition {transition} into batch {batch} out of turn: batch {other} was not finished"
                 ))
             }
             Report::Commit(CommitEvent::BatchClosed { batch, .. }) => {
-                let (in_flight, gathering) = (self.in_flight.replace(*batch), self.gathering.take());
+                let in_flight = self.in_flight.replace(*batch);
+                let gathering = self.gathering.take();
                 let passed_over = gathering.filter(|gathering| gathering != batch);
                 let began = |why| format!("began to write batch {} {why}", batch.0);
                 let during = |other: BatchNumber| format!("while batch {} was still being written", other.0);
@@ -54,7 +59,7 @@ impl Monitor for TwoBatches {
                 if !matches!(event, Report::Own(EngineEvent::Transition { staged: None, .. })) {
                     found.checked();
                 }
-                let wrong = self.at(*node).wrong(event);
+                let wrong = self.at(*node).check(event);
                 found.broken(*node, wrong.map(|wrong| format!("{node} {wrong}")));
             }
             _ => {}
@@ -72,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn one_in_flight_and_one_gathering_hold() {
+    fn one_batch_may_gather_while_another_is_in_flight() {
         let mut ledger = ledger();
         ledger.engine(3, admission(0, 5, 1, 1));
         ledger.closed(3, 1);
@@ -91,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_third_batch_and_one_passed_over_break_it() {
+    fn overlapping_or_skipped_batches_are_violations() {
         let mut two_in_flight = ledger();
         two_in_flight.closed(3, 1);
         two_in_flight.closed(3, 2);

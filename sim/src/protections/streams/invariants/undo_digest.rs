@@ -1,9 +1,11 @@
-//! `commit/undo-digest`: after a failed batch an engine's tables are those of the last durable value of each record.
+//! `commit/undo-digest`: after a failed batch, the engine's tables hold the last durable value of each
+//! record.
 //!
-//! The engine reports a digest of its tables: the sum of SHA-256 over its records' values and over its quota's records,
-//! in four little-endian words. It is built anew here from the disk, and the quota from what was released. Where the
-//! failed batch has landed over a record so that the value before it can no longer be seen, that failure is not judged;
-//! nor is one after a fault has changed a record, or after custody has expired in memory alone.
+//! The engine reports a digest of its tables: the sum of the SHA-256 hashes of its record values and quota
+//! records, as four little-endian words. This invariant recomputes it from the disk and the reference quota.
+//!
+//! A failure is skipped if the failed batch has overwritten a durable value on disk, if a fault has changed a
+//! record, or if custody has expired only in memory.
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::ReferenceQuota;
@@ -11,19 +13,19 @@ use crate::protections::streams::model::stores::changed_record;
 use groundhog_engine::streams::events::CustodyChange;
 use sha2::{Digest as _, Sha256};
 
-/// What is known of a node.
+/// The durable state of one node.
 #[derive(Default)]
 pub struct Node {
     /// The batch that wrote each record's last durable value.
     durable: IndexMap<RecordName, u64, FxBuildHasher>,
-    /// Custody expired in memory, and stands in records until they are written again.
+    /// Whether mail has expired from custody in memory. It stays in its record until that is next written.
     custody_expired: bool,
 }
 
-/// See the module.
+/// Compares the digest reported with each failed batch with one computed from the disk.
 pub type UndoDigest = PerNode<Node>;
 
-/// The digest of tables with these records and this quota; `None` where one of them can no longer be seen.
+/// The expected digest for these records and this quota, or `None` if one of the values is no longer known.
 fn digest(
     node: NodeId,
     records: &IndexMap<RecordName, u64, FxBuildHasher>,
@@ -117,9 +119,9 @@ mod tests {
     }
 
     #[test]
-    fn tables_after_an_undo_are_those_of_the_last_durable_values() {
+    fn tables_must_match_the_durable_records_after_a_rollback() {
         let records = [receiver_record(1, 3), sender_record(3, 1)];
-        for (tables, is_read, breaks) in
+        for (tables, is_read, is_violation) in
             [(&records[..], true, false), (&records[..1], true, true), (&records[..1], false, false)]
         {
             let mut ledger = Ledger::over(UndoDigest::ID, Ledger::plan());
@@ -130,26 +132,29 @@ mod tests {
                 ledger.view.certain(3, records[1], Image::Torn);
             }
             ledger.engine(3, opened());
-            let (batch, written) = (BatchNumber(2), [(records[0], Some(9))]);
+            let batch = BatchNumber(2);
+            let written = [(records[0], Some(9))];
             ledger.engine(
                 3,
                 Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
             );
             ledger.engine(3, Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }));
-            assert_eq!(ledger.finish().len(), usize::from(breaks));
+            assert_eq!(ledger.finish().len(), usize::from(is_violation));
         }
     }
 
     #[test]
-    fn quotas_after_an_undo_are_those_of_what_was_released() {
+    fn a_rollback_must_keep_the_charges_of_released_results() {
         let limits =
             Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
-        for (is_kept, breaks) in [(true, 0), (false, 1)] {
+        for (is_kept, expected_violations) in [(true, 0), (false, 1)] {
             let mut plan = Ledger::plan();
             plan.config.change(|config: &mut Config| config.quota = Some(limits));
             let mut ledger = Ledger::over(UndoDigest::ID, plan);
-            let (transition, stream) = (TransitionNumber(0), stream(1, 3));
-            let (at, limit) = (MonotonicNs(5), MessageLimit::Enforced);
+            let transition = TransitionNumber(0);
+            let stream = stream(1, 3);
+            let at = MonotonicNs(5);
+            let limit = MessageLimit::Enforced;
             let charge = QuotaCharge { at, data_bytes: 10, limit, refused: None };
             let decision = Decision::Refused { reason: "any" };
             let mut quota = ReferenceQuota::default();
@@ -167,18 +172,19 @@ mod tests {
             ledger
                 .engine(3, Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }));
             ledger.engine(3, Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }));
-            assert_eq!(ledger.finish().len(), breaks, "kept: {is_kept}");
+            assert_eq!(ledger.finish().len(), expected_violations, "kept: {is_kept}");
         }
     }
 
     #[test]
-    fn a_durable_batch_moves_the_reference_and_a_landed_one_that_hides_it_is_not_judged() {
+    fn a_rollback_is_checked_only_if_the_latest_durable_value_is_on_disk() {
         let record = receiver_record(1, 3);
-        for (visible, breaks) in [(1, false), (2, true), (3, false)] {
+        for (visible, is_violation) in [(1, false), (2, true), (3, false)] {
             let mut ledger = Ledger::over(UndoDigest::ID, Ledger::plan());
             ledger.engine(3, opened());
             for batch in [2, 3] {
-                let (batch, written) = (BatchNumber(batch), [(record, Some(9))]);
+                let batch = BatchNumber(batch);
+                let written = [(record, Some(9))];
                 ledger.engine(
                     3,
                     Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
@@ -196,7 +202,7 @@ mod tests {
                     state_digest: [0; 32],
                 }),
             );
-            assert_eq!(ledger.finish().len(), usize::from(breaks), "batch {visible} is visible");
+            assert_eq!(ledger.finish().len(), usize::from(is_violation), "batch {visible} is visible");
         }
     }
 }

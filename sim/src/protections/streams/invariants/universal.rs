@@ -3,7 +3,7 @@
 use super::prelude::*;
 use crate::invariants::Invariant;
 
-/// One of these invariants, as a monitor.
+/// Wraps a protection-independent invariant as a monitor.
 #[derive(Default)]
 pub struct OfAll<I>(pub I);
 
@@ -29,7 +29,7 @@ mod tests {
     use crate::protections::streams::invariants::fake::Ledger;
 
     #[test]
-    fn a_panic_and_a_thread_each_break_their_own_and_a_death_neither() {
+    fn panics_and_threads_violate_their_invariants_but_a_crash_does_not() {
         let task = Task::Program { does: "sender", of: "control", peer: None };
         for (id, saw) in [
             ("engine/no-panic", "a task of node 2 panicked in incarnation 1: a window with no top"),
@@ -40,7 +40,9 @@ mod tests {
         ] {
             let mut ledger = Ledger::over(id, Ledger::plan());
             ledger.restarted(2);
-            let (node, life, message) = (NodeId(2), ledger.life(2), "a window with no top");
+            let node = NodeId(2);
+            let life = ledger.life(2);
+            let message = "a window with no top";
             ledger.event(&Event::World(World::Panicked { node, life, message }));
             ledger.event(&Event::World(World::ThreadStarted { node, life, task }));
             assert_eq!(ledger.finish(), [saw]);

@@ -1,22 +1,25 @@
 //! `streams/verdict`: every verdict matches a reference window that sees only the arrivals.
 //!
-//! A reference window of each stream reads arrivals (sequence and digest: no timestamp, no relay, no other stream) in
-//! the order of admission, with the outcome that each was answered with. A failed or refused admission never was. After
-//! a restart the reference begins from what the open has read. An
-//! abandoned admission is in the window, unless a disk error may have failed its batch: then both may be true, until a
-//! verdict tells.
+//! Each stream's reference window reads the sequence and digest of its arrivals in admission order.
+//! Timestamps, relays and other streams play no part. Failed and refused admissions leave it unchanged, and
+//! after a restart it starts from what the open has read.
 //!
-//! A stream begins anew with a transaction that arrives when all that it accepted is spent by the clock at that admission.
-//! Where only the clock of another admission was past that, both may be true.
+//! A stream starts again if it is spent by the clock at an arrival's admission.
+//!
+//! In two cases the window is ambiguous, and the model keeps both candidates until a verdict rules one out:
+//!
+//! - An abandoned admission is in the window, unless a disk error may have failed its batch.
+//! - A stream may have been retired if it was spent by the clock at another admission, but not at its own.
 
 use super::prelude::*;
 use crate::plan::DiskOperation;
 use smallvec::{SmallVec, smallvec};
 use std::collections::VecDeque;
 
-/// States that a stream may be in at once; beyond these it is no longer judged until its node's next life.
-const MOST_CANDIDATES: usize = 8;
+/// The most candidate windows for one stream. Beyond this, the stream is not checked until its node restarts.
+const MAX_CANDIDATES: usize = 8;
 
+/// An arrival that the reference window has not processed yet.
 struct Arrival {
     sequence: u64,
     word: u64,
@@ -24,15 +27,16 @@ struct Arrival {
     spent: WallMs,
     /// The clock at its admission.
     wall: WallMs,
-    /// The latest reading at an admission of this life so far.
+    /// The highest clock reading at any admission of this incarnation so far.
     latest: WallMs,
     passage: Passage,
+    /// The node's error count at the arrival.
     errors: u32,
-    /// How it ended, where that is known; nobody was told of what was not scheduled.
+    /// Its answer, once known. `Unscheduled` means that the caller never got a result.
     answer: Option<Answer>,
 }
 
-/// A window that a stream may have, and when all in it is spent.
+/// One possible state of a stream: its window and its spent time.
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Candidate {
     window: Box<ReferenceWindow>,
@@ -53,26 +57,26 @@ impl Candidate {
     }
 }
 
-/// One window over the arrivals that it judged.
-pub(super) struct Stream {
+/// The model of one stream's window in one incarnation.
+pub(super) struct WindowModel {
     life: Life,
-    /// What the stream may be; none when it is not judged.
+    /// The possible states of the stream. Empty if it is not being checked, or if its record is damaged.
     candidates: SmallVec<[Candidate; 1]>,
-    /// The record was there and not whole: nothing may be judged by it.
-    torn: bool,
+    /// Whether the record was damaged or misfiled at the open, so that any verdict is a violation.
+    is_damaged: bool,
     queue: VecDeque<Arrival>,
 }
 
 /// A verdict that no candidate gives.
 pub(super) struct Mismatch {
     pub(super) sequence: u64,
-    pub(super) told: VerdictKind,
+    pub(super) actual: VerdictKind,
     pub(super) expected: Option<VerdictKind>,
 }
 
-impl Stream {
+impl WindowModel {
     fn begin(life: Life, image: &RecordImage, of: &StreamKey) -> Self {
-        // What is filed under the name of another stream is not this stream's window.
+        // A misfiled record of another stream is not this stream's window.
         let candidate = match read_record(image).filter(|read| read.key() == of) {
             Some(Stored::Receiver { window, spent, .. }) => {
                 Some(Candidate { window: Box::new(ReferenceWindow::read(&window)), spent })
@@ -80,35 +84,45 @@ impl Stream {
             None if *image == RecordImage::Absent => Some(Candidate::default()),
             _ => None,
         };
-        let torn = candidate.is_none();
-        Self { life, candidates: candidate.into_iter().collect(), torn, queue: VecDeque::new() }
+        let is_damaged = candidate.is_none();
+        Self { life, candidates: candidate.into_iter().collect(), is_damaged, queue: VecDeque::new() }
     }
 
-    /// A window that is never written and begins empty; nothing in it is ever spent.
-    pub(super) fn unwritten(life: Life) -> Self {
+    /// A link-local window, which starts empty and is never stored or retired.
+    pub(super) fn in_memory(life: Life) -> Self {
         let candidates = smallvec![Candidate::default()];
-        Self { life, candidates, torn: false, queue: VecDeque::new() }
+        Self { life, candidates, is_damaged: false, queue: VecDeque::new() }
     }
 
-    /// A transaction comes to a window that nothing makes forget.
-    pub(super) fn comes(&mut self, sequence: u64, word: u64, passage: Passage) {
-        let (spent, wall, latest) = (WallMs(u64::MAX), WallMs(0), WallMs(0));
-        let (errors, answer) = (0, None);
+    /// Queues an arrival at a link-local window.
+    pub(super) fn push_in_memory(&mut self, sequence: u64, word: u64, passage: Passage) {
+        let spent = WallMs(u64::MAX);
+        let wall = WallMs(0);
+        let latest = WallMs(0);
+        let errors = 0;
+        let answer = None;
         self.queue.push_back(Arrival { sequence, word, spent, wall, latest, passage, errors, answer });
     }
 
-    /// Notes how an arrival ended: the first open one of this passage, or else of this transaction.
-    pub(super) fn ended(&mut self, sequence: u64, word: u64, passage: Option<Passage>, answer: Answer) {
+    /// Attaches an answer to the first unanswered arrival of the transaction, preferring one with the same
+    /// passage.
+    pub(super) fn record_answer(
+        &mut self,
+        sequence: u64,
+        word: u64,
+        passage: Option<Passage>,
+        answer: Answer,
+    ) {
         let is_open = |arrival: &Arrival| {
             arrival.answer.is_none() && (arrival.sequence, arrival.word) == (sequence, word)
         };
         let exact = self.queue.iter().position(|arrival| {
-            // A caller that gives up is the workload's, and gives up the first copy.
+            // An abandoned admission has no passage. The workload only ever abandons the original copy.
             let passes = passage.map_or(arrival.passage.copy == 0, |passage| arrival.passage == passage);
             is_open(arrival) && passes
         });
-        if let Some(place) = exact.or_else(|| self.queue.iter().position(is_open)) {
-            self.queue[place].answer = Some(answer);
+        if let Some(index) = exact.or_else(|| self.queue.iter().position(is_open)) {
+            self.queue[index].answer = Some(answer);
         }
     }
 
@@ -118,10 +132,12 @@ impl Stream {
         waiting.for_each(|_| found.skipped());
     }
 
-    /// Judges every arrival whose ending, and whose predecessors' endings, are known.
+    /// Processes the queue up to the first arrival without an answer, and stops at the first mismatch.
+    /// `errors` is the node's current error count.
     pub(super) fn judge(&mut self, errors: u32, found: &mut Found) -> Option<Mismatch> {
         while let Some(front) = self.queue.front() {
-            let (sequence, word) = (front.sequence, front.word);
+            let sequence = front.sequence;
+            let word = front.word;
             match front.answer? {
                 Answer::FailedBatch | Answer::Refused(_) => {}
                 Answer::Unscheduled => {
@@ -130,15 +146,17 @@ impl Stream {
                     if !self.queue.iter().skip(1).any(|later| settles(later.answer)) {
                         return None;
                     }
-                    self.take_untold(errors);
+                    self.apply_unanswered(errors);
                 }
-                Answer::Verdict(told) => {
-                    self.forget();
-                    if !self.explains(sequence, word, told) && self.twins_may_explain(sequence, word)? {
+                Answer::Verdict(actual) => {
+                    self.retire_spent();
+                    if !self.explains(sequence, word, actual)
+                        && self.swap_with_identical_copy(sequence, word)?
+                    {
                         continue;
                     }
-                    found.checked_if(!self.candidates.is_empty() || self.torn);
-                    if let Some(mismatch) = self.take(told) {
+                    found.checked_if(!self.candidates.is_empty() || self.is_damaged);
+                    if let Some(mismatch) = self.apply_verdict(actual) {
                         self.queue.pop_front();
                         return Some(mismatch);
                     }
@@ -149,22 +167,23 @@ impl Stream {
         None
     }
 
-    fn explains(&self, sequence: u64, word: u64, told: VerdictKind) -> bool {
-        self.candidates.iter().any(|candidate| candidate.window.classify(sequence, word) == told)
+    fn explains(&self, sequence: u64, word: u64, actual: VerdictKind) -> bool {
+        self.candidates.iter().any(|candidate| candidate.window.classify(sequence, word) == actual)
     }
 
-    /// Copies that nothing tells apart may have been answered in another order: exchanges endings with one that fits.
-    /// `None` while one of them has no ending yet.
-    fn twins_may_explain(&mut self, sequence: u64, word: u64) -> Option<bool> {
-        let told_apart_by = |arrival: &Arrival| (arrival.sequence, arrival.word, arrival.passage);
+    /// Indistinguishable copies may have been answered in another order. If a later copy of the front arrival
+    /// has a verdict that fits, swaps their answers and returns true. Returns `None` while such a copy has no
+    /// answer.
+    fn swap_with_identical_copy(&mut self, sequence: u64, word: u64) -> Option<bool> {
+        let identity = |arrival: &Arrival| (arrival.sequence, arrival.word, arrival.passage);
         for later in 1..self.queue.len() {
-            if told_apart_by(&self.queue[later]) != told_apart_by(&self.queue[0]) {
+            if identity(&self.queue[later]) != identity(&self.queue[0]) {
                 continue;
             }
             match self.queue[later].answer? {
-                Answer::Verdict(told) if self.explains(sequence, word, told) => {
-                    let mine = self.queue[0].answer.replace(Answer::Verdict(told));
-                    self.queue[later].answer = mine;
+                Answer::Verdict(actual) if self.explains(sequence, word, actual) => {
+                    let front_answer = self.queue[0].answer.replace(Answer::Verdict(actual));
+                    self.queue[later].answer = front_answer;
                     return Some(true);
                 }
                 _ => {}
@@ -173,9 +192,9 @@ impl Stream {
         Some(false)
     }
 
-    /// What is spent at the admission of the first arrival is forgotten, and may be where only an earlier admission of the
-    /// node was past it.
-    fn forget(&mut self) {
+    /// Applies retirement before the front arrival. A candidate that is spent at this admission becomes
+    /// empty. If only an earlier admission's clock was past it, an empty candidate is added beside it.
+    fn retire_spent(&mut self) {
         let Some(Arrival { wall, latest, .. }) = self.queue.front() else { return };
         let mut may_be_forgotten = false;
         for candidate in self.candidates.iter_mut().filter(|candidate| candidate.is_retained()) {
@@ -188,6 +207,7 @@ impl Stream {
         if may_be_forgotten {
             self.candidates.push(Candidate::default());
         }
+        // Keep at most one empty candidate.
         let mut forgotten = 0;
         self.candidates.retain(|candidate| {
             forgotten += u32::from(!candidate.is_retained());
@@ -195,24 +215,28 @@ impl Stream {
         });
     }
 
-    fn take(&mut self, told: VerdictKind) -> Option<Mismatch> {
-        if self.candidates.is_empty() && !self.torn {
+    /// Applies the front arrival, and keeps the candidates that give the `actual` verdict.
+    fn apply_verdict(&mut self, actual: VerdictKind) -> Option<Mismatch> {
+        if self.candidates.is_empty() && !self.is_damaged {
             return None;
         }
         let arrival = self.queue.front()?;
         let sequence = arrival.sequence;
         let expected = self.candidates.first().map(|first| first.window.classify(sequence, arrival.word));
-        self.candidates.retain(|candidate| candidate.observe(arrival) == told);
-        // Once it is told the stream is not judged until the next life, so that one slip is one violation.
-        let mismatch = self.candidates.is_empty().then_some(Mismatch { sequence, told, expected });
-        self.torn = false;
+        self.candidates.retain(|candidate| candidate.observe(arrival) == actual);
+        // With no candidates left, the stream is not checked until the next restart, so one mistake is
+        // reported once.
+        let mismatch = self.candidates.is_empty().then_some(Mismatch { sequence, actual, expected });
+        self.is_damaged = false;
         mismatch
     }
 
-    fn take_untold(&mut self, errors: u32) {
+    /// Applies the front arrival, whose result is unknown. If its batch may have failed, the previous
+    /// candidates remain too.
+    fn apply_unanswered(&mut self, errors: u32) {
         let may_have_failed = self.queue.front().is_some_and(|arrival| errors != arrival.errors);
         let without = may_have_failed.then(|| self.candidates.clone());
-        self.forget();
+        self.retire_spent();
         let Some(arrival) = self.queue.front() else { return };
         for candidate in &mut self.candidates {
             candidate.observe(arrival);
@@ -222,16 +246,17 @@ impl Stream {
                 self.candidates.push(candidate);
             }
         }
-        if self.candidates.len() > MOST_CANDIDATES {
+        if self.candidates.len() > MAX_CANDIDATES {
             self.candidates = smallvec![];
         }
     }
 }
 
-/// See the module.
+/// Compares each verdict of a durable window with its reference window.
 #[derive(Default)]
 pub struct Verdict {
-    streams: Each<RecordNumber, Option<Stream>>,
+    streams: Each<RecordNumber, Option<WindowModel>>,
+    /// Counts the events at each node that may have failed a batch.
     errors: PerNode<u32>,
     /// Whether a disk error has occurred since the last directory flush.
     is_failing: PerNode<bool>,
@@ -251,7 +276,7 @@ impl Monitor for Verdict {
                             earlier.skip_waiting(found);
                         }
                         let image = now.view.loaded_record(*node, now.numbers.name(now.record())).image;
-                        state.insert(Stream::begin(*life, &image, &transaction.stream))
+                        state.insert(WindowModel::begin(*life, &image, &transaction.stream))
                     }
                 };
                 return state.queue.push_back(Arrival {
@@ -267,7 +292,7 @@ impl Monitor for Verdict {
             }
             Event::Seen(Seen::Answered { node, life, transaction, passage, answer, .. }) => {
                 let answer = match answer {
-                    // The window was not asked.
+                    // A redelivery from custody bypasses the window.
                     Answer::Verdict(kind @ VerdictKind::Redelivered) => Answer::Refused(kind.id()),
                     _ => *answer,
                 };
@@ -293,13 +318,14 @@ impl Monitor for Verdict {
         };
         let state = self.streams.at(now.record()).as_mut().filter(|state| state.life == life);
         let Some(state) = state else { return };
-        state.ended(transaction.sequence.0, DigestKey::word(&transaction.digest), passage, answer);
-        let Some(Mismatch { sequence, told, expected }) = state.judge(*self.errors.at(node), found) else {
+        state.record_answer(transaction.sequence.0, DigestKey::word(&transaction.digest), passage, answer);
+        let Some(Mismatch { sequence, actual, expected }) = state.judge(*self.errors.at(node), found) else {
             return;
         };
-        let (stream, told) = (now.names.stream(&transaction.stream), told.id());
+        let stream = now.names.stream(&transaction.stream);
+        let actual = actual.id();
         let expected = expected.map_or("unavailable, because its record is damaged", |kind| kind.id());
-        let saw = format!("as {told}, but earlier arrivals make it {expected}");
+        let saw = format!("as {actual}, but earlier arrivals make it {expected}");
         found.broken(node, format!("{node} judged {stream}#{sequence} {saw}"));
     }
 

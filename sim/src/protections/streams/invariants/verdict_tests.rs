@@ -1,11 +1,11 @@
-//! Ledgers by hand for `streams/verdict`.
+//! Tests of `streams/verdict`.
 
 use super::*;
 use crate::invariants::EffectCause;
 use crate::plan::DiskOperation;
 use crate::protections::streams::event::{Seen, World};
 use crate::protections::streams::invariants::fake::{
-    COPY, HONEST, Image, Ledger, brief, receiver_record, record_of, transaction,
+    COPY, HONEST, Image, Ledger, receiver_record, record_of, short_lived, transaction,
 };
 use groundhog_engine::host::disk::DiskErrorKind;
 
@@ -22,7 +22,9 @@ fn judged(ledger: &mut Ledger, sequence: u64, verdict: VerdictKind) {
 }
 
 fn disk_error(ledger: &mut Ledger) {
-    let (node, life, error) = (NodeId(3), ledger.life(3), Some(DiskErrorKind::Io));
+    let node = NodeId(3);
+    let life = ledger.life(3);
+    let error = Some(DiskErrorKind::Io);
     let operation = DiskOperation::Flush;
     ledger.event(&Event::World(World::DiskAnswered {
         node,
@@ -36,7 +38,8 @@ fn disk_error(ledger: &mut Ledger) {
 }
 
 fn abandoned(ledger: &mut Ledger, sequence: u64) {
-    let (node, life) = (NodeId(3), ledger.life(3));
+    let node = NodeId(3);
+    let life = ledger.life(3);
     ledger.event(&Event::Seen(Seen::AdmissionAbandoned {
         message: None,
         node,
@@ -68,15 +71,17 @@ fn verdicts_follow_from_what_arrived() {
 }
 
 #[test]
-fn what_failed_or_was_refused_never_was() {
-    for (answer, breaks) in [(Answer::FailedBatch, false), (Answer::Refused("stream-unavailable"), false)] {
-        for (verdict, breaks) in [(VerdictKind::Advance, breaks), (VerdictKind::Replay, true)] {
+fn failed_and_refused_admissions_leave_the_window_unchanged() {
+    for (answer, is_violation) in
+        [(Answer::FailedBatch, false), (Answer::Refused("stream-unavailable"), false)]
+    {
+        for (verdict, is_violation) in [(VerdictKind::Advance, is_violation), (VerdictKind::Replay, true)] {
             let mut ledger = ledger();
             judged(&mut ledger, 5, VerdictKind::First);
             ledger.arrived(3, &sent(6), HONEST);
             ledger.answered(3, &sent(6), HONEST, answer);
             judged(&mut ledger, 6, verdict);
-            assert_eq!(ledger.finish().len(), usize::from(breaks), "{answer:?} {verdict:?}");
+            assert_eq!(ledger.finish().len(), usize::from(is_violation), "{answer:?} {verdict:?}");
         }
     }
 }
@@ -99,7 +104,7 @@ fn answers_may_come_in_another_order_than_arrivals() {
 
 #[test]
 fn an_abandoned_admission_counts_unless_the_disk_had_an_error() {
-    for (error, again, breaks) in [
+    for (error, again, is_violation) in [
         (false, VerdictKind::Replay, false),
         (false, VerdictKind::Late, true),
         (true, VerdictKind::Replay, false),
@@ -115,13 +120,13 @@ fn an_abandoned_admission_counts_unless_the_disk_had_an_error() {
         }
         judged(&mut ledger, 7, VerdictKind::Advance);
         judged(&mut ledger, 6, again);
-        assert_eq!(ledger.finish().len(), usize::from(breaks), "{error} {again:?}");
+        assert_eq!(ledger.finish().len(), usize::from(is_violation), "{error} {again:?}");
     }
 }
 
 #[test]
-fn after_a_restart_the_disk_says_what_was() {
-    for (image, verdict, breaks) in [
+fn after_a_restart_the_window_is_the_one_on_disk() {
+    for (image, verdict, is_violation) in [
         (Image::Window(1, (1, 3), vec![(5, 6)]), VerdictKind::Replay, false),
         (Image::Window(1, (1, 3), vec![(5, 6)]), VerdictKind::First, true),
         (Image::Absent, VerdictKind::First, false),
@@ -133,28 +138,29 @@ fn after_a_restart_the_disk_says_what_was() {
         ledger.view.certain(3, receiver_record(1, 3), image.clone());
         ledger.restarted(3);
         judged(&mut ledger, 5, verdict);
-        assert_eq!(ledger.finish().len(), usize::from(breaks), "{image:?} {verdict:?}");
+        assert_eq!(ledger.finish().len(), usize::from(is_violation), "{image:?} {verdict:?}");
     }
 }
 
-/// A control stream that is spent after 4,000 ms took sequence 5; then 6 arrives, spent much later, and is judged.
+/// A stream that is spent after 4,000 ms admits sequence 5. The node reads `clocks` at later admissions, and
+/// at the last one gives `verdict` to the long-lived sequence 6. Returns the number of violations.
 fn next_of_a_spent_stream(clocks: &[u64], verdict: VerdictKind) -> usize {
     let mut ledger = ledger();
-    ledger.admitted(3, &brief(1, 3, 5), COPY, VerdictKind::First);
+    ledger.admitted(3, &short_lived(1, 3, 5), COPY, VerdictKind::First);
     let (last, before) = clocks.split_last().unwrap();
     before.iter().for_each(|clock| ledger.clock_shows(*clock));
-    let next = Transaction { expires: WallMs(50_000), ..brief(1, 3, 6) };
+    let next = Transaction { expires: WallMs(50_000), ..short_lived(1, 3, 6) };
     ledger.arrived_at(3, WallMs(*last), &next, COPY);
     ledger.answered(3, &next, COPY, Answer::Verdict(verdict));
-    // What it began with, or went on with, is in its window.
+    // Whether or not the stream started again, sequence 6 is now in its window.
     ledger.arrived_at(3, WallMs(*last), &next, COPY);
     ledger.answered(3, &next, COPY, Answer::Verdict(VerdictKind::Replay));
     ledger.finish().len()
 }
 
 #[test]
-fn a_stream_begins_anew_once_all_that_it_accepted_is_spent() {
-    for (clocks, verdict, breaks) in [
+fn a_stream_starts_again_once_it_is_spent() {
+    for (clocks, verdict, expected_violations) in [
         (&[4_000][..], VerdictKind::Advance, 0),
         (&[4_000], VerdictKind::First, 1),
         (&[4_001], VerdictKind::First, 0),
@@ -163,32 +169,32 @@ fn a_stream_begins_anew_once_all_that_it_accepted_is_spent() {
         (&[4_001, 4_000], VerdictKind::Advance, 0),
         (&[4_001, 4_000], VerdictKind::Late, 1),
     ] {
-        assert_eq!(next_of_a_spent_stream(clocks, verdict), breaks, "{clocks:?} {verdict:?}");
+        assert_eq!(next_of_a_spent_stream(clocks, verdict), expected_violations, "{clocks:?} {verdict:?}");
     }
 }
 
 #[test]
-fn a_life_begins_with_the_age_that_the_disk_shows() {
-    for (clock, verdict, breaks) in [
+fn a_restored_stream_keeps_its_spent_time() {
+    for (clock, verdict, expected_violations) in [
         (4_000, VerdictKind::Replay, 0),
         (4_000, VerdictKind::First, 1),
         (4_001, VerdictKind::First, 0),
         (4_001, VerdictKind::Replay, 1),
     ] {
         let mut ledger = ledger();
-        let sent = brief(1, 3, 5);
-        ledger.view.certain(3, record_of(&sent), Image::Brief(1, (1, 3), vec![(5, 5)]));
+        let sent = short_lived(1, 3, 5);
+        ledger.view.certain(3, record_of(&sent), Image::ShortLived(1, (1, 3), vec![(5, 5)]));
         ledger.arrived_at(3, WallMs(clock), &sent, COPY);
         ledger.answered(3, &sent, COPY, Answer::Verdict(verdict));
-        assert_eq!(ledger.finish().len(), breaks, "{clock} {verdict:?}");
+        assert_eq!(ledger.finish().len(), expected_violations, "{clock} {verdict:?}");
     }
 }
 
 #[test]
-fn a_failed_retirement_never_was() {
+fn a_failed_retirement_is_rolled_back() {
     let mut ledger = ledger();
-    ledger.admitted(3, &brief(1, 3, 5), COPY, VerdictKind::First);
-    let next = Transaction { expires: WallMs(50_000), ..brief(1, 3, 6) };
+    ledger.admitted(3, &short_lived(1, 3, 5), COPY, VerdictKind::First);
+    let next = Transaction { expires: WallMs(50_000), ..short_lived(1, 3, 6) };
     ledger.arrived_at(3, WallMs(4_001), &next, COPY);
     ledger.answered(3, &next, COPY, Answer::FailedBatch);
     // The clock was set back meanwhile.
@@ -209,7 +215,7 @@ fn a_boot_is_judged_by_what_it_read_whatever_happens_to_the_record_later() {
         let mut ledger = ledger();
         ledger.view.certain(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(5, 6)]));
         ledger.restarted(3);
-        ledger.strike(3, receiver_record(1, 3), EffectCause::Operator, left.clone());
+        ledger.apply_fault(3, receiver_record(1, 3), EffectCause::Operator, left.clone());
         if restarts {
             ledger.restarted(3);
         }

@@ -141,6 +141,7 @@ fn lifetime_defects(transaction: &WireTransaction, now: u64) -> Defects {
     ])
 }
 
+/// The defects whose conditions do not hold.
 fn failed<const N: usize>(conditions: [(bool, &'static str); N]) -> Defects {
     conditions.into_iter().filter(|(holds, _)| !holds).map(|(_, defect)| defect).collect()
 }

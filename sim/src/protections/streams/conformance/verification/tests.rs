@@ -1,3 +1,5 @@
+//! Tests of the verification oracle.
+
 use super::claims::Domain;
 use super::frames::Expected;
 use super::wire::{WireMail, WirePayload};

@@ -185,13 +185,14 @@ impl Model {
         }
     }
 
+    /// Notes that the current decision depends on the table's size, and therefore on its newest record.
     fn read_size(&mut self, table: Table) {
         if let Some(newest) = self.newest[table as usize] {
             self.read(newest);
         }
     }
 
-    /// Each bad record takes a place in both tables.
+    /// Each bad record counts towards the capacity of both tables.
     fn is_full(&self, streams: usize, now: &Now<'_>) -> bool {
         streams + self.bad_records.len() >= now.plan.config.stream_capacity as usize
     }
@@ -294,6 +295,8 @@ impl Model {
         Ruling::Taken
     }
 
+    /// Applies an admission to the model and returns the expected ruling. The checks are in their specified
+    /// order.
     fn admit(
         &mut self,
         call: &Call,

@@ -1,8 +1,11 @@
+//! Tests of `streams/tables`.
+
 use super::*;
 use crate::protections::streams::Config;
 use crate::protections::streams::invariants::available::CAPACITY;
 use crate::protections::streams::invariants::fake::{
-    BRIEF_SPENT_MS, HONEST, Image, Ledger, brief, record_of, reservation, sender_record, transaction,
+    HONEST, Image, Ledger, SHORT_LIVED_SPENT_MS, record_of, reservation, sender_record, short_lived,
+    transaction,
 };
 use groundhog_engine::host::observe::TransitionNumber;
 use groundhog_engine::streams::TableUse;
@@ -52,8 +55,8 @@ fn decide(ledger: &mut Ledger, sent: &Transaction, full_share: Option<u32>) {
 /// Node 3 has admitted one short-lived stream, and reported that it has `reported` streams.
 fn with_one_stream(self_share: u32, reported: Option<u32>) -> Ledger {
     let mut ledger = opened(self_share);
-    arrive(&mut ledger, &brief(1, 3, 1), 0);
-    decide(&mut ledger, &brief(1, 3, 1), None);
+    arrive(&mut ledger, &short_lived(1, 3, 1), 0);
+    decide(&mut ledger, &short_lived(1, 3, 1), None);
     if let Some(streams) = reported {
         let used = TableUse { streams, own: streams, ..TableUse::default() };
         ledger.engine(3, Report::Own(EngineEvent::TableUse { used }));
@@ -62,8 +65,8 @@ fn with_one_stream(self_share: u32, reported: Option<u32>) -> Ledger {
 }
 
 fn violations_after_second_stream(mut ledger: Ledger, full_share: Option<u32>) -> usize {
-    arrive(&mut ledger, &brief(2, 3, 1), 0);
-    decide(&mut ledger, &brief(2, 3, 1), full_share);
+    arrive(&mut ledger, &short_lived(2, 3, 1), 0);
+    decide(&mut ledger, &short_lived(2, 3, 1), full_share);
     ledger.finish().len()
 }
 
@@ -95,9 +98,9 @@ fn a_stream_is_retired_in_the_first_millisecond_after_it_is_spent() {
     for (late_ms, retires, violations) in [(0, false, 0), (0, true, 1), (1, false, 1), (1, true, 0)] {
         let mut ledger = with_one_stream(2, Some(1));
         let other = transaction(2, 3, 0, 2);
-        arrive(&mut ledger, &other, BRIEF_SPENT_MS + late_ms);
+        arrive(&mut ledger, &other, SHORT_LIVED_SPENT_MS + late_ms);
         if retires {
-            ledger.retired(3, &brief(1, 3, 1), 2);
+            ledger.retired(3, &short_lived(1, 3, 1), 2);
         }
         decide(&mut ledger, &other, None);
         assert_eq!(ledger.finish().len(), violations, "{late_ms} {retires}");

@@ -1,6 +1,6 @@
-//! A hand-made ledger over a hand-made disk, for the tests of the invariants.
+//! A fake ledger that feeds scripted events to one invariant, and builders for those events.
 
-pub use super::fake_view::{BRIEF_SPENT_MS, FakeView, Image};
+pub use super::fake_view::{FakeView, Image, SHORT_LIVED_SPENT_MS};
 
 use super::catalogue;
 use crate::invariants::{EffectCause, FileId, InvariantSelection};
@@ -26,7 +26,7 @@ use groundhog_engine::units::{Sequence, WallMs};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The original copy, on an honest way.
+/// The original copy, delivered directly and in order.
 pub const HONEST: Passage = Passage { honest: true, copy: 0, link: None };
 /// A retransmission.
 pub const COPY: Passage = Passage { honest: false, copy: 1, link: None };
@@ -48,9 +48,10 @@ pub fn stream(origin: u16, destination: u16) -> StreamKey {
     }
 }
 
-/// A transaction of the application stream from one node to another that never expires; `tag` makes its digest, and its ends.
+/// An application transaction that never expires. Its digest is built from `tag` and the two nodes.
 pub fn transaction(origin: u16, destination: u16, sequence: u64, tag: u8) -> Transaction {
-    let (stream, sequence) = (stream(origin, destination), Sequence(sequence));
+    let stream = stream(origin, destination);
+    let sequence = Sequence(sequence);
     let mut digest = [tag; 32];
     digest[8..10].copy_from_slice(&origin.to_le_bytes());
     digest[10..12].copy_from_slice(&destination.to_le_bytes());
@@ -71,7 +72,7 @@ pub fn plan_of_a_burst(node: u16, to: u16, count: u32) -> Plan {
     Plan { nodes, actions: vec![action], ..Ledger::plan() }
 }
 
-/// A record's name out of a number.
+/// An arbitrary record name for each number.
 pub fn record(number: u8) -> RecordName {
     RecordName([number; 20])
 }
@@ -81,7 +82,7 @@ pub fn receiver_record(origin: u16, destination: u16) -> RecordName {
     record_name_of(Table::Receiver, &stream(origin, destination))
 }
 
-/// The sender's record, likewise.
+/// The sender's record of the application stream from one node to another.
 pub fn sender_record(origin: u16, destination: u16) -> RecordName {
     record_name_of(Table::Sender, &stream(origin, destination))
 }
@@ -91,15 +92,17 @@ pub fn record_of(transaction: &Transaction) -> RecordName {
     record_name_of(Table::Receiver, &transaction.stream)
 }
 
-/// The control stream from one node to another, at a sequence that its tag is, spent after [`BRIEF_SPENT_MS`].
-pub fn brief(origin: u16, destination: u16, sequence: u8) -> Transaction {
-    let mut brief = transaction(origin, destination, u64::from(sequence), sequence);
-    (brief.stream.class, brief.expires) = (Class::Control, WallMs(BRIEF_SPENT_MS - CLOCK_TOLERANCE_MS));
-    brief.digest[12] = 0;
-    brief
+/// A control transaction that is spent after [`SHORT_LIVED_SPENT_MS`]. Its sequence is also its digest tag.
+pub fn short_lived(origin: u16, destination: u16, sequence: u8) -> Transaction {
+    let mut short_lived = transaction(origin, destination, u64::from(sequence), sequence);
+    short_lived.stream.class = Class::Control;
+    short_lived.expires = WallMs(SHORT_LIVED_SPENT_MS - CLOCK_TOLERANCE_MS);
+    short_lived.digest[12] = 0;
+    short_lived
 }
 
-/// An admission by advance that staged its record; its digest is all `tag`.
+/// The report of an admission from node 1 at node 3 that advances the window and stages its record in
+/// `batch`. Every byte of its digest is `tag`.
 pub fn admission(transition: u64, sequence: u64, tag: u8, batch: u64) -> Report<'static> {
     let (verdict, digest) = (VerdictKind::Advance, [tag; 32]);
     Report::Own(EngineEvent::Transition {
@@ -114,7 +117,8 @@ pub fn admission(transition: u64, sequence: u64, tag: u8, batch: u64) -> Report<
 
 /// A reservation of one sequence from node 1 to node 3.
 pub fn reservation(transition: u64, first: u64, lease: u64, staged: Option<u64>) -> Report<'static> {
-    let (first, lease) = (Sequence(first), Sequence(lease));
+    let first = Sequence(first);
+    let lease = Sequence(lease);
     Report::Own(EngineEvent::Transition {
         transition: TransitionNumber(transition),
         stream: *STREAM,
@@ -127,19 +131,19 @@ pub fn reservation(transition: u64, first: u64, lease: u64, staged: Option<u64>)
 
 static STREAM: std::sync::LazyLock<StreamKey> = std::sync::LazyLock::new(|| stream(1, 3));
 
-/// A ledger by hand, read by one invariant.
+/// Feeds scripted events to one invariant and collects its violations.
 pub struct Ledger {
     book: Book,
     at: SimTime,
     ns_per_event: u64,
-    lives: BTreeMap<u16, u32>,
+    incarnations: BTreeMap<u16, u32>,
     broken: Vec<Violation>,
     /// The disks.
     pub view: FakeView,
 }
 
 impl Ledger {
-    /// A plan of no nodes, links, actions and faults.
+    /// A plan without nodes, links, actions or faults.
     pub fn plan() -> Plan {
         Plan {
             format: crate::plan::FORMAT,
@@ -195,27 +199,28 @@ impl Ledger {
         }
     }
 
-    /// A ledger of eight nodes that the invariant of this id reads.
+    /// Creates a ledger with eight named nodes that runs only the invariant `id`.
     pub fn over(id: &str, plan: Plan) -> Self {
-        let plan = Arc::new(streams::Plan::of(&Arc::new(plan)).expect("a plan of streams"));
+        let plan = Arc::new(streams::Plan::of(&Arc::new(plan)).expect("a valid streams plan"));
         let names = Names::new((0..8).map(|node| (NodeId(node), did(node))));
-        let (invariants, only) = (catalogue::build_all(), InvariantSelection::Ids([id.to_owned()].into()));
+        let invariants = catalogue::build_all();
+        let only = InvariantSelection::Ids([id.to_owned()].into());
         Self {
             book: Book::new(&plan, &names, invariants, &only),
             at: SimTime(0),
             ns_per_event: 1_000,
-            lives: BTreeMap::new(),
+            incarnations: BTreeMap::new(),
             broken: Vec::new(),
             view: FakeView::default(),
         }
     }
 
-    /// The life of a node.
+    /// The node's current incarnation.
     pub fn life(&self, node: u16) -> Life {
-        Life(self.lives.get(&node).copied().unwrap_or(0))
+        Life(self.incarnations.get(&node).copied().unwrap_or(0))
     }
 
-    /// Time passes.
+    /// Advances the simulated time.
     pub fn wait_us(&mut self, us: u64) {
         self.at = self.at.plus_ns(us * 1_000);
     }
@@ -225,14 +230,14 @@ impl Ledger {
         self.ns_per_event = 0;
     }
 
-    /// Any event.
+    /// Feeds one event to the invariant.
     pub fn event(&mut self, event: &Event<'_>) {
         self.at = self.at.plus_ns(self.ns_per_event);
         recorded(event, |event| self.book.event(self.at, event, &self.view, &mut self.broken));
     }
 
-    /// A life ends by process death or loss of power, and no other begins.
-    pub fn died_unopened(&mut self, node: u16, death: Death) {
+    /// Crashes the node and leaves it down.
+    pub fn crashed_without_restart(&mut self, node: u16, death: Death) {
         let life = self.life(node);
         let at = NodeId(node);
         self.event(&Event::World(World::Died {
@@ -248,26 +253,26 @@ impl Ledger {
         }
     }
 
-    /// A life ends by process death or loss of power and the next is ready.
-    pub fn died(&mut self, node: u16, death: Death) {
-        self.died_unopened(node, death);
+    /// Crashes the node and restarts it until it is ready.
+    pub fn crashed(&mut self, node: u16, death: Death) {
+        self.crashed_without_restart(node, death);
         let life = self.life(node);
         let at = NodeId(node);
         let life = Life(life.0 + 1);
-        self.lives.insert(node, life.0);
+        self.incarnations.insert(node, life.0);
         self.event(&Event::World(World::Booted { node: at, life, wall: WallMs(0) }));
         self.view.open(at);
         self.event(&Event::World(World::Ready { node: at, life }));
     }
 
     /// A fault replaces a record with `left`.
-    pub fn strike(&mut self, node: u16, record: RecordName, cause: EffectCause, left: Image) {
-        self.view.strike(node, (self.at, self.life(node)), FileId::Record(record), cause, left);
+    pub fn apply_fault(&mut self, node: u16, record: RecordName, cause: EffectCause, left: Image) {
+        self.view.apply_fault(node, (self.at, self.life(node)), FileId::Record(record), cause, left);
     }
 
     /// An operator removes the directory of the node's store.
     pub fn remove_store(&mut self, node: u16) {
-        self.view.strike(
+        self.view.apply_fault(
             node,
             (self.at, self.life(node)),
             FileId::Store,
@@ -276,12 +281,12 @@ impl Ledger {
         );
     }
 
-    /// As [`Ledger::died`], of the process.
+    /// Crashes the node's process and restarts it.
     pub fn restarted(&mut self, node: u16) {
-        self.died(node, Death::Process);
+        self.crashed(node, Death::Process);
     }
 
-    /// A dispatch, advancing.
+    /// Records a dispatch with the verdict `Advance`.
     pub fn dispatched(&mut self, node: u16, transaction: &Transaction) {
         let life = self.life(node);
         let verdict = VerdictKind::Advance;
@@ -297,7 +302,7 @@ impl Ledger {
         }));
     }
 
-    /// A signature leaves its node.
+    /// Records that a signed transaction has left its sender.
     pub fn exposed(&mut self, node: u16, transaction: &Transaction) {
         let life = self.life(node);
         let message = message(u32::try_from(transaction.sequence.0).unwrap());
@@ -309,17 +314,17 @@ impl Ledger {
         }));
     }
 
-    /// An arrival at admission, when the node's clock shows 0.
+    /// Records an arrival at wall time 0.
     pub fn arrived(&mut self, node: u16, transaction: &Transaction, passage: Passage) {
         self.arrived_at(node, WallMs(0), transaction, passage);
     }
 
-    /// An arrival at admission, and what the node's clock shows.
+    /// Records an arrival at the given wall time, charged to the inbox's share.
     pub fn arrived_at(&mut self, node: u16, wall: WallMs, transaction: &Transaction, passage: Passage) {
         self.introduced(node, wall, transaction, (passage, Introducer::Inbox));
     }
 
-    /// An arrival at admission, and whom it is charged to.
+    /// Records an arrival that is charged to the given introducer.
     pub fn introduced(
         &mut self,
         node: u16,
@@ -340,12 +345,12 @@ impl Ledger {
         }));
     }
 
-    /// Node 3 admits something of another stream when its clock shows this.
+    /// Makes node 3 read `wall` from its clock, by an arrival in an unrelated stream.
     pub fn clock_shows(&mut self, wall: u64) {
         self.arrived_at(3, WallMs(wall), &transaction(7, 3, 0, 77), COPY);
     }
 
-    /// The answer of an admission.
+    /// Records the answer to an admission.
     pub fn answered(&mut self, node: u16, transaction: &Transaction, passage: Passage, answer: Answer) {
         let life = self.life(node);
         let record = record_name_of(Table::Receiver, &transaction.stream);
@@ -361,7 +366,7 @@ impl Ledger {
         }));
     }
 
-    /// Arrival and verdict at once.
+    /// Records an arrival and its verdict, which need not be an admitting one.
     pub fn admitted(&mut self, node: u16, transaction: &Transaction, passage: Passage, verdict: VerdictKind) {
         self.arrived(node, transaction, passage);
         self.answered(node, transaction, passage, Answer::Verdict(verdict));
@@ -372,7 +377,7 @@ impl Ledger {
         crate::ledger::Monitor::observation(&mut self.book, self.at, NodeId(node), value, &self.view);
     }
 
-    /// An engine reports.
+    /// Records a report of the node's engine.
     pub fn engine(&mut self, node: u16, event: Report<'_>) {
         let life = self.life(node);
         self.event(&Event::Engine { node: NodeId(node), life, event });
@@ -380,7 +385,8 @@ impl Ledger {
 
     /// An engine retires the stream of a transaction.
     pub fn retired(&mut self, node: u16, transaction: &Transaction, batch: u64) {
-        let (record, staged) = (record_of(transaction), BatchNumber(batch));
+        let record = record_of(transaction);
+        let staged = BatchNumber(batch);
         self.engine(
             node,
             Report::Own(EngineEvent::Retired {
@@ -429,18 +435,18 @@ impl Ledger {
         self.engine(node, Report::Commit(CommitEvent::BatchFailed { batch, undone, state_digest: [0; 32] }));
     }
 
-    /// The run ends; what was broken, in words.
+    /// Ends the run and returns the descriptions of its violations.
     pub fn finish(self) -> Vec<String> {
         self.finish_with_deviations().0
     }
 
-    /// The run ends; what was broken, in words, and the tolerated deviations that the invariant counted.
+    /// Ends the run and returns the descriptions of its violations, and the counts of tolerated deviations.
     pub fn finish_with_deviations(self) -> (Vec<String>, BTreeMap<&'static str, u64>) {
         let Outcome { violations, deviations, .. } = self.outcome();
         (violations.into_iter().map(|violation| violation.saw).collect(), deviations)
     }
 
-    /// The run ends, and what it gives.
+    /// Ends the run and returns its outcome.
     pub fn outcome(mut self) -> Outcome {
         let outcome = self.book.finish(self.at, &self.view, true, &mut self.broken);
         Outcome { violations: self.broken, ..outcome }

@@ -1,4 +1,4 @@
-//! Hand-made disks, for the tests of the invariants.
+//! A fake `View` whose disk contents are set by the tests of the invariants.
 
 use super::fake::stream;
 use crate::invariants::{
@@ -19,24 +19,25 @@ use groundhog_engine::units::{Sequence, WallMs};
 use std::any::Any;
 use std::collections::BTreeMap;
 
-/// When what `fake::brief` makes is spent.
-pub const BRIEF_SPENT_MS: u64 = 4_000;
+/// The spent time of the transactions from `fake::short_lived`.
+pub const SHORT_LIVED_SPENT_MS: u64 = 4_000;
 
-/// A record as a disk may hold it.
+/// The contents of a record file. The first number is its generation, and the pair is its origin and
+/// destination.
 #[derive(Clone, Debug)]
 pub enum Image {
     /// No file.
     Absent,
-    /// Not whole.
+    /// An incomplete file.
     Torn,
-    /// Whole, of no readable value.
+    /// A complete file with an undecodable value.
     Generation(u64),
     /// A sender's lease for the application stream between two nodes.
     Lease(u64, (u16, u16), u64),
     /// A receiver's window: sequences with the tags of their digests. Never spent.
     Window(u64, (u16, u16), Vec<(u64, u8)>),
-    /// The same of the control stream, spent after [`BRIEF_SPENT_MS`].
-    Brief(u64, (u16, u16), Vec<(u64, u8)>),
+    /// Like `Window`, but for the control stream, and spent after [`SHORT_LIVED_SPENT_MS`].
+    ShortLived(u64, (u16, u16), Vec<(u64, u8)>),
 }
 
 impl Image {
@@ -51,8 +52,8 @@ impl Image {
             Image::Window(generation, ends, slots) => {
                 (*generation, window(*ends, Class::Application, u64::MAX, slots))
             }
-            Image::Brief(generation, ends, slots) => {
-                (*generation, window(*ends, Class::Control, BRIEF_SPENT_MS, slots))
+            Image::ShortLived(generation, ends, slots) => {
+                (*generation, window(*ends, Class::Control, SHORT_LIVED_SPENT_MS, slots))
             }
         };
         RecordImage::Whole { generation, value }
@@ -79,23 +80,30 @@ fn path_of(file: FileId<'_>) -> Option<DiskPath> {
 }
 
 fn window((origin, destination): (u16, u16), class: Class, spent: u64, slots: &[(u64, u8)]) -> Bytes {
-    let (stream, mut window) = (StreamKey { class, ..stream(origin, destination) }, None);
+    let stream = StreamKey { class, ..stream(origin, destination) };
+    let mut window = None;
     for (sequence, tag) in slots {
         observe(&mut window, Sequence(*sequence), &[*tag; 32]);
     }
-    encode_receiver(&stream, &window.expect("one slot at least"), &[], Introducer::Inbox, WallMs(spent))
+    encode_receiver(
+        &stream,
+        &window.expect("a window has at least one entry"),
+        &[],
+        Introducer::Inbox,
+        WallMs(spent),
+    )
 }
 
-/// Disks by hand.
+/// The disks and counters of all nodes, as set by a test.
 #[derive(Default)]
 pub struct FakeView {
     visible: BTreeMap<(NodeId, RecordName), (Image, bool)>,
     surviving: BTreeMap<(NodeId, RecordName), Vec<Image>>,
     /// Markers without records, by node.
     pub orphans: Vec<(NodeId, RecordName)>,
-    /// What `store_use` says.
+    /// The result of `store_use` for all nodes.
     pub store_use: StoreUse,
-    /// What nodes count.
+    /// Each node's counters.
     pub counters: BTreeMap<NodeId, Counters>,
     /// The result of `delayed_until` for all nodes.
     pub delayed_until: Option<SimTime>,
@@ -104,24 +112,24 @@ pub struct FakeView {
 }
 
 impl FakeView {
-    /// What a reader sees, and whether the marker is there.
+    /// Sets the version of a record that a read returns, and whether it has a marker.
     pub fn visible(&mut self, node: u16, record: RecordName, image: Image, marked: bool) {
         self.visible.insert((NodeId(node), record), (image, marked));
     }
 
-    /// What a power failure could leave.
+    /// Sets the versions of a record that a power failure could leave.
     pub fn surviving(&mut self, node: u16, record: RecordName, images: &[Image]) {
         self.surviving.insert((NodeId(node), record), images.to_vec());
     }
 
-    /// Both: one image, certain and marked.
+    /// Makes `image` the visible and only surviving version of a record, with a marker.
     pub fn certain(&mut self, node: u16, record: RecordName, image: Image) {
         self.surviving(node, record, std::slice::from_ref(&image));
         self.visible(node, record, image, true);
     }
 
     /// A fault leaves `left` in a file, or removes the store's directory.
-    pub(super) fn strike(
+    pub(super) fn apply_fault(
         &mut self,
         node: u16,
         (at, life): (SimTime, Life),
