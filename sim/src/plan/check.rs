@@ -15,7 +15,7 @@ pub const MAX_ACTIONS: usize = 1_000_000;
 /// The most faults that a plan may hold.
 pub const MAX_FAULTS: usize = 1_000_000;
 
-/// The most changes of one disk that a death in a plan may decide.
+/// The maximum number of disk changes whose survival a planned crash may specify.
 pub const MAX_SURVIVORS: u32 = 1 << 20;
 
 /// A plan is malformed, invalid or in an unsupported format.
@@ -29,8 +29,8 @@ pub(crate) const MAX_RUN_US: u64 = 100 * 86_400 * 1_000_000;
 /// The longest that one frame or one disk operation takes without a fault, in microseconds: a minute.
 pub(crate) const MAX_WAIT_US: u64 = 60_000_000;
 
-/// What is wrong with a share.
-pub(crate) const TOO_MANY: &str = "a value in thousandths is above 1,000";
+/// The error message for a share above 1,000.
+pub(crate) const SHARE_TOO_HIGH: &str = "a value in thousandths is above 1,000";
 
 impl PlanError {
     /// Creates an error from a location in the plan and a description.
@@ -45,12 +45,12 @@ impl From<serde_json::Error> for PlanError {
     }
 }
 
-/// Says where something is wrong, and what, unless it holds.
+/// Returns the error `what` at the location `place`, unless `holds` is true.
 pub(crate) fn ensure(holds: bool, place: impl Display, what: impl Display) -> Result<(), PlanError> {
     if holds { Ok(()) } else { Err(PlanError::wrong(place, what)) }
 }
 
-/// Checks that a number lies between two others, both included.
+/// Checks that `value` is in `least..=most`.
 pub(crate) fn within(place: impl Display, value: u64, least: u64, most: u64) -> Result<(), PlanError> {
     let holds = (least..=most).contains(&value);
     ensure(holds, place, format_args!("{value} is not between {least} and {most}"))
@@ -70,7 +70,7 @@ impl Plan {
         {
             ensure(format.is_u64(), "format", format_args!("expected a plain integer, found {format}"))?;
         }
-        // A summary has a format, too, and says what kind it is.
+        // A summary also has a `format`, but unlike a plan it has a `kind`.
         let Some(found) = value["format"].as_u64().filter(|_| value["kind"].is_null()) else {
             let why = "this is not a plan; `groundhog run --out DIR` writes one, as plan.json";
             return Err(PlanError(why.to_owned()));
@@ -99,7 +99,9 @@ impl Plan {
     /// # Errors
     /// The first problem found.
     pub fn check(&self) -> Result<(), PlanError> {
-        let (format, nodes, protection) = (self.format, self.nodes.len(), self.protection.id());
+        let format = self.format;
+        let nodes = self.nodes.len();
+        let protection = self.protection.id();
         ensure(format == FORMAT, "plan", format_args!("this build does not read format {format}"))?;
         let what = format_args!("it has {nodes} nodes, but 1 to {MAX_NODES} are allowed");
         let fits = nodes <= MAX_NODES || nodes <= MAX_NODES + traffic::extra_nodes(self);
@@ -128,7 +130,7 @@ impl Plan {
             ensure(node.id == NodeId(number), place, format_args!("its id is {}", node.id.0))?;
             ensure(node.cores > 0, place, "it has no cores")?;
         }
-        self.check_figures()?;
+        self.check_ranges()?;
         self.check_links()?;
         self.check_actions()?;
         self.check_faults()?;
@@ -136,8 +138,9 @@ impl Plan {
         traffic::check(self)
     }
 
-    /// Figures with which no run could mean anything: an invariant that breaks under them says nothing of the engine.
-    fn check_figures(&self) -> Result<(), PlanError> {
+    /// Rejects duplicate bugs, and values so extreme that a violation under them would not indicate a bug in
+    /// the engine.
+    fn check_ranges(&self) -> Result<(), PlanError> {
         let unique: BTreeSet<&String> = self.bugs.iter().collect();
         ensure(unique.len() == self.bugs.len(), "bugs", "one is listed twice")?;
         within("end_us", self.end_us, 1, MAX_RUN_US)?;
@@ -165,14 +168,14 @@ impl Plan {
 
     fn check_links(&self) -> Result<(), PlanError> {
         let mut links = BTreeSet::new();
-        for (place, link) in self.links.iter().enumerate() {
+        for (index, link) in self.links.iter().enumerate() {
             let LinkPlan { a, b, number, channels, .. } = *link;
-            let place = format_args!("link {place}");
+            let place = format_args!("link {index}");
             ensure(a <= b, place, "the lower node id must come first")?;
             self.node_exists(b, place)?;
             let what = format_args!("{channels} channels, but 1 to 4 are allowed");
             ensure((1..=4).contains(&channels), place, what)?;
-            ensure(link.loss_per_mille.max(link.duplicate_per_mille) <= 1_000, place, TOO_MANY)?;
+            ensure(link.loss_per_mille.max(link.duplicate_per_mille) <= 1_000, place, SHARE_TOO_HIGH)?;
             let what = format_args!("another link between the same nodes has the number {number}");
             ensure(links.insert((a, b, number)), place, what)?;
         }
@@ -210,7 +213,7 @@ impl Plan {
                         ensure(!links.is_empty(), place, what)?;
                     }
                     if let LinkFault::Loss { per_mille } | LinkFault::Duplicate { per_mille } = fault {
-                        ensure(*per_mille <= 1_000, place, TOO_MANY)?;
+                        ensure(*per_mille <= 1_000, place, SHARE_TOO_HIGH)?;
                     }
                     if let LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel } = fault
                     {
@@ -250,10 +253,10 @@ impl Plan {
             }
             When::Step { count, .. } => ensure(count > 0, place, "steps are counted from 1")?,
             When::Operation { node, .. } => {
-                if let FaultKind::Crash { node: whose, .. } = fault.kind {
+                if let FaultKind::Crash { node: crashed, .. } = fault.kind {
                     let what =
-                        format_args!("an operation of {node} can only crash {node} itself, not {whose}");
-                    ensure(whose == node, place, what)?;
+                        format_args!("an operation of {node} can only crash {node} itself, not {crashed}");
+                    ensure(crashed == node, place, what)?;
                 }
             }
             When::Poll { .. } => {}
@@ -266,7 +269,7 @@ impl Plan {
         ensure(node.index() < self.nodes.len(), place, format_args!("there is no {node}"))
     }
 
-    /// What the links between two nodes are like, whether they are listed or made on demand.
+    /// The links between two nodes, whether they are listed or created on demand.
     #[doc(hidden)]
     pub fn links_between(&self, one: NodeId, other: NodeId) -> Vec<LinkPlan> {
         let ends = (one.min(other), one.max(other));

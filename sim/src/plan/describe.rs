@@ -5,30 +5,30 @@ use super::{Action, ClockFault, Fault, FaultKind, NodePlan, Phase, Plan, Table, 
 use crate::units::NodeId;
 use crate::words::{nth, time};
 
-/// A fault in words.
+/// The parts of a fault's description.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Told {
-    /// Its kind, as counted: `power-failure`.
+    /// The id under which it is counted, such as `power-failure`.
     pub kind: &'static str,
-    /// What tells it from others of its kind, as a label goes on: ` x4`.
+    /// A suffix of its label that distinguishes it from others of its kind, such as ` x4`.
     pub detail: String,
-    /// Whom it strikes.
+    /// The affected node or link.
     pub whom: String,
-    /// What happens, as a sentence begins: `the wall clock of node 3 stands still`.
+    /// The start of its sentence, such as `the wall clock of node 3 is frozen`.
     pub what: String,
-    /// What more is to be said, after its time.
+    /// The text that follows the time in its sentence.
     pub more: String,
-    /// Whether it lasts until it ends.
+    /// Whether it has a duration, so that its sentence gives a start and an end.
     pub lasts: bool,
 }
 
 impl Told {
-    /// A fault that lasts, at one node.
+    /// Describes a fault with a duration at one node.
     pub fn lasting(kind: &'static str, node: NodeId, what: String) -> Self {
         Self { kind, detail: String::new(), whom: node.to_string(), what, more: String::new(), lasts: true }
     }
 
-    /// Its kind and whom it strikes: `slow processor x4, node 3`.
+    /// A short label with its kind and target, such as `slow processor x4, node 3`.
     pub fn label(&self) -> String {
         format!("{}{}, {}", self.kind.replace('-', " "), self.detail, self.whom)
     }
@@ -94,13 +94,22 @@ impl Plan {
                 None => format!("at {}", time(us)),
             },
             When::Operation { life, operation, phase, .. } => {
-                format!("{} disk operation {operation}{}", describe_phase(phase), in_life(life.0))
+                format!(
+                    "{} disk operation {operation}{}",
+                    describe_phase(phase),
+                    describe_incarnation(life.0)
+                )
             }
             When::Step { life, step, table, count, .. } => {
                 let table = describe_table(table);
-                format!("at its {} step {}{table}{}", nth(count.into()), step.id(), in_life(life.0))
+                format!(
+                    "at its {} step {}{table}{}",
+                    nth(count.into()),
+                    step.id(),
+                    describe_incarnation(life.0)
+                )
             }
-            When::Poll { life, poll, .. } => format!("at poll {poll}{}", in_life(life.0)),
+            When::Poll { life, poll, .. } => format!("at poll {poll}{}", describe_incarnation(life.0)),
         };
         let replays = self.crash_model().recent_replays;
         let ending = if lasts {
@@ -115,7 +124,7 @@ impl Plan {
     }
 }
 
-fn in_life(life: u32) -> String {
+fn describe_incarnation(life: u32) -> String {
     if life == 0 { String::new() } else { format!(" after its {} restart", nth(life.into())) }
 }
 

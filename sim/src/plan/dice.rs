@@ -1,6 +1,7 @@
-//! Drawing plans: streams of random integers keyed by seed, purpose and place, and the distributions of scenarios.
+//! Seeded random streams for plan generation, and the distributions of scenario keys.
 //!
-//! Promise: a draw depends on its key alone. One more draw for one purpose moves no draw for another.
+//! A stream depends only on its seed, purpose and index, so sampling more from one stream does not change
+//! another.
 
 use super::series::Aim;
 use rand::{Rng, SeedableRng};
@@ -16,7 +17,8 @@ pub struct Dice {
 }
 
 impl Dice {
-    /// The stream of one purpose of one seed; `place` tells apart equal purposes.
+    /// Creates the stream for one seed and purpose. `place` is an index that distinguishes streams of the
+    /// same purpose.
     pub fn new(seed: u64, purpose: &str, place: u64) -> Self {
         let key = Sha256::new()
             .chain_update(b"groundhog plan\0")
@@ -27,18 +29,18 @@ impl Dice {
         Self { rng: ChaCha8Rng::from_seed(key.into()), aim: None }
     }
 
-    /// Any 64 bits.
+    /// 64 random bits.
     pub fn bits(&mut self) -> u64 {
         self.rng.next_u64()
     }
 
-    /// An integer below `bound`, each as likely.
+    /// A uniform integer below `bound`.
     ///
     /// # Panics
-    /// When `bound` is 0.
+    /// If `bound` is 0.
     pub fn below(&mut self, bound: u64) -> u64 {
-        assert!(bound > 0, "nothing is below zero");
-        // The first `skip` of the 2^64 values are redrawn, so that the rest divides evenly.
+        assert!(bound > 0, "the bound must be positive");
+        // Reject the lowest `skip` of the 2^64 values, to avoid modulo bias.
         let skip = bound.wrapping_neg() % bound;
         loop {
             let bits = self.bits();
@@ -48,10 +50,10 @@ impl Dice {
         }
     }
 
-    /// An integer from `min` to `max`, both included, each as likely.
+    /// A uniform integer in `min..=max`.
     ///
     /// # Panics
-    /// When `min > max`.
+    /// If `min > max`.
     pub fn between(&mut self, min: u64, max: u64) -> u64 {
         assert!(min <= max, "no integer lies between {min} and {max}");
         match (max - min).checked_add(1) {
@@ -60,12 +62,12 @@ impl Dice {
         }
     }
 
-    /// True in so many of a thousand draws.
+    /// Returns `true` with probability `per_mille / 1000`.
     pub fn per_mille(&mut self, per_mille: u64) -> bool {
         self.below(1_000) < per_mille
     }
 
-    /// One of `items`, each as likely; `None` of nothing.
+    /// Picks one of `items` uniformly. Returns `None` if there are none.
     pub fn pick<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
         if items.is_empty() { None } else { Some(&items[self.below(items.len() as u64) as usize]) }
     }
@@ -73,7 +75,7 @@ impl Dice {
     /// One of `items` by weight.
     ///
     /// # Panics
-    /// When the weights sum to 0.
+    /// If the weights sum to 0.
     pub fn weighted<T: Copy>(&mut self, items: &[(T, u32)]) -> T {
         let total = items.iter().map(|(_, weight)| u64::from(*weight)).sum();
         let mut left = self.below(total);
@@ -86,7 +88,7 @@ impl Dice {
         unreachable!("the draw is below the sum of the weights")
     }
 
-    /// Puts `items` in random order, each order as likely.
+    /// Shuffles `items` uniformly.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             items.swap(last, self.below(last as u64 + 1) as usize);
@@ -106,7 +108,7 @@ pub enum Draw {
 }
 
 impl Draw {
-    /// One value.
+    /// Samples the distribution.
     #[doc(hidden)]
     pub fn roll(&self, dice: &mut Dice) -> i64 {
         match self {
@@ -137,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stream_depends_on_seed_purpose_and_place() {
+    fn a_stream_depends_on_seed_purpose_and_index() {
         let first = |seed, purpose, place| Dice::new(seed, purpose, place).bits();
         assert_eq!(first(1, "load", 0), first(1, "load", 0));
         assert_ne!(first(1, "load", 0), first(2, "load", 0));

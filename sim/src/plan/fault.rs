@@ -1,4 +1,4 @@
-//! Faults: when each begins, what it does, when it ends.
+//! The faults of a plan: their start, effect and end.
 
 mod disk;
 
@@ -14,14 +14,15 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// One fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// Its id, kept when other faults are cut.
+    /// Its id, which stays the same when the shrinker removes other faults.
     pub id: FaultId,
     /// When it begins.
     pub at: When,
     /// What it does.
     #[serde(flatten)]
     pub kind: FaultKind,
-    /// When it ends, for one that lasts; at quiescence at the latest. For a crash with a trigger, its deadline.
+    /// When it ends, if it has a duration; at `quiesce_us` at the latest. For a crash with a trigger, its
+    /// deadline.
     pub until_us: Option<u64>,
 }
 
@@ -39,36 +40,36 @@ pub enum When {
         #[serde(rename = "time_us")]
         us: u64,
     },
-    /// At one disk operation of one life, numbered from 0 at submission.
+    /// At one disk operation of one incarnation. Operations are numbered from 0 in order of submission.
     Operation {
-        /// Whose disk.
+        /// The node that owns the disk.
         node: NodeId,
-        /// In which life.
+        /// The node's incarnation.
         life: Life,
         /// The operation's number.
         operation: u64,
-        /// Before it, in its middle, or after its effect and before its answer.
+        /// The point within the operation.
         phase: Phase,
     },
-    /// When an engine of one life reports a step for the `count`-th time (from 1), counting only steps that touch `table`
-    /// where one is named.
+    /// When the engine of one incarnation reports a step for the `count`-th time. If `table` is given, only
+    /// steps that touch it are counted.
     Step {
-        /// Whose engine.
+        /// The node that runs the engine.
         node: NodeId,
-        /// In which life.
+        /// The node's incarnation.
         life: Life,
         /// The step's id (see `Step::id` of the engine).
         step: Step,
         /// Only steps that touch this table.
         table: Option<Table>,
-        /// Which one.
+        /// Which occurrence of the step, from 1.
         count: u32,
     },
-    /// At one poll of one life's tasks, numbered from 0.
+    /// At one poll of an incarnation's tasks. Polls are numbered from 0.
     Poll {
-        /// Whose tasks.
+        /// The node that runs the tasks.
         node: NodeId,
-        /// In which life.
+        /// The node's incarnation.
         life: Life,
         /// The poll's number.
         poll: u64,
@@ -76,7 +77,7 @@ pub enum When {
 }
 
 impl When {
-    /// Whose life it is a place in, and which; `None` of a time.
+    /// The node and incarnation that it refers to, or `None` for a time.
     pub const fn life(&self) -> Option<(NodeId, Life)> {
         match *self {
             Self::Time { .. } => None,
@@ -87,39 +88,40 @@ impl When {
     }
 }
 
-/// Where in an operation a death strikes.
+/// The point within a disk operation at which a crash happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
-    /// It has no effect.
+    /// The operation has no effect.
     Before,
-    /// Some of its effect: a part of a write; another operation takes effect or not.
+    /// A write takes effect in part. Any other operation may or may not take effect.
     Partly,
-    /// Its whole effect, and no answer.
+    /// The operation takes full effect, but does not return.
     After,
 }
 
-/// How a life ends.
+/// The kind of crash that ends an incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Death {
-    /// The process dies; the kernel, its page cache and the wall clock live on.
+    /// The process crashes. The kernel, its page cache and the wall clock are unaffected.
     Process,
     /// The machine loses power.
     Power,
 }
 
-/// What a death leaves to chance, decided: one surviving image of a disk, as data.
+/// Fixes the random choices of a crash, and so selects one surviving disk image.
 ///
-/// A death asks, in this order, what takes effect of the operation that it strikes in its middle, what takes effect of each
-/// other operation that is under way, by its number, and, where power fails, which of the disk's pending changes survive:
-/// names in the order of issue, then sizes and sectors by file. Each is asked once, whatever came of those before it.
+/// A crash makes its choices in this order: what takes effect of the operation that it interrupts; what takes
+/// effect of each other operation in flight, by number; and, in a power failure, which pending changes
+/// survive. Those are the name changes in order of issue, then sizes and sectors by file. Each choice is made
+/// once, regardless of the earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Survivors {
-    /// How many changes the death decides. One that the world finds beyond these is lost.
+    /// The number of choices that are specified. Any further change is lost.
     pub of: u32,
-    /// The places, from 0 and in order, of those that survive or take effect; the rest do not.
+    /// The indices of the changes that survive or take effect, from 0 and ascending. The others are lost.
     pub kept: Vec<u32>,
 }
 
@@ -127,29 +129,29 @@ pub struct Survivors {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields, remote = "Self")]
 pub enum FaultKind {
-    /// Ends the node's life; it boots again after `down_us`.
+    /// Crashes the node, which boots again after `down_us`.
     Crash {
-        /// Whose life.
+        /// The node that crashes.
         node: NodeId,
-        /// How.
+        /// The kind of crash.
         death: Death,
         /// How long the node is down.
         down_us: u64,
-        /// What of the disk survives it; drawn by keyed draws where it is left out.
+        /// The disk changes that survive. If omitted, they are sampled from the seed.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         survivors: Option<Survivors>,
     },
     /// The node's disk misbehaves.
     Disk {
-        /// Whose disk.
+        /// The node that owns the disk.
         node: NodeId,
-        /// How.
+        /// The kind of disk fault.
         fault: DiskFault,
-        /// Which operations it strikes; all that it can strike when empty.
+        /// The kinds of operation that it affects. Empty means all that it can affect.
         operations: Vec<DiskOperation>,
-        /// How many of them it lets pass first.
+        /// The number of matching operations to skip first.
         skip: u32,
-        /// How many it strikes; 0 for all until it ends.
+        /// The number of operations that it affects; 0 for all until it ends.
         count: u32,
     },
     /// A link misbehaves, in one direction or both.
@@ -158,35 +160,35 @@ pub enum FaultKind {
         from: NodeId,
         /// The other end.
         to: NodeId,
-        /// Which of the links between the two; all of them where it is left out.
+        /// Selects one of the links between the two nodes. If omitted, all are affected.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         number: Option<u8>,
-        /// Whether only `from -> to` is touched.
+        /// Whether only `from -> to` is affected.
         one_way: bool,
-        /// How.
+        /// The kind of link fault.
         fault: LinkFault,
     },
     /// A node's clock misbehaves.
     Clock {
-        /// Whose clock.
+        /// The affected node.
         node: NodeId,
-        /// How.
+        /// The kind of clock fault.
         fault: ClockFault,
     },
-    /// The node's processors work this many times slower while this lasts.
+    /// The node's processors are slower while this lasts.
     SlowProcessor {
-        /// Whose processors.
+        /// The affected node.
         node: NodeId,
         /// How many times slower, at least 2.
         factor: u32,
     },
-    /// Something that only the protection knows, in its words.
+    /// A protection-specific fault, as JSON.
     #[serde(skip)]
     Own(Entry),
 }
 
 impl FaultKind {
-    /// The nodes that it strikes. One of the protection's says in `node` which.
+    /// The affected nodes. A protection-specific fault names its node in the field `node`.
     pub fn nodes(&self) -> Vec<NodeId> {
         match self {
             Self::Crash { node, .. }
@@ -205,7 +207,8 @@ impl Plan {
     pub fn told(&self, fault: &Fault) -> Told {
         match &fault.kind {
             FaultKind::Crash { node, death, down_us, survivors } => {
-                let (mut whom, mut more) = (node.to_string(), format!(", down {}", time(*down_us)));
+                let mut whom = node.to_string();
+                let mut more = format!(", down {}", time(*down_us));
                 if let Some(survivors) = survivors {
                     let (kept, of) = (survivors.kept.len(), survivors.of);
                     whom.push_str(&format!(", keeping {kept} of {of} changes"));
@@ -215,9 +218,14 @@ impl Plan {
                 Told { whom, more, lasts: false, ..Told::lasting(death.id(), *node, what) }
             }
             FaultKind::Disk { node, fault, operations, skip, count } => {
-                let (kind, does, strikes) = fault.words();
-                let which = disk::which(operations, strikes, (*skip).into(), (*count).into());
-                let told = Told::lasting(kind, *node, format!("{which} at the disk of {node} {does}"));
+                let (kind, effect, default_operations) = fault.describe();
+                let which = disk::describe_operations(
+                    operations,
+                    default_operations,
+                    (*skip).into(),
+                    (*count).into(),
+                );
+                let told = Told::lasting(kind, *node, format!("{which} at the disk of {node} {effect}"));
                 let DiskFault::Slow { factor } = fault else { return told };
                 Told { detail: format!(" x{factor}"), ..told }
             }
@@ -232,11 +240,11 @@ impl Plan {
                     whom.push_str(&format!(", link {number}"));
                     way = format!("on link {number} {way}");
                 }
-                let (kind, detail, what) = fault.words(&way);
+                let (kind, detail, what) = fault.describe(&way);
                 Told { detail, whom, ..Told::lasting(kind, *from, what) }
             }
             FaultKind::Clock { node, fault } => {
-                let (kind, what) = fault.words(*node);
+                let (kind, what) = fault.describe(*node);
                 let lasts = !matches!(fault, ClockFault::Step { .. } | ClockFault::BehindAtBoot { .. });
                 Told { lasts, ..Told::lasting(kind, *node, what) }
             }
@@ -250,7 +258,7 @@ impl Plan {
 }
 
 impl Death {
-    /// The kind of death, as counted.
+    /// The id under which this kind of crash is counted.
     pub const fn id(self) -> &'static str {
         match self {
             Death::Process => "process-crash",
@@ -260,8 +268,9 @@ impl Death {
 }
 
 impl LinkFault {
-    /// Its kind, how much of it there is, and what happens between the ends that `way` names.
-    fn words(self, way: &str) -> (&'static str, String, String) {
+    /// Returns the fault's id, the suffix of its label, and its description. `way` is a phrase that names the
+    /// link's ends.
+    fn describe(self, way: &str) -> (&'static str, String, String) {
         let share = |per_mille| match per_mille {
             1_000 => format!("every frame {way} is"),
             per_mille => format!("{per_mille} of 1,000 frames {way} are"),
@@ -295,8 +304,8 @@ impl LinkFault {
 }
 
 impl ClockFault {
-    /// Its kind, and what the clocks of a node do.
-    fn words(self, node: NodeId) -> (&'static str, String) {
+    /// Returns the fault's id and its description.
+    fn describe(self, node: NodeId) -> (&'static str, String) {
         match self {
             Self::Step { by_ms } => ("clock-step", format!("the wall clock of {node} jumps by {by_ms} ms")),
             Self::Drift { ppm } => ("clock-drift", format!("the clocks of {node} run {ppm:+} ppm off")),
@@ -310,12 +319,12 @@ impl ClockFault {
     }
 }
 
-/// The error of a fault that is in no words of the world, and that its protection cannot read either: `why` says what that
-/// expected, and is empty where it has no faults of its own.
+/// The error for a fault that is neither built in nor readable by the protection. `why` is the protection's
+/// parse error, or empty if it has no faults of its own.
 pub(crate) fn unknown_fault(id: FaultId, own: &Entry, why: &str) -> PlanError {
     let fields = own.fields();
     let kind = fields.get("kind").and_then(serde_json::Value::as_str).unwrap_or_default();
-    let known = OF_THE_WORLD.join("`, `");
+    let known = BUILT_IN_KINDS.join("`, `");
     let what = match why.strip_prefix(&format!("unknown variant `{kind}`")) {
         Some(expected) => format!("unknown kind `{kind}`{expected}, or one of `{known}`"),
         None if why.is_empty() => format!("unknown kind `{kind}`, expected one of `{known}`"),
@@ -324,8 +333,8 @@ pub(crate) fn unknown_fault(id: FaultId, own: &Entry, why: &str) -> PlanError {
     PlanError::wrong(format_args!("fault {}", id.0), what)
 }
 
-/// The words for the kinds of fault that are the world's; every other is the protection's.
-const OF_THE_WORLD: [&str; 5] = ["crash", "disk", "link", "clock", "slow-processor"];
+/// The `kind` values of the built-in faults. Any other value belongs to the protection.
+const BUILT_IN_KINDS: [&str; 5] = ["crash", "disk", "link", "clock", "slow-processor"];
 
 impl Serialize for FaultKind {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -340,7 +349,7 @@ impl<'de> Deserialize<'de> for FaultKind {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let entry = Entry::deserialize(deserializer)?;
         let fields = serde_json::Value::Object(entry.fields());
-        if OF_THE_WORLD.iter().any(|word| fields["kind"] == *word) {
+        if BUILT_IN_KINDS.iter().any(|word| fields["kind"] == *word) {
             return Self::deserialize(fields).map_err(serde::de::Error::custom);
         }
         Ok(Self::Own(entry))
@@ -355,36 +364,37 @@ pub enum LinkFault {
     Partition,
     /// Frames are lost.
     Loss {
-        /// In thousandths.
+        /// The share of frames, per 1,000.
         per_mille: u16,
     },
     /// Frames are delivered twice.
     Duplicate {
-        /// In thousandths.
+        /// The share of frames, per 1,000.
         per_mille: u16,
     },
     /// Frames take longer.
     Delay {
-        /// By this much.
+        /// The extra latency, in microseconds.
         us: u64,
     },
-    /// Bandwidth is this low.
+    /// Bandwidth is limited.
     Bandwidth {
-        /// Bytes a second.
+        /// The limit, in bytes per second.
         bytes_per_s: u64,
     },
-    /// One channel of the pool delivers nothing while this lasts, and everything held after.
+    /// One channel delivers nothing while this lasts, and then delivers everything that it held.
     StallChannel {
         /// The channel.
         channel: u8,
     },
-    /// The receiver's transport takes what arrives on one channel of the pool, and hands nothing of it on while this
-    /// lasts: the sender's lane goes on, as far as its receive credit reaches.
+    /// The receiver's transport accepts the frames of one channel, but holds them while this lasts. The
+    /// sender's lane continues until its credit runs out.
     StallReceiver {
         /// The channel.
         channel: u8,
     },
-    /// The connection is torn down, both ends alive, and made again when this ends: another generation of the link.
+    /// The connection is closed while both ends stay up. When this ends, it reopens as a new generation of
+    /// the link.
     DropConnection,
 }
 
@@ -397,18 +407,18 @@ pub enum ClockFault {
         /// Forwards, or backwards when negative.
         by_ms: i64,
     },
-    /// The oscillator runs this wrong while this lasts; both clocks.
+    /// Both the wall clock and the monotonic clock run at a wrong rate while this lasts.
     Drift {
         /// Parts per million.
         ppm: i32,
     },
-    /// The wall clock stands still while this lasts, then steps to where it would be.
+    /// The wall clock is frozen while this lasts, and then steps to where it would have been.
     Freeze,
     /// The machine is paused while this lasts: the wall clock moves on, the monotonic clock and the node's tasks do not.
     Pause,
     /// At the node's next boot the wall clock is behind by this much (a restored snapshot).
     BehindAtBoot {
-        /// By this much.
+        /// The lag, in milliseconds.
         by_ms: u64,
     },
 }

@@ -18,13 +18,13 @@ mod json_text;
 pub(crate) mod message_limits;
 mod notation;
 mod options;
-mod pace;
 pub(crate) mod scenario;
 #[doc(hidden)]
 pub mod series;
 #[doc(hidden)]
 pub mod swarm;
 mod text;
+mod time_bounds;
 #[doc(hidden)]
 pub mod traffic;
 
@@ -135,11 +135,11 @@ pub struct Plan {
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Action<A = Entry> {
-    /// Its id, kept when other actions are cut.
+    /// Its id, which stays the same when the shrinker removes other actions.
     pub id: ActionId,
     /// True simulated time.
     pub at_us: u64,
-    /// Who does it.
+    /// The node that performs it.
     pub node: NodeId,
     /// The protection-specific content.
     #[serde(flatten)]
@@ -163,8 +163,8 @@ impl Entry {
     ///
     /// # Panics
     /// If the value does not serialize to a JSON object.
-    pub fn of(said: &impl Serialize) -> Self {
-        let text = serde_json::to_string(said).expect("it has a form in JSON");
+    pub fn of(value: &impl Serialize) -> Self {
+        let text = serde_json::to_string(value).expect("the value serializes to JSON");
         assert!(text.starts_with('{'), "an entry is an object, not {text}");
         Self { text: JsonText::new(&text), disk_model: None, crash_model: None, adjustments: Arc::default() }
     }
@@ -174,7 +174,8 @@ impl Entry {
     /// # Errors
     /// If it is not a valid `T`. The error names the field or value.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
-        // A place in this text would mean nothing to whoever reads the plan, and errors of values name none.
+        // Retry from a `Value`, whose errors have no line and column. A position within this entry would not
+        // match the plan file.
         serde_json::from_str(&self.text)
             .or_else(|_| serde_json::from_value(self.fields().into()))
             .or_else(|error| self.read_without_options().ok_or(error))
@@ -202,9 +203,9 @@ impl Entry {
     /// # Panics
     /// If it is not a valid `T`.
     pub fn change<T: Serialize + DeserializeOwned>(&mut self, change: impl FnOnce(&mut T)) {
-        let mut said = self.said();
-        change(&mut said);
-        self.text = self.keep_options::<T>(Self::of(&said)).text;
+        let mut value = self.said();
+        change(&mut value);
+        self.text = self.keep_options::<T>(Self::of(&value)).text;
     }
 
     /// The value of an unsigned integer field, or 0 if there is none.
@@ -218,7 +219,7 @@ impl Entry {
     }
 }
 
-/// It says nothing.
+/// An empty object.
 impl Default for Entry {
     fn default() -> Self {
         Self { text: JsonText::new("{}"), disk_model: None, crash_model: None, adjustments: Arc::default() }
@@ -243,12 +244,12 @@ impl<'de> Deserialize<'de> for Entry {
     }
 }
 
-/// Why a plan is in the corpus.
+/// Why a plan is in the regression corpus.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Regression {
-    /// The day on which it was added, as 2026-12-17.
+    /// The date on which it was added, such as 2026-12-17.
     pub added: String,
     /// What it shows, in a sentence.
     pub reason: String,
@@ -259,7 +260,7 @@ pub struct Regression {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodePlan {
-    /// Its id, equal to its place.
+    /// Its id, equal to its index.
     pub id: NodeId,
     /// Processor cores.
     pub cores: u8,
@@ -274,11 +275,11 @@ pub struct NodePlan {
 pub struct ClockPlan {
     /// Wall clock minus true time when the run begins.
     pub offset_ms: i64,
-    /// Oscillator error in parts per million; moves both clocks.
+    /// The rate error of both the wall clock and the monotonic clock, in parts per million.
     pub drift_ppm: i32,
-    /// The wall clock is this wrong at each boot, until it is corrected.
+    /// The wall clock's error after each boot, until it is corrected.
     pub wrong_at_boot_ms: i64,
-    /// How long after a boot it is corrected; 0 when it is right at boot.
+    /// The time from a boot until the correction; 0 if the clock is correct at boot.
     pub corrected_after_us: u64,
 }
 
@@ -287,11 +288,11 @@ pub struct ClockPlan {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Profile {
-    /// What survives on the disks.
+    /// Which unflushed changes can survive a power failure.
     pub disk: DiskProfile,
-    /// How long the disks take.
+    /// The latencies of disk operations.
     pub disk_latency: DiskLatency,
-    /// How long the processors take.
+    /// The processor time of each kind of work.
     pub costs: Costs,
     /// Space on each disk in bytes; 0 is unlimited.
     pub disk_capacity_bytes: u64,
@@ -324,7 +325,7 @@ pub struct DiskLatency {
     pub flush_ns: u64,
     /// Flush of a directory.
     pub flush_directory_ns: u64,
-    /// Most added on top, in thousandths.
+    /// The maximum random extra latency, in thousandths of the base latency.
     pub jitter_per_mille: u32,
 }
 
@@ -345,7 +346,8 @@ pub struct Costs {
     pub handler_ns: u64,
 }
 
-/// A link: where a connection can stand. Several can join the same two nodes, and one a node to itself.
+/// A link, which can carry a connection. Several links can join the same two nodes, and a link can join a
+/// node to itself.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -354,26 +356,26 @@ pub struct LinkPlan {
     pub a: NodeId,
     /// The other end.
     pub b: NodeId,
-    /// Which of the links between the two.
+    /// Distinguishes links between the same two nodes.
     #[serde(default, skip_serializing_if = "is_usual")]
     pub number: u8,
-    /// Least one-way latency.
+    /// Minimum one-way latency.
     pub latency_us: u64,
-    /// Most latency added on top, drawn for each frame.
+    /// Maximum random extra latency, sampled for each frame.
     pub jitter_us: u64,
     /// Bandwidth of each direction; 0 is unlimited.
     pub bandwidth_bytes_per_s: u64,
-    /// Channels of the connection's pool, 1 to 4.
+    /// The number of channels per connection, 1 to 4.
     pub channels: u8,
     /// Whether each channel delivers in order.
     pub ordered: bool,
-    /// Frames lost, in thousandths, all the time.
+    /// Share of frames lost throughout the run, per 1,000.
     pub loss_per_mille: u16,
-    /// Frames delivered twice, in thousandths, all the time.
+    /// Share of frames duplicated throughout the run, per 1,000.
     pub duplicate_per_mille: u16,
 }
 
-/// Whether a plan need not say it.
+/// Whether a value is its type's default, which a plan's JSON omits.
 pub(crate) fn is_usual<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

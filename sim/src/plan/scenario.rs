@@ -26,13 +26,14 @@ pub struct Key {
 /// A kind of fault that swarm switches off or makes heavy.
 #[derive(Debug)]
 pub struct Kind {
-    /// The word for it.
+    /// Its id.
     pub id: &'static str,
     /// What it is, in one sentence.
     pub about: &'static str,
-    /// How many times as much of it a heavy seed has.
+    /// The factor by which a heavy seed multiplies it.
     pub heavy: u32,
-    /// Keys by their paths, of which one must say more than nothing for there to be any of it.
+    /// The paths of the keys that it depends on. If there are any, the fault occurs only if one of them is
+    /// enabled.
     pub with: &'static [&'static str],
 }
 
@@ -110,17 +111,18 @@ impl Scenario {
         self.draws.get(key.path).cloned().unwrap_or(Draw::Fixed(key.default))
     }
 
-    /// A count of the file for this scenario's number of nodes: never zero where the file's is not.
+    /// Scales a count from `counts_for` nodes to this scenario's number of nodes. A positive count never
+    /// becomes zero.
     #[doc(hidden)]
     pub fn for_nodes(&self, count: u64) -> u64 {
         let scaled = u128::from(count) * u128::from(self.nodes) / u128::from(self.counts_for.max(1));
         u64::try_from(scaled).unwrap_or(u64::MAX).max(count.min(1))
     }
 
-    /// One value of a key.
+    /// Samples a key.
     ///
     /// # Panics
-    /// When the type has no room for the key's range.
+    /// If the sampled value does not fit into `T`.
     #[doc(hidden)]
     pub fn roll<T: TryFrom<i64>>(&self, key: &Key, dice: &mut Dice) -> T {
         let value = self.draws.get(key.path).map_or(key.default, |draw| draw.roll(dice));
@@ -133,7 +135,7 @@ pub(crate) const PER_MILLE: RangeInclusive<i64> = 0..=1_000;
 /// Seven days.
 pub(crate) const TIME_MS: RangeInclusive<i64> = 0..=604_800_000;
 pub(crate) const TIME_US: RangeInclusive<i64> = 0..=604_800_000_000;
-/// What one frame or one disk operation may take.
+/// The range of the latency of one frame or one disk operation.
 pub(crate) const WAIT_US: RangeInclusive<i64> = 0..=MAX_WAIT_US as i64;
 pub(crate) const SIZE: RangeInclusive<i64> = 0..=i64::MAX;
 

@@ -1,12 +1,13 @@
-//! Swarm: in each seed each kind of fault is off, light or heavy, for a run that does a little of everything finds little.
-//! What one kind does hides what another would have shown: where nodes die all the time, no life is long enough for a
-//! marker to be lost in it.
+//! Swarm testing: each seed sets each kind of fault to off, light or heavy.
 //!
-//! A kind is a key of the scenario, and what it is scaled by stands beside it. Light is what the scenario says. Swarm adds
-//! no kind that the scenario does not have: that a scenario leaves one out is a decision of its author's.
+//! A run with a little of everything finds few bugs, because one kind of fault hides the effects of another.
+//! For example, if nodes crash constantly, no incarnation lasts long enough to lose a marker.
 //!
-//! Promise: a level is drawn by seed and kind alone, and nothing else is drawn by it: one kind's level moves no other
-//! kind's draws. Without swarm every kind is light, and a plan is what it was before there was swarm.
+//! A kind is a scenario key that declares a scaling factor. Light uses the scenario's own value. Swarm never
+//! adds a kind that the scenario's author has left out.
+//!
+//! A level depends only on the seed and the kind, and does not change the random values of other kinds.
+//! Without swarm, every kind is light.
 
 use super::dice::Dice;
 use super::scenario::{Key, Scenario};
@@ -18,25 +19,25 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Level {
-    /// None.
+    /// The fault is disabled.
     Off,
-    /// What the scenario says.
+    /// The amount that the scenario specifies.
     Light,
     /// Several times as much, and never none.
     Heavy,
 }
 
-/// Something of each kind of fault, by the words for the kinds and in their order.
+/// A map from the id of each kind of fault to a value, in the order of the kinds.
 pub type PerKind<T> = IndexMap<String, T, FxBuildHasher>;
 
-/// What a seed has of each kind of fault that its scenario has; empty without swarm.
+/// The level of each kind of fault in a scenario, for one seed. Empty without swarm.
 pub type Levels = PerKind<Level>;
 
-/// How often each level is drawn.
+/// The relative frequency of each level.
 const WEIGHTS: [(Level, u32); 3] = [(Level::Off, 1), (Level::Light, 1), (Level::Heavy, 2)];
 
-/// A count that a scenario drives this far is made no heavier: a plan has a most of everything.
-const MOST: u64 = 10_000;
+/// A heavy level does not raise a count beyond this, because the size of a plan is limited.
+const MAX_HEAVY_COUNT: u64 = 10_000;
 
 /// The levels that one seed of a scenario has under swarm.
 pub fn levels(scenario: &Scenario, seed: u64) -> Levels {
@@ -46,21 +47,22 @@ pub fn levels(scenario: &Scenario, seed: u64) -> Levels {
 }
 
 fn level(seed: u64, kind: &str) -> Level {
-    // By name, so that a new kind moves no level of another.
+    // Keyed by name, so that adding a kind does not change the levels of the others.
     Dice::new(seed, &format!("swarm {kind}"), 0).weighted(&WEIGHTS)
 }
 
-/// Whether some seed of the scenario has any of what a key counts, and of one of the keys that it needs.
+/// Whether a key is enabled in some seed of the scenario, together with one of the keys that it depends on.
 fn occurs(scenario: &Scenario, key: &Key) -> bool {
-    // Most counts begin at 0, and copies at the first one; of channels the key counts those that keep their order.
+    // The value that means no fault is usually 0. For copies it is 1, and for the share of ordered channels
+    // it is 1,000.
     let none = if key.path == "links.ordered_per_mille" { 1_000 } else { (*key.range.start()).max(0) };
     let with = key.kind.as_ref().map_or(&[][..], |kind| kind.with);
-    let is_there = |other: &Key| with.contains(&other.path) && occurs(scenario, other);
+    let is_enabled = |other: &Key| with.contains(&other.path) && occurs(scenario, other);
     scenario.draw(key).bounds() != (none, none)
-        && (with.is_empty() || scenario.protection.vocabulary().keys().any(is_there))
+        && (with.is_empty() || scenario.protection.vocabulary().keys().any(is_enabled))
 }
 
-/// What one seed makes of what is drawn for one kind.
+/// Scales the sampled values of one kind of fault by its swarm level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Intensity {
     level: Level,
@@ -68,20 +70,20 @@ pub struct Intensity {
 }
 
 impl Intensity {
-    /// What these levels make of the kind that a key counts.
+    /// The intensity of the kind of fault that a key controls.
     pub(super) fn of(levels: &Levels, key: &Key) -> Self {
         let kind = key.kind.as_ref().unwrap_or_else(|| panic!("{} is not a fault count", key.path));
         let level = levels.get(kind.id).copied().unwrap_or(Level::Light);
         Self { level, heavy: kind.heavy.into() }
     }
 
-    /// Whether there is none of it.
+    /// Whether this kind of fault is disabled.
     pub fn is_off(self) -> bool {
         self.level == Level::Off
     }
 
-    /// What is drawn, unless there is none of it, or several times as much.
-    fn of_drawn<T>(self, drawn: T, off: T, heavy: impl FnOnce(T) -> T) -> T {
+    /// Returns `off`, the sampled value or its heavy form, depending on the level.
+    fn scale<T>(self, drawn: T, off: T, heavy: impl FnOnce(T) -> T) -> T {
         match self.level {
             Level::Off => off,
             Level::Light => drawn,
@@ -89,44 +91,46 @@ impl Intensity {
         }
     }
 
-    /// Of things that are counted.
+    /// Scales a count.
     pub fn count(self, drawn: u64) -> u64 {
-        self.of_drawn(drawn, 0, |drawn| drawn.max(1).saturating_mul(self.heavy).min(MOST).max(drawn))
+        self.scale(drawn, 0, |drawn| drawn.max(1).saturating_mul(self.heavy).min(MAX_HEAVY_COUNT).max(drawn))
     }
 
-    /// Of a share in thousandths that strikes: heavy spares so many times fewer.
+    /// Scales a share per 1,000. Heavy divides the unaffected share by its factor.
     pub fn share(self, per_mille: u64) -> u64 {
-        self.of_drawn(per_mille, 0, |per_mille| 1_000 - 1_000_u64.saturating_sub(per_mille) / self.heavy)
+        self.scale(per_mille, 0, |per_mille| 1_000 - 1_000_u64.saturating_sub(per_mille) / self.heavy)
     }
 
-    /// Of a share in thousandths of which everything would be too much.
+    /// Scales a share per 1,000 that must not cover all cases. Heavy multiplies it, but does not raise it
+    /// above 500.
     pub fn thin_share(self, per_mille: u64) -> u64 {
         let heavy = |share: u64| share.max(1).saturating_mul(self.heavy).min(share.max(500));
-        self.of_drawn(per_mille, 0, heavy)
+        self.scale(per_mille, 0, heavy)
     }
 
-    /// Of a size in either direction.
+    /// Scales a signed magnitude.
     pub fn size(self, drawn: i64) -> i64 {
-        self.of_drawn(drawn, 0, |drawn| drawn.saturating_mul(self.heavy.cast_signed()))
+        self.scale(drawn, 0, |drawn| drawn.saturating_mul(self.heavy.cast_signed()))
     }
 
-    /// Of copies of which the first is no fault.
+    /// Scales a number of copies. The first copy is not a fault, so off gives 1.
     pub fn copies(self, drawn: u32) -> u32 {
         let heavy = |copies: u32| copies.max(2).saturating_mul(self.heavy as u32).min(copies.max(100));
-        self.of_drawn(drawn, 1, heavy)
+        self.scale(drawn, 1, heavy)
     }
 
-    /// Of what strikes every this-many-th, 0 for none. Heavy never strikes all: somebody has to wait for an answer.
+    /// Scales the N of a fault that affects every Nth case, where 0 means none. Heavy never lowers N to 1, so
+    /// that some callers still wait for their answers.
     pub fn every(self, drawn: u32) -> u32 {
-        self.of_drawn(drawn, 0, |every| match every {
+        self.scale(drawn, 0, |every| match every {
             0 => 4,
             every => (every / self.heavy as u32).max(2).min(every),
         })
     }
 }
 
-/// The ceiling of a tolerated deviation in a seed with these levels: where a kind is heavy, what it licenses may be met
-/// as many times as often. What must never be met may not be met here either.
+/// Scales the ceiling of a tolerated deviation by the largest factor among the heavy kinds, which may cause
+/// it that much more often. A ceiling of 0 stays 0.
 pub(super) fn ceiling(scenario: &Scenario, levels: &Levels, drawn: u64) -> u64 {
     let kinds = scenario.protection.vocabulary().keys().filter_map(|key| key.kind.as_ref());
     let heavy = kinds.filter(|kind| levels.get(kind.id) == Some(&Level::Heavy)).map(|kind| kind.heavy);

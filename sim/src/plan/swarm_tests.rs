@@ -1,3 +1,5 @@
+//! Tests of swarm levels and of the keys that declare kinds of fault.
+
 use super::*;
 use crate::plan::series::keys::SeriesKeys;
 use crate::plan::{Draw, Kind};
@@ -5,7 +7,7 @@ use crate::protection::Protection;
 use crate::protections::streams::Streams;
 use std::collections::BTreeMap;
 
-/// The keys of a section of faults that say how, when and for how long, of faults whose number another key says.
+/// The keys that set the details of faults whose number another key sets.
 const DETAILS: &[&str] = &[
     "crashes.power_per_mille",
     "crashes.down_us",
@@ -71,19 +73,19 @@ const DETAILS: &[&str] = &[
     "mail.lost_for_days",
 ];
 
-const OF_FAULTS: [&str; 10] =
+const FAULT_SECTIONS: [&str; 10] =
     ["crashes", "disks", "network", "scenes", "handlers", "clocks", "adversaries", "ring", "store", "mail"];
 
 #[test]
-fn every_key_of_a_fault_is_one_kind_or_says_how() {
+fn every_fault_key_is_either_a_kind_or_a_detail() {
     let series_keys =
         Vec::from_iter(SeriesKeys::all().iter().flat_map(|keys| keys.section.keys).map(|key| key.path));
     for key in Streams.vocabulary().keys().filter(|key| !series_keys.contains(&key.path)) {
-        let of_faults = OF_FAULTS.iter().any(|section| key.path.starts_with(section));
+        let is_fault_key = FAULT_SECTIONS.iter().any(|section| key.path.starts_with(section));
         let (kind, detail) = (key.kind.is_some(), DETAILS.contains(&key.path));
         assert!(
-            !of_faults || kind != detail,
-            "{}: a kind of swarm's, or a detail of one, not both",
+            !is_fault_key || kind != detail,
+            "{}: must be either a swarm kind or a detail of one",
             key.path
         );
     }
@@ -96,16 +98,16 @@ fn kinds() -> Vec<&'static Kind> {
 }
 
 #[test]
-fn every_kind_has_a_name_of_its_own_that_plans_spell() {
+fn every_kind_has_a_unique_id_a_factor_and_a_description() {
     let kinds = kinds();
-    for (place, kind) in kinds.iter().enumerate() {
-        assert!(kinds[..place].iter().all(|other| other.id != kind.id));
+    for (index, kind) in kinds.iter().enumerate() {
+        assert!(kinds[..index].iter().all(|other| other.id != kind.id));
         assert!(kind.heavy > 1 && kind.about.ends_with('.'), "{}", kind.id);
     }
 }
 
 #[test]
-fn each_kind_has_each_level_as_often_as_its_weight_says() {
+fn levels_occur_in_proportion_to_their_weights() {
     const SEEDS: u64 = 2_000;
     let whole: u64 = WEIGHTS.iter().map(|(_, weight)| u64::from(*weight)).sum();
     for Kind { id: kind, .. } in kinds() {
@@ -119,7 +121,7 @@ fn each_kind_has_each_level_as_often_as_its_weight_says() {
 }
 
 #[test]
-fn a_kind_that_the_scenario_does_not_have_has_no_level_and_moves_no_other() {
+fn an_unused_kind_has_no_level_and_does_not_affect_others() {
     let mut scenario = Scenario {
         name: String::new(),
         about: String::new(),
@@ -134,14 +136,14 @@ fn a_kind_that_the_scenario_does_not_have_has_no_level_and_moves_no_other() {
         may_rise_percent: BTreeMap::new(),
     };
     let few = levels(&scenario, 4);
-    assert_eq!(few.keys().collect::<Vec<_>>(), ["unordered-channels"], "it is in every file's defaults");
+    assert_eq!(few.keys().collect::<Vec<_>>(), ["unordered-channels"], "this kind is on by default");
     scenario.draws.insert("network.partitions", Draw::Between(0, 2));
     scenario.draws.insert("crashes.in_open_per_mille", Draw::Fixed(300));
     scenario.draws.insert("clocks.offset_ms", Draw::Between(-5, 5));
     let found = levels(&scenario, 4);
     assert_eq!(found.keys().collect::<Vec<_>>(), ["unordered-channels", "partitions"]);
     assert_eq!(found["unordered-channels"], few["unordered-channels"]);
-    // What only shows with another kind is there with it.
+    // A kind that depends on another key appears once that key is set.
     scenario.draws.insert("crashes.in_commit", Draw::Fixed(1));
     scenario.draws.insert("clocks.skewed_per_mille", Draw::Fixed(100));
     let found = levels(&scenario, 4);
@@ -155,7 +157,7 @@ fn heavy_is_more_than_light_and_off_is_none_for_every_value() {
     for value in [0, 1, 2, 300, 999, 1_000, 9_000, 2_000_000] {
         assert_eq!((off.count(value), light.count(value)), (0, value));
         assert!(heavy.count(value) >= value.max(1), "{value}");
-        assert!(heavy.count(value) <= value.max(MOST), "{value}");
+        assert!(heavy.count(value) <= value.max(MAX_HEAVY_COUNT), "{value}");
     }
     for value in [0, 1, 5, 500, 999, 1_000] {
         for of in [Intensity::share, Intensity::thin_share] {

@@ -1,25 +1,25 @@
-//! A plan as text: one line for each thing, short enough to be read by a person and compared line by line.
+//! Formats a plan as JSON with one line per item, so that it is easy to read and to diff.
 //!
-//! Promise: stable, and read back to an equal plan.
+//! The output is stable, and parses back to an equal plan.
 
 use super::Plan;
 use serde_json::Value;
 
-/// Containers this deep or less have a line for each of their entries; deeper ones stand on one line.
-const DEPTH_OF_LINES: usize = 2;
+/// Containers up to this depth get one line per entry. Deeper ones are written on a single line.
+const MAX_MULTILINE_DEPTH: usize = 2;
 
 impl Plan {
     /// Serializes the plan with one line per node, link, action and fault.
     pub fn to_json(&self) -> String {
         let mut text = String::new();
-        let mut value = serde_json::to_value(self).expect("a plan has a form in JSON");
+        let mut value = serde_json::to_value(self).expect("a plan serializes to JSON");
         super::exact_seeds::add(value.as_object_mut().expect("a plan is an object"));
         write(&mut text, &value, 1);
         text + "\n"
     }
 }
 
-/// Appends a value; if it is a container, it is one of this depth.
+/// Appends a value that is nested at `depth`.
 fn write(text: &mut String, value: &Value, depth: usize) {
     let (brackets, entries): (_, Vec<(Option<&String>, &Value)>) = match value {
         Value::Array(items) => (["[", "]"], items.iter().map(|item| (None, item)).collect()),
@@ -28,12 +28,12 @@ fn write(text: &mut String, value: &Value, depth: usize) {
         }
         single => return text.push_str(&single.to_string()),
     };
-    let in_lines = depth <= DEPTH_OF_LINES && !entries.is_empty();
-    let line = |depth| if in_lines { format!("\n{}", "  ".repeat(depth)) } else { String::new() };
+    let is_multiline = depth <= MAX_MULTILINE_DEPTH && !entries.is_empty();
+    let line = |depth| if is_multiline { format!("\n{}", "  ".repeat(depth)) } else { String::new() };
     text.push_str(brackets[0]);
-    for (place, (name, value)) in entries.into_iter().enumerate() {
-        if place > 0 {
-            text.push_str(if in_lines { "," } else { ", " });
+    for (index, (name, value)) in entries.into_iter().enumerate() {
+        if index > 0 {
+            text.push_str(if is_multiline { "," } else { ", " });
         }
         text.push_str(&line(depth));
         if let Some(name) = name {
@@ -52,10 +52,10 @@ mod tests {
     use crate::protections::streams::workload::yardstick;
 
     #[test]
-    fn a_plan_has_a_line_for_each_of_its_things_and_is_read_back() {
+    fn a_plan_has_one_line_per_item_and_round_trips() {
         let plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
         let text = plan.to_json();
-        assert_eq!(Plan::from_json(&text).expect("its own text is a plan"), plan);
+        assert_eq!(Plan::from_json(&text).expect("the output parses"), plan);
         let lines_with = |word: &str| text.lines().filter(|line| line.contains(word)).count();
         assert_eq!(lines_with("\"send\""), plan.actions.len());
         assert_eq!(lines_with("\"cores\""), plan.nodes.len());

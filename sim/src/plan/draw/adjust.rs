@@ -112,7 +112,7 @@ impl Draft {
         }
     }
 
-    /// The same for the dependencies that fault kinds declare with their keys.
+    /// Reports unmet dependencies that fault kinds declare with their keys.
     pub(super) fn check_kinds(&self) {
         for key in self.scenario.protection.vocabulary().keys() {
             if let Some(kind) = key.kind.as_ref().filter(|kind| !kind.with.is_empty()) {

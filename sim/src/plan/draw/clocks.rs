@@ -60,7 +60,7 @@ crate::section! {
     }
 }
 
-/// How much further each node's clock may be wrong.
+/// The clock error that each node may still be given.
 struct Allowance {
     left_ms: Vec<i64>,
     remedy: String,
@@ -79,7 +79,7 @@ impl Allowance {
     }
 
     /// Takes as much of `wanted_ms` as the node has left, and reports a cut under `key`.
-    fn cut(&mut self, draft: &Draft, key: &Key, node: NodeId, wanted_ms: i64) -> i64 {
+    fn take(&mut self, draft: &Draft, key: &Key, node: NodeId, wanted_ms: i64) -> i64 {
         let left = &mut self.left_ms[node.index()];
         let given = wanted_ms.clamp(-*left, *left);
         *left -= given.abs();
@@ -87,8 +87,8 @@ impl Allowance {
         given
     }
 
-    /// The same for an oscillator's error that accumulates over `lasts_us`.
-    fn cut_drift(&mut self, draft: &Draft, key: &Key, node: NodeId, wanted_ppm: i64, lasts_us: u64) -> i32 {
+    /// Like [`Self::take`], for a rate error that accumulates over `lasts_us`.
+    fn take_drift(&mut self, draft: &Draft, key: &Key, node: NodeId, wanted_ppm: i64, lasts_us: u64) -> i32 {
         // Swarm can multiply a legal value beyond what a clock supports.
         let wanted_ppm = i128::from(wanted_ppm.clamp(-MAX_DRIFT_PPM, MAX_DRIFT_PPM));
         let left_ms = &mut self.left_ms[node.index()];
@@ -102,7 +102,7 @@ impl Allowance {
     }
 }
 
-/// The nodes, and faults of their clocks.
+/// Generates the nodes, and adds their clock faults to the draft.
 pub(super) fn draw(draft: &mut Draft) -> Vec<NodePlan> {
     let mut allowance = Allowance::new(draft);
     let nodes = (0..draft.scenario.nodes as u16).map(NodeId);
@@ -127,14 +127,14 @@ fn node_plan(draft: &Draft, node: NodeId, allowance: &mut Allowance) -> NodePlan
     let per_mille = draft.roll(&CLOCKS.skewed_per_mille, &mut dice);
     if draft.is_in_share(&CLOCKS.skewed_per_mille, per_mille, Target::Senders, node, &mut dice) {
         let offset_ms = draft.intensity(&CLOCKS.offset_ms).size(draft.roll(&CLOCKS.offset_ms, &mut dice));
-        clock.offset_ms = allowance.cut(draft, &CLOCKS.offset_ms, node, offset_ms);
+        clock.offset_ms = allowance.take(draft, &CLOCKS.offset_ms, node, offset_ms);
         let ppm = draft.intensity(&CLOCKS.drift_ppm).size(draft.roll(&CLOCKS.drift_ppm, &mut dice));
-        clock.drift_ppm = allowance.cut_drift(draft, &CLOCKS.drift_ppm, node, ppm, draft.end_us);
+        clock.drift_ppm = allowance.take_drift(draft, &CLOCKS.drift_ppm, node, ppm, draft.end_us);
     }
     let wrong_at_boot = &CLOCKS.wrong_at_boot_per_mille;
     let per_mille = draft.intensity(wrong_at_boot).share(draft.roll(wrong_at_boot, &mut dice));
     if draft.is_in_share(wrong_at_boot, per_mille, Target::Receiver, node, &mut dice) {
-        clock.wrong_at_boot_ms = allowance.cut(
+        clock.wrong_at_boot_ms = allowance.take(
             draft,
             &CLOCKS.wrong_at_boot_ms,
             node,
@@ -147,17 +147,19 @@ fn node_plan(draft: &Draft, node: NodeId, allowance: &mut Allowance) -> NodePlan
     NodePlan { id: node, cores, clock }
 }
 
-/// What a fault of a kind is at a node, and when it ends, if it lasts; `None` where the clock may not be more wrong.
-type Deal = fn(&Draft, &mut Allowance, NodeId, Span, &mut Dice) -> Option<(ClockFault, Option<u64>)>;
+/// Builds a clock fault for a node, with its end time if it has one. Returns `None` if the fault would have
+/// no effect, for example because the node's allowance is used up.
+type BuildFault = fn(&Draft, &mut Allowance, NodeId, Span, &mut Dice) -> Option<(ClockFault, Option<u64>)>;
 
-const DEALT: [(&Key, &str, Deal); 5] = [
+/// Each kind of clock fault: its key, the purpose of its random stream, and its constructor.
+const FAULT_KINDS: [(&Key, &str, BuildFault); 5] = [
     (&CLOCKS.steps, "clock-step", |draft, allowance, node, _, dice| {
-        let by_ms = allowance.cut(draft, &CLOCKS.step_ms, node, draft.roll(&CLOCKS.step_ms, dice));
+        let by_ms = allowance.take(draft, &CLOCKS.step_ms, node, draft.roll(&CLOCKS.step_ms, dice));
         (by_ms != 0).then_some((ClockFault::Step { by_ms }, None))
     }),
     (&CLOCKS.drifts, "clock-drift", |draft, allowance, node, span, dice| {
         let lasts_us = span.until_us - span.from_us;
-        let ppm = allowance.cut_drift(
+        let ppm = allowance.take_drift(
             draft,
             &CLOCKS.drifts_ppm,
             node,
@@ -168,26 +170,28 @@ const DEALT: [(&Key, &str, Deal); 5] = [
     }),
     (&CLOCKS.freezes, "clock-freeze", |draft, allowance, node, span, _| {
         let wanted_ms = i64::try_from((span.until_us - span.from_us).div_ceil(1_000)).unwrap_or(i64::MAX);
-        let lasts_us = allowance.cut(draft, &CLOCKS.lasts_ms, node, wanted_ms).unsigned_abs() * 1_000;
+        let lasts_us = allowance.take(draft, &CLOCKS.lasts_ms, node, wanted_ms).unsigned_abs() * 1_000;
         let until_us = span.until_us.min(span.from_us + lasts_us);
         (until_us > span.from_us).then_some((ClockFault::Freeze, Some(until_us)))
     }),
     (&CLOCKS.pauses, "clock-pause", |_, _, _, span, _| Some((ClockFault::Pause, Some(span.until_us)))),
     (&CLOCKS.snapshots, "snapshot", |draft, allowance, node, _, dice| {
         let by_ms = allowance
-            .cut(draft, &CLOCKS.snapshot_behind_ms, node, draft.roll(&CLOCKS.snapshot_behind_ms, dice))
+            .take(draft, &CLOCKS.snapshot_behind_ms, node, draft.roll(&CLOCKS.snapshot_behind_ms, dice))
             .unsigned_abs();
         (by_ms != 0).then_some((ClockFault::BehindAtBoot { by_ms }, None))
     }),
 ];
 
 fn faults(draft: &mut Draft, allowance: &mut Allowance) {
-    for (key, purpose, deal) in DEALT {
+    for (key, purpose, build_fault) in FAULT_KINDS {
         for mut dice in draft.each_fault(key, purpose) {
             let node = draft.busy_node(&mut dice);
             let lasts_ms = draft.roll(&CLOCKS.lasts_ms, &mut dice);
             let span = draft.span(&mut dice, lasts_ms);
-            let Some((fault, until_us)) = deal(draft, allowance, node, span, &mut dice) else { continue };
+            let Some((fault, until_us)) = build_fault(draft, allowance, node, span, &mut dice) else {
+                continue;
+            };
             if until_us.is_some() {
                 draft.reported(&CLOCKS.lasts_ms, lasts_ms, span);
             }

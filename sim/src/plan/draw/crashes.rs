@@ -43,12 +43,12 @@ const OPERATIONS_AHEAD: u64 = 8;
 /// A crash strikes one of this many next polls.
 const POLLS_AHEAD: u64 = 40;
 
-/// The phases of a batch that deaths are dealt over.
+/// The phases of a batch over which crashes are spread.
 const PHASES: [Step; 5] =
     [Step::Gathering, Step::TemporaryFlushed, Step::Renamed, Step::DirectoryFlushed, Step::BeforeRelease];
 
-/// Every way to die inside group commit, once each.
-fn ways() -> Vec<(Death, Table, Step)> {
+/// Every combination of crash kind, table and phase of a group commit.
+fn commit_crash_points() -> Vec<(Death, Table, Step)> {
     let of = |death| [Table::Sender, Table::Receiver].map(|table| PHASES.map(|step| (death, table, step)));
     [Death::Process, Death::Power].into_iter().flat_map(of).flatten().collect()
 }
@@ -58,19 +58,19 @@ pub(super) fn draw(draft: &mut Draft) {
     for mut dice in draft.each_fault(&CRASHES.at_operation, "at-operation") {
         let node = draft.busy_node(&mut dice);
         let point = operation(&mut dice);
-        let death = draft.any_death(&mut dice);
-        draft.die_on(point, None, node, death, &mut dice);
+        let death = draft.sample_crash_kind(&mut dice);
+        draft.add_triggered_crash(point, None, node, death, &mut dice);
     }
     for mut dice in draft.each_fault(&CRASHES.at_poll, "at-poll") {
         let node = draft.busy_node(&mut dice);
         let point = (Point::Poll, dice.between(1, POLLS_AHEAD) as u32);
-        let death = draft.any_death(&mut dice);
-        draft.die_on(point, None, node, death, &mut dice);
+        let death = draft.sample_crash_kind(&mut dice);
+        draft.add_triggered_crash(point, None, node, death, &mut dice);
     }
     for mut dice in draft.each_fault(&CRASHES.at_time, "at-time") {
         let node = draft.busy_node(&mut dice);
         let us = draft.start_us(&mut dice, draft.chaos_us * 9 / 10 + 1, 0);
-        let death = draft.any_death(&mut dice);
+        let death = draft.sample_crash_kind(&mut dice);
         draft.die(When::Time { us }, node, death, &mut dice);
     }
 }
@@ -91,24 +91,25 @@ pub(super) fn check_down_time(draft: &Draft) {
 }
 
 fn in_commit(draft: &mut Draft) {
-    let again = draft.intensity(&CRASHES.in_open_per_mille);
-    let mut deck = ways();
+    let in_open_intensity = draft.intensity(&CRASHES.in_open_per_mille);
+    let mut deck = commit_crash_points();
     draft.dice("deck", 0).shuffle(&mut deck);
     let hubs: Vec<NodeId> = draft.hubs.iter().map(|hub| hub.node).collect();
-    let deaths = draft.each_fault(&CRASHES.in_commit, "in-commit");
+    let crashes = draft.each_fault(&CRASHES.in_commit, "in-commit");
     for ((mut dice, hub), (death, table, step)) in
-        deaths.into_iter().zip(hubs.iter().copied().cycle()).zip(deck.into_iter().cycle())
+        crashes.into_iter().zip(hubs.iter().copied().cycle()).zip(deck.into_iter().cycle())
     {
         let node = dice.aim.and_then(|aim| aim.node).unwrap_or(hub);
         // A node of the steady traffic writes only one of the two tables.
         let table = dice.aim.is_none().then_some(table);
         let point = (Point::Step { step, table }, step_count(step, &mut dice));
-        let crash = draft.die_on(point, None, node, death, &mut dice);
-        // Only a record that was renamed in and never marked is marked by the next open: a rare chance, seldom let pass.
+        let crash = draft.add_triggered_crash(point, None, node, death, &mut dice);
+        // The next open writes a marker only for a record that was renamed and never marked. That state is
+        // rare, so usually crash again during the open.
         let unmarked = death == Death::Process && step == Step::Renamed;
-        let in_open_per_mille = again.share(draft.roll(&CRASHES.in_open_per_mille, &mut dice));
+        let in_open_per_mille = in_open_intensity.share(draft.roll(&CRASHES.in_open_per_mille, &mut dice));
         let in_open_per_mille = if unmarked { in_open_per_mille.max(700) } else { in_open_per_mille };
-        if dice.per_mille(in_open_per_mille) && !again.is_off() {
+        if dice.per_mille(in_open_per_mille) && !in_open_intensity.is_off() {
             let point = if unmarked && dice.per_mille(850) {
                 (Point::Step { step: Step::OpenMarked, table: None }, 1)
             } else {
@@ -116,16 +117,17 @@ fn in_commit(draft: &mut Draft) {
             };
             let is_power = dice.per_mille(if unmarked { 900 } else { 750 });
             let death = if is_power { Death::Power } else { Death::Process };
-            draft.die_on(point, Some(crash), node, death, &mut dice);
+            draft.add_triggered_crash(point, Some(crash), node, death, &mut dice);
         }
     }
 }
 
-/// The how-manieth time a step is reported: mostly early, so that most aims are met.
+/// Samples which occurrence of a step triggers the crash. Early ones are preferred, so that most triggers
+/// fire.
 fn step_count(step: Step, dice: &mut Dice) -> u32 {
     match step {
         Step::Gathering => dice.weighted(&[(1, 3), (2, 3), (3, 2), (4, 1), (6, 1)]),
-        // The first batch of a life is often one record: its first temporary is its last.
+        // The first batch of an incarnation often has only one record, so prefer a later temporary file.
         Step::TemporaryFlushed => dice.weighted(&[(1, 1), (2, 4), (3, 3), (4, 1), (6, 1)]),
         Step::Renamed => dice.weighted(&[(1, 3), (2, 3), (3, 2), (5, 1)]),
         _ => dice.weighted(&[(1, 5), (2, 3), (3, 1)]),
@@ -156,12 +158,12 @@ fn phase(dice: &mut Dice) -> Phase {
 }
 
 impl Draft {
-    fn any_death(&self, dice: &mut Dice) -> Death {
+    fn sample_crash_kind(&self, dice: &mut Dice) -> Death {
         if self.chance(&CRASHES.power_per_mille, dice) { Death::Power } else { Death::Process }
     }
 
     /// Adds a crash with a trigger, and returns its id in the draft.
-    fn die_on(
+    fn add_triggered_crash(
         &mut self,
         (on, count): (Point, u32),
         after: Option<FaultId>,
@@ -177,7 +179,8 @@ impl Draft {
         fault
     }
 
-    /// Adds a death whose node is up again well before anything must arrive.
+    /// Adds a crash, and limits its downtime so that the node is back well before any message must be
+    /// delivered.
     pub fn die(&mut self, at: When, node: NodeId, death: Death, dice: &mut Dice) {
         let (longest, remedy) = match at {
             When::Time { us } if self.steady.is_some() || self.restart_margin_us.is_some() => {
@@ -198,9 +201,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_role_and_phase_is_one_way() {
-        let ways = ways();
-        assert_eq!(ways.len(), 20);
-        assert!(ways.iter().enumerate().all(|(at, way)| !ways[..at].contains(way)));
+    fn each_combination_of_kind_table_and_phase_occurs_once() {
+        let points = commit_crash_points();
+        assert_eq!(points.len(), 20);
+        assert!(points.iter().enumerate().all(|(at, point)| !points[..at].contains(point)));
     }
 }

@@ -1,4 +1,4 @@
-//! The keys of the world that have an effect only together with others.
+//! The keys, shared by all protections, that have an effect only together with others.
 
 use super::adjust::Dependency;
 

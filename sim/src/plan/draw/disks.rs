@@ -1,4 +1,4 @@
-//! Faults of disks: single ones, and batches that fail on a slow disk while another gathers on top.
+//! Generates disk faults: single faults, and batches that fail on a slow disk while the next batch gathers.
 
 use super::{Draft, Hub, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS};
@@ -45,13 +45,13 @@ crate::section! {
 }
 
 impl Draft {
-    /// A node's disk is slow for a while.
+    /// Slows a node's disk for `span`.
     fn slow_disk(&mut self, node: NodeId, span: Span, dice: &mut Dice) {
         let fault = DiskFault::Slow { factor: self.roll(&DISKS.slow_factor, dice) };
         self.fault_within(span, FaultKind::Disk { node, fault, operations: Vec::new(), skip: 0, count: 0 });
     }
 
-    /// A busy node, and a span that begins just before a wave where the node is a hub.
+    /// Picks a busy node and a span. At a hub, the span usually starts just before a wave.
     fn disk_target(&self, dice: &mut Dice) -> (NodeId, Span) {
         let lasts_ms = self.roll(&DISKS.lasts_ms, dice);
         if dice.aim.is_none()
@@ -79,46 +79,62 @@ impl Draft {
     }
 }
 
-type Single = (&'static Key, &'static str, fn(&mut Dice, NodeId) -> FaultKind);
+type DiskFaultKind = (&'static Key, &'static str, fn(&mut Dice, NodeId) -> FaultKind);
 
-/// The faults that strike alone, each with its purpose.
-const SINGLE: [Single; 7] = {
+/// Each kind of single disk fault: its key, the purpose of its random stream, and its constructor.
+const DISK_FAULT_KINDS: [DiskFaultKind; 7] = {
     use DiskOperation::{Create, Flush, FlushDirectory, Rename, Write};
     [
         (&DISKS.errors, "disk-error", |dice, node| {
-            some(dice, node, DiskFault::Error, &[Create, Write, Rename])
+            fault_on_one_kind(dice, node, DiskFault::Error, &[Create, Write, Rename])
         }),
-        (&DISKS.no_space, "no-space", |dice, node| after(dice, node, DiskFault::NoSpace, 4, 0)),
+        (&DISKS.no_space, "no-space", |dice, node| {
+            fault_after_skipping(dice, node, DiskFault::NoSpace, 4, 0)
+        }),
         (&DISKS.failed_flushes, "failed-flush", |dice, node| {
-            some(dice, node, DiskFault::FailedFlush, &[Flush])
+            fault_on_one_kind(dice, node, DiskFault::FailedFlush, &[Flush])
         }),
         (&DISKS.failed_directory_flushes, "failed-directory-flush", |dice, node| {
-            some(dice, node, DiskFault::FailedDirectoryFlush { read_only: false }, &[FlushDirectory])
+            fault_on_one_kind(
+                dice,
+                node,
+                DiskFault::FailedDirectoryFlush { read_only: false },
+                &[FlushDirectory],
+            )
         }),
         (&DISKS.stuck, "stuck", |dice, node| {
             if dice.aim.is_some() {
                 // A stall that an operator sizes for holds every operation, and fails none.
-                return after(dice, node, DiskFault::Stuck { fails: false }, 1, 0);
+                return fault_after_skipping(dice, node, DiskFault::Stuck { fails: false }, 1, 0);
             }
             let fails = dice.per_mille(500);
-            after(dice, node, DiskFault::Stuck { fails }, 6, 1)
+            fault_after_skipping(dice, node, DiskFault::Stuck { fails }, 6, 1)
         }),
         (&DISKS.misdirected, "misdirected-write", |dice, node| {
-            some(dice, node, DiskFault::MisdirectedWrite, &[Write])
+            fault_on_one_kind(dice, node, DiskFault::MisdirectedWrite, &[Write])
         }),
-        (&DISKS.write_backs, "write-back", |dice, node| after(dice, node, DiskFault::WriteBack, 12, 1)),
+        (&DISKS.write_backs, "write-back", |dice, node| {
+            fault_after_skipping(dice, node, DiskFault::WriteBack, 12, 1)
+        }),
     ]
 };
 
-/// A fault that strikes some operations of one of these kinds.
-fn some(dice: &mut Dice, node: NodeId, fault: DiskFault, among: &[DiskOperation]) -> FaultKind {
-    let operations = vec![*dice.pick(among).expect("something is struck")];
+/// Builds a fault that affects a few operations of one kind, picked from `among`.
+fn fault_on_one_kind(dice: &mut Dice, node: NodeId, fault: DiskFault, among: &[DiskOperation]) -> FaultKind {
+    let operations = vec![*dice.pick(among).expect("`among` is not empty")];
     let skip = dice.below(3) as u32;
     FaultKind::Disk { node, fault, operations, skip, count: dice.weighted(&[(1, 4), (2, 2), (4, 1)]) }
 }
 
-/// A fault that strikes so many operations, 0 for all, but not the first few.
-fn after(dice: &mut Dice, node: NodeId, fault: DiskFault, fewer_than: u64, count: u32) -> FaultKind {
+/// Builds a fault that skips fewer than `fewer_than` operations and then affects `count` of them, or all if
+/// `count` is 0.
+fn fault_after_skipping(
+    dice: &mut Dice,
+    node: NodeId,
+    fault: DiskFault,
+    fewer_than: u64,
+    count: u32,
+) -> FaultKind {
     let skip = if dice.aim.is_some() { 0 } else { dice.below(fewer_than) as u32 };
     FaultKind::Disk { node, fault, operations: Vec::new(), skip, count }
 }
@@ -126,7 +142,7 @@ fn after(dice: &mut Dice, node: NodeId, fault: DiskFault, fewer_than: u64, count
 pub(super) fn draw(draft: &mut Draft) {
     failing_batches(draft);
     lost_markers(draft);
-    for (key, purpose, fault) in SINGLE {
+    for (key, purpose, fault) in DISK_FAULT_KINDS {
         for mut dice in draft.each_fault(key, purpose) {
             let (node, span) = draft.disk_target(&mut dice);
             draft.fault_within(span, fault(&mut dice, node));
@@ -147,7 +163,7 @@ pub(super) fn draw(draft: &mut Draft) {
     }
 }
 
-/// A wave on a slow disk, and one operation of its first batches that fails.
+/// Slows a hub's disk during a wave, and fails one operation of its first batches.
 fn failing_batches(draft: &mut Draft) {
     let power = draft.intensity(&DISKS.power_after_failure_per_mille);
     for mut dice in draft.each_fault(&DISKS.failing_batches, "failing-batch") {
@@ -168,7 +184,8 @@ fn failing_batches(draft: &mut Draft) {
                 (DiskFault::NoSpace, DiskOperation::Flush),
             ])
             .expect("there are five ways to fail");
-        let (operations, skip) = (vec![operation], dice.weighted(&[(0, 3), (1, 2), (2, 1)]));
+        let operations = vec![operation];
+        let skip = dice.weighted(&[(0, 3), (1, 2), (2, 1)]);
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip, count: 1 });
         let per_mille = power.share(draft.roll(&DISKS.power_after_failure_per_mille, &mut dice));
         if dice.per_mille(per_mille) {
@@ -178,8 +195,8 @@ fn failing_batches(draft: &mut Draft) {
     }
 }
 
-/// In a late wave, when most deaths of its hub are over, a directory flush fails that would have made markers durable; in
-/// the wave after it batches are good again, and then power fails.
+/// Fails a directory flush that would have made markers durable. This happens in a late wave, when most
+/// crashes of the hub are over. Batches succeed again in the next wave, and then power fails.
 fn lost_markers(draft: &mut Draft) {
     for mut dice in draft.each_fault(&DISKS.lost_markers, "lost-markers") {
         let Some(hub) = dice.pick(&draft.hubs) else { return };

@@ -1,4 +1,4 @@
-//! Who is linked to whom: a ring of neighbours, hubs with their spokes, and some random links. And faults of links.
+//! Generates the topology (a ring of neighbours, hubs with spokes, and random links) and the faults of links.
 
 use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
@@ -93,8 +93,8 @@ impl Draft {
         dice.shuffle(&mut nodes);
         let count = self.scaled(&LINKS.hubs, self.roll(&LINKS.hubs, &mut dice));
         let count = self.at_most(&LINKS.hubs, count, nodes.len() as u64, MORE_NODES) as usize;
-        let hub = |(node, place): (&NodeId, u64)| {
-            let mut dice = self.dice("hub", place);
+        let hub = |(node, index): (&NodeId, u64)| {
+            let mut dice = self.dice("hub", index);
             let spokes = self.roll(&LINKS.spokes, &mut dice);
             let mut others: Vec<NodeId> = nodes.iter().copied().filter(|other| other != node).collect();
             dice.shuffle(&mut others);
@@ -105,7 +105,7 @@ impl Draft {
         nodes.iter().zip(0..).take(count).map(hub).collect()
     }
 
-    /// What a link between two nodes is like, in order.
+    /// Samples the properties of the link between two nodes, given with the lower id first.
     fn link_between(&self, (a, b): (NodeId, NodeId)) -> LinkPlan {
         let mut dice = self.dice("link", u64::from(a.0) << 16 | u64::from(b.0));
         LinkPlan {
@@ -125,22 +125,22 @@ impl Draft {
         }
     }
 
-    /// How many of 1,000 links have channels that deliver in order.
+    /// Samples the share of links whose channels deliver in order, per 1,000.
     pub fn ordered_per_mille(&self, dice: &mut Dice) -> u64 {
         let key = &LINKS.ordered_per_mille;
         1_000 - self.intensity(key).share(1_000 - self.roll::<u64>(key, dice))
     }
 
-    /// A share in thousandths of which everything would be too much.
+    /// Samples a share per 1,000 that swarm must not raise to all cases, such as frame loss.
     pub fn thin_share(&self, key: &Key, dice: &mut Dice) -> u16 {
         self.intensity(key).thin_share(self.roll(key, dice)) as u16
     }
 
-    /// The two are linked from now on.
+    /// Links two nodes, unless they are linked already.
     pub fn link(&mut self, one: NodeId, other: NodeId) {
         let ends = (one.min(other), one.max(other));
-        if let Err(place) = self.links.binary_search_by_key(&ends, |link| (link.a, link.b)) {
-            self.links.insert(place, self.link_between(ends));
+        if let Err(index) = self.links.binary_search_by_key(&ends, |link| (link.a, link.b)) {
+            self.links.insert(index, self.link_between(ends));
         }
     }
 
@@ -148,26 +148,26 @@ impl Draft {
         self.links.binary_search_by_key(&(one.min(other), one.max(other)), |link| (link.a, link.b)).is_ok()
     }
 
-    /// Channels of the link between two nodes.
+    /// The number of channels of the link between two nodes, or 1 if there is no link.
     pub fn channels(&self, (one, other): (NodeId, NodeId)) -> u8 {
         let ends = (one.min(other), one.max(other));
         self.links.iter().find(|link| (link.a, link.b) == ends).map_or(1, |link| link.channels)
     }
 
-    /// Two nodes, each pair as likely.
+    /// Picks two different nodes uniformly.
     pub fn pair(&self, dice: &mut Dice) -> (NodeId, NodeId) {
         let one = NodeId(dice.below(u64::from(self.scenario.nodes)) as u16);
         (one, self.other_than(one, dice))
     }
 
-    /// A node, and not this one.
+    /// Picks a node other than `node` uniformly.
     pub fn other_than(&self, node: NodeId, dice: &mut Dice) -> NodeId {
         let nodes = u64::from(self.scenario.nodes);
         let step = 1 + dice.below(nodes - 1);
         NodeId(((u64::from(node.0) + step) % nodes) as u16)
     }
 
-    /// The nodes linked to one, in order.
+    /// The nodes that are linked to `node`, sorted.
     pub fn neighbours(&self, node: NodeId) -> Vec<NodeId> {
         let mut others = BTreeSet::new();
         for link in &self.links {
@@ -185,7 +185,7 @@ impl Draft {
         self.fault_within(span, FaultKind::Link { from, to, number: None, one_way, fault });
     }
 
-    /// A link, of a hub more often than not.
+    /// Picks a link, usually one of a hub.
     pub fn busy_link(&self, dice: &mut Dice) -> (NodeId, NodeId) {
         if let Some(link) = dice.aim.and_then(|aim| aim.link) {
             return link;
@@ -203,10 +203,11 @@ impl Draft {
     }
 }
 
-type OfLink = (&'static Key, &'static str, fn(&Draft, &mut Dice) -> LinkFault);
+type LinkFaultKind = (&'static Key, &'static str, fn(&Draft, &mut Dice) -> LinkFault);
 
-/// The faults that strike a whole link, each with its purpose.
-const OF_LINKS: [OfLink; 5] = [
+/// Each kind of fault that affects a whole link: its key, the purpose of its random stream, and its
+/// constructor.
+const LINK_FAULT_KINDS: [LinkFaultKind; 5] = [
     (&NETWORK.partitions, "partition", |_, _| LinkFault::Partition),
     (&NETWORK.losses, "loss", |draft, dice| LinkFault::Loss {
         per_mille: draft.roll(&NETWORK.loss_per_mille, dice),
@@ -222,7 +223,7 @@ const OF_LINKS: [OfLink; 5] = [
 
 /// Adds faults of links.
 pub(super) fn draw(draft: &mut Draft) {
-    for (key, purpose, fault) in OF_LINKS {
+    for (key, purpose, fault) in LINK_FAULT_KINDS {
         for mut dice in draft.each_fault(key, purpose) {
             let ends = draft.busy_link(&mut dice);
             let span = draft.span_of(&NETWORK.lasts_ms, &mut dice);

@@ -1,4 +1,4 @@
-//! What the machines are like.
+//! Samples the processor and disk performance of the nodes.
 
 use super::Draft;
 use crate::plan::scenario::{COUNT, PER_MILLE, SIZE};

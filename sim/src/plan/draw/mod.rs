@@ -1,7 +1,9 @@
-//! `scenario + seed -> plan`: pure, integers only, each part drawn from its own keyed stream.
+//! Generates a plan from a scenario and a seed. It uses only integers, and each part has its own random
+//! stream.
 //!
-//! Promise: one scenario and one seed give one plan, in any process; what a plan names exists, every fault ends before
-//! quiescence, and no two clocks part further than a declared tolerance. Every changed setting is recorded in the plan.
+//! The same scenario and seed give the same plan in any process. Everything that a plan refers to exists,
+//! every fault ends by `quiesce_us`, and no two clocks differ by more than a declared tolerance. Every
+//! changed setting is recorded in the plan.
 
 pub(crate) mod adjust;
 pub mod clocks;
@@ -32,32 +34,33 @@ crate::section! {
     }
 }
 
-/// A plan that is being drawn, and what every part of it needs to know.
+/// A plan under construction, with the state that its generators share.
 #[derive(Debug)]
 pub struct Draft {
-    /// What is drawn from.
+    /// The scenario to sample.
     pub scenario: Scenario,
-    /// With which seed.
+    /// The seed of all random streams.
     pub seed: u64,
-    /// Faults happen before this.
+    /// The end of the fault period.
     pub chaos_us: u64,
-    /// The run ends here at the earliest.
+    /// The earliest end of the run.
     pub end_us: u64,
     /// The protection's limits.
     pub config: Entry,
-    /// What else the protection says of the whole run.
+    /// The protection's other fields of the plan.
     pub own: Entry,
-    /// The links, in order.
+    /// The links, sorted by their ends.
     pub links: Vec<LinkPlan>,
     /// The nodes that many others talk to.
     pub hubs: Vec<Hub>,
-    /// Pairs that can be connected without a link of the list.
+    /// Pairs of nodes that can connect without a listed link.
     pub near: Vec<(NodeId, NodeId)>,
-    /// Who begins each piece of work: faults strike these more often than others.
+    /// The sender of each burst. Faults affect these nodes more often than others.
     pub busy: Vec<NodeId>,
-    /// Machines beyond the scenario's nodes: the node that each is like, or itself if it is independent.
+    /// The nodes that are added to the scenario's. Each entry is the node whose cores and clock it copies, or
+    /// its own id if it is independent.
     pub more: Vec<NodeId>,
-    /// What is done; ids are given in the end, in order of time.
+    /// The actions. They get their ids at the end, in order of time.
     pub actions: Vec<Action>,
     pub(crate) faults: Vec<Fault>,
     levels: Levels,
@@ -76,79 +79,79 @@ pub struct Draft {
 /// A node that many others talk to.
 #[derive(Debug)]
 pub struct Hub {
-    /// Which.
+    /// The hub's node.
     pub node: NodeId,
     /// The nodes that it talks to, all linked to it.
     pub spokes: Vec<NodeId>,
-    /// The instants at which much of its work begins together, in order.
+    /// The times at which many of its bursts start together, in order.
     pub waves_us: Vec<u64>,
-    /// What more is drawn for it comes from here.
+    /// The random stream for further choices about this hub.
     pub dice: Dice,
 }
 
-/// From when until when a fault lasts.
+/// The period of a fault.
 #[derive(Clone, Copy, Debug)]
 pub struct Span {
-    /// Its begin.
+    /// Its start.
     pub from_us: u64,
     /// Its end.
     pub until_us: u64,
 }
 
 impl Draft {
-    /// The stream of one purpose; `place` tells apart equal purposes.
+    /// The random stream for one purpose. `place` is an index that distinguishes streams of the same purpose.
     pub fn dice(&self, purpose: &str, place: u64) -> Dice {
         Dice::new(self.seed, purpose, place)
     }
 
-    /// One value of a key.
+    /// Samples a key.
     pub fn roll<T: TryFrom<i64>>(&self, key: &Key, dice: &mut Dice) -> T {
         self.scenario.roll(key, dice)
     }
 
-    /// Whether it happens that the key says the chance of, in thousandths.
+    /// Returns `true` with the probability that the key specifies, per 1,000.
     pub fn chance(&self, key: &Key, dice: &mut Dice) -> bool {
         let per_mille = self.roll(key, dice);
         dice.per_mille(per_mille)
     }
 
-    /// How many of something this seed has, scaled to the number of nodes and, for a rate, to the length of the run.
+    /// Samples a count, scaled to the number of nodes and, for a rate, to the length of the run.
     pub fn count(&self, key: &Key, purpose: &str) -> u64 {
         self.per_run(key, self.scaled(key, self.roll(key, &mut self.dice(purpose, u64::MAX))))
     }
 
-    /// A stream for each of so many.
+    /// Returns `count` random streams for one purpose.
     pub fn each(&self, count: u64, purpose: &str) -> Vec<Dice> {
         (0..count).map(|place| self.dice(purpose, place)).collect()
     }
 
-    /// What the seed makes of what is drawn for the kind of fault that a key counts.
+    /// The swarm intensity, in this seed, of the kind of fault that a key controls.
     pub fn intensity(&self, key: &Key) -> Intensity {
         Intensity::of(&self.levels, key)
     }
 
-    /// How many of a kind of fault this seed has.
+    /// The number of faults of one kind in this seed, after swarm scaling.
     pub fn faults_of(&self, key: &Key, purpose: &str) -> u64 {
         self.intensity(key).count(self.count(key, purpose))
     }
 
-    /// A stream for each fault of a kind, as many as this seed has.
+    /// One random stream for each of this seed's faults of one kind.
     pub fn each_fault(&self, key: &Key, purpose: &str) -> Vec<Dice> {
         self.occurrences(key, self.faults_of(key, purpose), purpose)
     }
 
-    /// Adds a fault; ids are given in the end, in order of begin.
+    /// Adds a fault. Faults get their final ids at the end, in order of start.
     pub fn fault(&mut self, at: When, until_us: Option<u64>, kind: FaultKind) {
         let id = FaultId(u32::try_from(self.faults.len()).expect("a plan holds fewer than 2^32 faults"));
         self.faults.push(Fault { id, at, until_us, kind });
     }
 
-    /// Adds a fault that lasts.
+    /// Adds a fault that lasts for `span`.
     pub fn fault_within(&mut self, span: Span, kind: FaultKind) {
         self.fault(When::Time { us: span.from_us }, Some(span.until_us), kind);
     }
 
-    /// A span of about `lasts_ms` that begins and ends within the chaos.
+    /// A span of about `lasts_ms` within the fault period.
     pub fn span(&self, dice: &mut Dice, lasts_ms: u64) -> Span {
         let from_us = self.start_us(dice, self.chaos_us * 9 / 10 + 1, lasts_ms.saturating_mul(1_000));
         self.span_from(from_us, lasts_ms)
@@ -163,7 +166,7 @@ impl Draft {
         }
     }
 
-    /// The same from a time on.
+    /// A span of about `lasts_ms` from `from_us`, moved or shortened to fit into the fault period.
     pub fn span_from(&self, from_us: u64, lasts_ms: u64) -> Span {
         let mut from_us = from_us.min(self.chaos_us - 1);
         if self.restart_margin_us.is_some() {
@@ -175,7 +178,7 @@ impl Draft {
         Span { from_us, until_us }
     }
 
-    /// A node that takes part in the work; a hub more often than not.
+    /// Picks a node that has traffic, usually a hub.
     pub fn busy_node(&self, dice: &mut Dice) -> NodeId {
         if let Some(node) = dice.aim.and_then(|aim| aim.node) {
             return node;
@@ -189,7 +192,8 @@ impl Draft {
         busy.unwrap_or_else(|| NodeId(dice.below(u64::from(self.scenario.nodes)) as u16))
     }
 
-    /// Adds the faults of the world: these strike what is there, so that links and work are drawn before.
+    /// Adds crashes, disk faults and link faults. They target existing links and traffic, so generate those
+    /// first.
     pub fn draw_faults(&mut self) {
         if self.hubs.is_empty() {
             self.unused(dependencies::AT_HUBS, dependencies::ADD_HUBS);
@@ -216,7 +220,8 @@ pub fn generate_swarm(scenario: &Scenario, seed: u64) -> Plan {
     with_levels(scenario, seed, |scenario| swarm::levels(scenario, seed))
 }
 
-/// `levels` is asked once the scenario is the one that the seed draws from.
+/// Generates a plan with the given swarm levels. `levels` receives the scenario after the protection has
+/// adapted it to the seed.
 pub(crate) fn with_levels(scenario: &Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> Levels) -> Plan {
     assert!((2..=super::MAX_NODES as u32).contains(&scenario.nodes), "{} nodes", scenario.nodes);
     let protection = scenario.protection;

@@ -1,4 +1,4 @@
-//! How a disk misbehaves: each kind of fault, its words, and what it strikes.
+//! The kinds of disk fault, their descriptions, and the operations that they affect.
 
 use crate::words::{kebab, nth};
 use groundhog_engine::host::disk::DiskRequest;
@@ -50,13 +50,14 @@ impl From<&DiskRequest> for DiskOperation {
 pub enum DiskFault {
     /// Any operation but a flush fails with an input/output error and has no effect.
     Error,
-    /// No space left: a create or a rename fails without effect, a write too, and a file flush fails as in
+    /// The disk is full. A create, rename or write fails without effect, and a file flush fails as in
     /// [`FailedFlush`](Self::FailedFlush).
     NoSpace,
-    /// A file flush fails. The error goes once to each handle then open; the pages turn clean, so that their unflushed bytes
-    /// may be lost although later flushes succeed; reads still give the new bytes.
+    /// A file flush fails. Each handle that is open at the time gets the error once. The pages are marked
+    /// clean, so their unflushed bytes may be lost even if later flushes succeed. Reads still return the new
+    /// bytes.
     FailedFlush,
-    /// A directory flush fails. The name changes so far turn clean: no later flush writes them.
+    /// A directory flush fails. The pending name changes are marked clean, so no later flush writes them.
     FailedDirectoryFlush {
         /// The file system turns read-only until the node restarts.
         read_only: bool,
@@ -67,17 +68,17 @@ pub enum DiskFault {
     BadSector,
     /// One bit of a write is flipped on its way to the disk.
     FlippedBit,
-    /// One sector of a write lands at another place of the disk: where it belongs the old bytes stay, and a sector of another
-    /// file is overwritten. Readers see that once the sectors have left the page cache.
+    /// One sector of a write goes to the wrong location. Its own location keeps the old bytes, and a sector
+    /// of another file is overwritten. Readers see this once the sectors have left the page cache.
     MisdirectedWrite,
     /// The kernel writes back now, at this operation.
     WriteBack,
-    /// Operations take this many times longer.
+    /// Operations take longer.
     Slow {
-        /// How many times longer, at least 2.
+        /// The latency multiplier, at least 2.
         factor: u32,
     },
-    /// Operations are not answered until the fault ends, then with success or an error.
+    /// Operations hang until the fault ends, and then succeed or fail.
     Stuck {
         /// Whether they then fail.
         fails: bool,
@@ -85,15 +86,16 @@ pub enum DiskFault {
 }
 
 impl DiskFault {
-    /// Its kind, what an operation that it strikes does, and what it strikes where nothing is said of that.
-    pub(super) fn words(self) -> (&'static str, String, &'static str) {
-        let (kind, does, strikes) = match self {
+    /// Returns the fault's id, a phrase for its effect on an operation, and a phrase for the operations that
+    /// it affects by default.
+    pub(super) fn describe(self) -> (&'static str, String, &'static str) {
+        let (kind, effect, strikes) = match self {
             DiskFault::Error => ("disk-error", "fails", "operation except flushes"),
             DiskFault::NoSpace => ("no-space", "finds the disk full", "operation that needs space"),
             DiskFault::FailedFlush => ("failed-flush", "fails", "flush of a file"),
             DiskFault::FailedDirectoryFlush { read_only } => {
-                let does = if read_only { "fails and leaves the file system read-only" } else { "fails" };
-                ("failed-directory-flush", does, "flush of a directory")
+                let effect = if read_only { "fails and leaves the file system read-only" } else { "fails" };
+                ("failed-directory-flush", effect, "flush of a directory")
             }
             DiskFault::LyingFlush => ("lying-flush", "reports success and makes nothing durable", "flush"),
             DiskFault::BadSector => ("bad-sector", "leaves a bad sector", "write"),
@@ -111,10 +113,10 @@ impl DiskFault {
                 "operation",
             ),
         };
-        (kind, does.to_owned(), strikes)
+        (kind, effect.to_owned(), strikes)
     }
 
-    /// Whether it can strike such an operation.
+    /// Whether it can affect this kind of operation.
     pub const fn strikes(self, operation: DiskOperation) -> bool {
         use DiskOperation as Op;
         match self {
@@ -133,8 +135,8 @@ impl DiskFault {
     }
 }
 
-/// Which operations of a disk are struck.
-pub(super) fn which(operations: &[DiskOperation], all: &str, skip: u64, count: u64) -> String {
+/// Describes the affected operations. `all` is the phrase to use if `operations` is empty.
+pub(super) fn describe_operations(operations: &[DiskOperation], all: &str, skip: u64, count: u64) -> String {
     let kinds: Vec<String> = operations.iter().map(|operation| kebab(operation).replace('-', " ")).collect();
     let kinds = if kinds.is_empty() { all.to_owned() } else { kinds.join(" or ") };
     match (skip, count) {

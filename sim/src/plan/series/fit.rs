@@ -14,7 +14,7 @@ const MAX_FITTED_US: u64 = 30 * 86_400_000_000;
 /// The most faults or bursts of one kind that a rate may produce in a run.
 const MAX_OCCURRENCES: u64 = 20_000;
 
-/// The most of one kind, counted once for each node or link that they strike.
+/// The limit for one kind, counting each affected node or link separately.
 const MAX_STRIKES: u64 = 1_000_000;
 
 /// A measured time that had to be lengthened gets this fraction more, for the aftermath.
@@ -39,7 +39,7 @@ impl Series<'_> {
         })
     }
 
-    /// The time in which all of a run's occurrences fit without two of them at one place.
+    /// The time needed for all occurrences, if no two may overlap at the same node or link.
     fn needed_us(&self, senders: u64) -> u64 {
         let takes_turns = match self.kinds.subject {
             Subject::Burst => self.target() != Target::AllSenders,

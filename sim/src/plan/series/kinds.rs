@@ -1,13 +1,13 @@
-//! Every kind of fault and burst that a scenario counts, with what it strikes and how long it lasts.
+//! Lists every kind of fault and burst that a scenario counts, with its target and duration.
 
-/// What one occurrence needs a target for.
+/// The type of target that one occurrence needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Subject {
     Node,
     Link,
     /// Extra messages from a sender to the receiver.
     Burst,
-    /// An attack on the receiver, of which only the time is placed.
+    /// An attack on the receiver. Only its time is chosen here.
     Attack,
     /// Its generator chooses both place and time.
     Unplaced,

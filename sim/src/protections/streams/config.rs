@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::num::NonZero;
 
-/// The protection's limits, all inlined so that a change of a default moves no old plan.
+/// The limits of streams. A plan stores all of them, so changing a default does not affect existing plans.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
@@ -32,21 +32,21 @@ pub struct Config {
     pub transaction_lifetime_ms: u64,
     /// Clock tolerance sigma, in milliseconds.
     pub clock_tolerance_ms: u64,
-    /// How much an origin may send; absent where nothing limits it.
+    /// The rate limits of each origin, or `None` for no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota: Option<Quota>,
     /// Limits of connection slots; absent for the production values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slots: Option<SlotLimits>,
-    /// What connections carry beside plain frames.
+    /// The optional features of connections.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub links: LinksPlan,
-    /// How mail is held for nodes that are away; absent where none is.
+    /// The settings of mail for offline nodes, or `None` if no mail is held.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mail: Option<MailPlan>,
 }
 
-/// What a scenario says where it says nothing.
+/// The defaults of the scenario keys.
 impl Default for Config {
     fn default() -> Self {
         Self {
@@ -71,19 +71,20 @@ impl Config {
     }
 }
 
-/// How much each origin may send to a node in each class, by the node's monotonic clock. None of it is zero.
+/// The rate limits of each origin and class at a node, measured by the node's monotonic clock. No field may
+/// be zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Quota {
-    /// Messages gained in a second.
+    /// The refill rate, in messages per second.
     pub messages_per_s: u64,
-    /// Messages at once, after a silence.
+    /// The maximum burst, in messages.
     pub message_burst: u64,
-    /// Bytes of data gained in a second.
+    /// The refill rate, in bytes of data per second.
     pub bytes_per_s: u64,
-    /// Bytes of data at once, after a silence.
+    /// The maximum burst, in bytes of data.
     pub byte_burst: u64,
-    /// Streams of a class that have buckets at one time.
+    /// The maximum number of streams per class that have token buckets at one time.
     pub records: u32,
 }
 
@@ -153,7 +154,7 @@ section! {
     }
 }
 
-/// The limits of one seed.
+/// Samples the limits of one seed.
 pub(super) fn draw(draft: &plan::Draft) -> Config {
     let mut dice = draft.dice("engines", 0);
     Config {

@@ -45,7 +45,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
-/// The protection.
+/// The streams protection.
 #[derive(Clone, Copy, Debug)]
 pub struct Streams;
 
@@ -91,19 +91,19 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     coverage: [coverage::COVERAGE_POINTS, coverage::combined::POINTS].concat(),
 });
 
-/// An action in the words of streams.
+/// An action with its content parsed as an [`Act`].
 pub type Action = crate::plan::Action<Act>;
 
-/// What streams says of a whole run beside its limits.
+/// The streams-specific fields of a plan, other than its configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Own {
-    /// The ring that the nodes are members of; absent where they are linked by the plan's list alone.
+    /// The ring of nodes, or `None` if only the plan's listed links connect them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ring: Option<RingPlan>,
 }
 
-/// A plan as streams reads it: the entries that are its own are read once, and all else is the plan's.
+/// A plan with its streams-specific entries parsed. It dereferences to the underlying plan.
 #[derive(Clone, Debug)]
 pub struct Plan {
     plan: Arc<crate::plan::Plan>,
@@ -111,7 +111,7 @@ pub struct Plan {
     pub config: Config,
     /// See [`Own::ring`].
     pub ring: Option<RingPlan>,
-    /// Inputs and adversaries' acts, in order of id.
+    /// Workload and adversary actions, in order of id.
     pub actions: Vec<Action>,
     own_faults: BTreeMap<FaultId, OwnFault>,
     hostilities: BTreeMap<ActionId, workload::hostile::Hostility>,
@@ -128,10 +128,10 @@ impl Deref for Plan {
 }
 
 impl Plan {
-    /// Reads what a plan says in the words of streams.
+    /// Parses the streams-specific entries of a plan.
     ///
     /// # Errors
-    /// [`PlanError`] at the first entry that says nothing that streams knows.
+    /// [`PlanError`] for the first entry that is not valid for streams.
     pub fn of(plan: &Arc<crate::plan::Plan>) -> Result<Self, PlanError> {
         let actions = plan.actions.iter().map(|action| {
             let wrong = |error| PlanError::wrong(format_args!("action {}", action.id.0), error);
@@ -158,12 +158,12 @@ impl Plan {
         })
     }
 
-    /// What a fault is that only streams knows; `None` for one of the world's.
+    /// The content of a streams-specific fault, or `None` for a fault that all protections share.
     pub fn own(&self, fault: &Fault) -> Option<&OwnFault> {
         self.own_faults.get(&fault.id)
     }
 
-    /// The acts on stores: each fault, whose store it is, what is done, and how long the node is stopped for it, in
+    /// The faults that change a store: each one's id, node and act, and how long the node is stopped, in
     /// microseconds.
     pub fn store_acts(&self) -> impl Iterator<Item = (FaultId, NodeId, &StoreAct, u64)> {
         self.own_faults.iter().filter_map(|(id, fault)| match fault {

@@ -1,4 +1,4 @@
-//! Sentences for every kind of action and fault.
+//! Tests of the descriptions of actions and faults.
 
 use crate::plan::{
     Action, ClockFault, Crypto, Death, DiskFault, DiskOperation, Fault, FaultKind, LinkFault, Phase, Plan,
@@ -18,7 +18,7 @@ fn plan() -> Plan {
 }
 
 #[test]
-fn an_action_is_a_sentence() {
+fn actions_are_described_in_sentences() {
     let burst = Burst {
         count: 2,
         bytes: 0,
@@ -71,7 +71,7 @@ fn an_action_is_a_sentence() {
 }
 
 #[test]
-fn an_act_that_says_more_than_it_can_is_refused() {
+fn an_action_with_an_unknown_field_is_rejected() {
     for text in [r#"{"do": "join"}"#, r#"{"do": "reconnect", "peer": 1, "after_us": 2}"#] {
         assert!(serde_json::from_str::<Act>(text).is_ok(), "{text}");
         let more = text.replace('}', r#", "more": 1}"#);
@@ -80,7 +80,7 @@ fn an_act_that_says_more_than_it_can_is_refused() {
 }
 
 #[test]
-fn a_fault_is_a_sentence() {
+fn faults_are_described_in_sentences() {
     let (node, time) = (NodeId(1), When::Time { us: 20_000 });
     let (life, step) = (Life(2), Step::Marked);
     let step = When::Step { node, life, step, table: Some(Table::Receiver), count: 2 };
@@ -157,7 +157,7 @@ fn a_fault_is_a_sentence() {
 }
 
 #[test]
-fn a_label_says_kind_and_subject() {
+fn a_label_shows_kind_and_target() {
     let plan = plan();
     let (node, from, to) = (NodeId(3), NodeId(3), NodeId(5));
     let link = |number, one_way, fault| FaultKind::Link { from, to, number, one_way, fault };

@@ -1,4 +1,4 @@
-//! What every drawn plan holds, whatever the scenario says.
+//! Tests of the properties that every generated plan must have.
 
 use crate::plan::{
     ClockFault, Crypto, DiskProfile, Draw, Entry, FaultKind, Plan, Scenario, When, generate, generate_swarm,
@@ -7,7 +7,7 @@ use crate::protections::streams::{Act, Config, Streams};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// A scenario with a little of everything, on so many nodes.
+/// A scenario with a few of each common fault.
 pub(super) fn everything(nodes: u32, chaos_ms: i64) -> Scenario {
     let mut scenario = Scenario {
         name: "everything".to_owned(),
@@ -89,8 +89,8 @@ pub(super) fn everything(nodes: u32, chaos_ms: i64) -> Scenario {
     scenario
 }
 
-/// The most that each node's wall clock may be wrong at any time, in microseconds: all errors that it is dealt, summed.
-fn most_wrong_us(plan: &Plan) -> Vec<i128> {
+/// An upper bound on each node's wall clock error, in microseconds: the sum of all its errors.
+fn max_clock_error_us(plan: &Plan) -> Vec<i128> {
     let end = i128::from(plan.end_us);
     let at_start = plan.nodes.iter().map(|node| {
         let boot = i128::from(node.clock.wrong_at_boot_ms.abs()) * 1_000;
@@ -100,7 +100,7 @@ fn most_wrong_us(plan: &Plan) -> Vec<i128> {
     let mut wrong: Vec<i128> = at_start.collect();
     for fault in &plan.faults {
         let FaultKind::Clock { node, fault: kind } = &fault.kind else { continue };
-        let When::Time { us } = fault.at else { unreachable!("clocks fail at times") };
+        let When::Time { us } = fault.at else { unreachable!("clock faults start at a time") };
         let lasts = i128::from(fault.until_us.unwrap_or(us) - us);
         wrong[node.index()] += match kind {
             ClockFault::Step { by_ms } => i128::from(by_ms.abs()) * 1_000,
@@ -114,17 +114,17 @@ fn most_wrong_us(plan: &Plan) -> Vec<i128> {
 }
 
 #[test]
-fn a_quota_is_drawn_where_a_scenario_asks_for_one_and_moves_nothing_else() {
+fn enabling_a_quota_changes_nothing_else_in_the_plan() {
     let mut scenario = everything(6, 500);
     let mut plan = |messages_per_s| {
         scenario.draws.insert("config.quota_messages_per_s", Draw::Fixed(messages_per_s));
         generate(&scenario, 3)
     };
     let (none, some) = (plan(0), plan(9));
-    let limits: Config = some.config.read().expect("limits of streams");
+    let limits: Config = some.config.read().expect("a streams config");
     let quota = limits.quota.expect("a quota");
-    let seeds = (quota.message_burst, quota.bytes_per_s, quota.byte_burst, quota.records);
-    assert_eq!((quota.messages_per_s, seeds), (9, (32, 4_194_304, 67_108_864, 1_024)));
+    let defaults = (quota.message_burst, quota.bytes_per_s, quota.byte_burst, quota.records);
+    assert_eq!((quota.messages_per_s, defaults), (9, (32, 4_194_304, 67_108_864, 1_024)));
     let config = Entry::of(&Config { quota: None, ..limits });
     assert_eq!(none, Plan { config, ..some });
 }
@@ -176,9 +176,9 @@ proptest! {
     ) {
         let draw = if swarm { generate_swarm } else { generate };
         let plan = draw(&everything(nodes, chaos_ms), seed);
-        let wrong = most_wrong_us(&plan);
+        let wrong = max_clock_error_us(&plan);
         let most = wrong.iter().max().copied().unwrap_or(0);
-        let tolerance = i128::from(plan.config.read::<Config>().expect("limits of streams").clock_tolerance_ms) * 1_000;
+        let tolerance = i128::from(plan.config.read::<Config>().expect("a streams config").clock_tolerance_ms) * 1_000;
         prop_assert!(2 * most <= tolerance, "{} us of {} us", 2 * most, tolerance);
     }
 }
@@ -193,7 +193,7 @@ fn a_thousand_nodes_have_load_faults_and_links_in_proportion() {
 }
 
 #[test]
-fn one_more_crash_moves_no_message() {
+fn more_crashes_do_not_change_actions_or_links() {
     let scenario = everything(12, 2_000);
     let mut crashing = scenario.clone();
     crashing.draws.insert("crashes.at_time", Draw::Fixed(9));
@@ -204,7 +204,7 @@ fn one_more_crash_moves_no_message() {
 }
 
 #[test]
-fn deaths_in_group_commit_are_dealt_evenly_over_kind_role_and_phase() {
+fn crashes_in_group_commit_are_spread_evenly_over_kind_table_and_phase() {
     use crate::plan::crash_model::Point;
     let mut scenario = everything(16, 2_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(3));
@@ -231,7 +231,7 @@ fn deaths_in_group_commit_are_dealt_evenly_over_kind_role_and_phase() {
 }
 
 #[test]
-fn whoever_signs_with_a_short_delegation_takes_a_fresh_key_before_it_must_be_heard() {
+fn signers_with_short_delegations_rotate_keys_before_the_final_bursts() {
     let mut scenario = everything(8, 2_000);
     scenario.draws.insert("config.delegation_lifetime_ms", Draw::Fixed(900));
     scenario.draws.insert("links.hubs", Draw::Fixed(3));

@@ -1,4 +1,4 @@
-//! The ledger as a whole: fingerprint, comparison of two runs, invariants, whoever looks on.
+//! Tests of the ledger: fingerprints, comparing two runs, running invariants, and the event sink.
 
 use crate::invariants::{About, InvariantKind, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT};
 use crate::ledger::LedgerOptions;
@@ -36,7 +36,7 @@ fn encoding(at: SimTime, event: &Event<'_>) -> Vec<u8> {
 }
 
 #[test]
-fn samples_hold_every_kind_and_each_has_a_number_and_a_word_of_its_own() {
+fn the_samples_cover_every_kind_and_kinds_have_unique_numbers_and_names() {
     let world = EventKind::ALL.iter().map(|kind| (*kind as u8, kind.word()));
     let carriers = ["commit", "engine", "seen"];
     let world = world.filter(|(_, word)| !carriers.contains(word));
@@ -50,19 +50,19 @@ fn samples_hold_every_kind_and_each_has_a_number_and_a_word_of_its_own() {
     kinds.sort_unstable();
     kinds.dedup();
     assert_eq!(kinds, all);
-    for (place, (number, word)) in all.iter().enumerate() {
+    for (index, (number, word)) in all.iter().enumerate() {
         assert!((*number as usize) < KIND_NUMBERS);
-        assert!(all[place + 1..].iter().all(|other| other.0 != *number && other.1 != *word), "{word}");
+        assert!(all[index + 1..].iter().all(|other| other.0 != *number && other.1 != *word), "{word}");
     }
 }
 
 #[test]
-fn events_that_differ_in_any_field_have_encodings_that_differ_and_none_begins_another() {
+fn event_encodings_are_distinct_and_prefix_free() {
     let mut encodings: Vec<_> =
         distinct().iter().map(|event| (encoding(SimTime(5), event), *event)).collect();
     encodings.sort_by(|left, right| left.0.cmp(&right.0));
     for pair in encodings.windows(2) {
-        // In sorted order a prefix stands directly before something that it begins.
+        // In sorted order, a prefix comes directly before a string that starts with it.
         assert!(!pair[1].0.starts_with(&pair[0].0), "{:?}\n{:?}", pair[0].1, pair[1].1);
     }
 }
@@ -78,7 +78,7 @@ fn an_encoding_changes_with_time_and_stays_small() {
 
 proptest! {
     #[test]
-    fn numbers_of_any_size_never_run_into_each_other(left in frame(), right in frame()) {
+    fn encodings_are_unambiguous_for_numbers_of_any_size(left in frame(), right in frame()) {
         let (left, right) = (left, right);
         let equal = format!("{left:?}") == format!("{right:?}");
         prop_assert_eq!(encoding(SimTime(1), &left) == encoding(SimTime(1), &right), equal);
@@ -104,22 +104,23 @@ fn frame() -> impl Strategy<Value = Event<'static>> {
     })
 }
 
-/// Runs `count` events through a ledger, the samples again and again, with `odd` in place of one of them, and records them.
-fn run(count: u64, odd: Option<(u64, Event<'static>)>) -> (Outcome, Vec<RecordedEvent>) {
+/// Feeds `count` sample events to a ledger, cycling through the samples, and returns the outcome and the
+/// recorded events. `replacement` substitutes the event at one index.
+fn run(count: u64, replacement: Option<(u64, Event<'static>)>) -> (Outcome, Vec<RecordedEvent>) {
     let recorded = Arc::new(Mutex::new(Vec::new()));
     let into = Arc::clone(&recorded);
     let sink: Sink = Box::new(move |line| into.lock().unwrap().push(RecordedEvent::of(line)));
-    let outcome = run_beside(count, odd, Some(sink));
+    let outcome = run_with_sink(count, replacement, Some(sink));
     let recorded = std::mem::take(&mut *recorded.lock().unwrap());
     (outcome, recorded)
 }
 
-fn run_beside(count: u64, odd: Option<(u64, Event<'static>)>, sink: Option<Sink>) -> Outcome {
+fn run_with_sink(count: u64, replacement: Option<(u64, Event<'static>)>, sink: Option<Sink>) -> Outcome {
     let samples = distinct();
     let options = LedgerOptions { sink, ..LedgerOptions::default() };
     let mut ledger = Ledger::new(&read(plan(4, 8, vec![])), vec![], options);
     for index in 0..count {
-        let event = match odd {
+        let event = match replacement {
             Some((at, event)) if at == index => event,
             _ => samples[index as usize % samples.len()],
         };
@@ -129,52 +130,56 @@ fn run_beside(count: u64, odd: Option<(u64, Event<'static>)>, sink: Option<Sink>
     ledger.finish(SimTime(count), &EMPTY)
 }
 
-/// Where a run of so many events parts from one that was recorded, compared while it goes on.
-fn parted(count: u64, odd: Option<(u64, Event<'static>)>, others: Vec<RecordedEvent>) -> Option<Divergence> {
+/// Compares a run of `count` events in lockstep with a recorded run, and returns the first divergence.
+fn first_divergence(
+    count: u64,
+    replacement: Option<(u64, Event<'static>)>,
+    others: Vec<RecordedEvent>,
+) -> Option<Divergence> {
     let lockstep = Arc::new(Mutex::new(Some(Lockstep::beside(others.into_iter()))));
     let inside = Arc::clone(&lockstep);
     let sink: Sink = Box::new(move |line| {
         inside.lock().unwrap().as_mut().unwrap().event(line);
     });
-    run_beside(count, odd, Some(sink));
+    run_with_sink(count, replacement, Some(sink));
     let lockstep = lockstep.lock().unwrap().take();
     lockstep.unwrap().end()
 }
 
 #[test]
-fn the_fingerprint_of_the_samples_is_the_one_that_is_kept() {
-    let outcome = run_beside(distinct().len() as u64, None, None);
+fn the_fingerprint_of_the_samples_is_stable() {
+    let outcome = run_with_sink(distinct().len() as u64, None, None);
     let hex: String = outcome.fingerprint.iter().map(|byte| format!("{byte:02x}")).collect();
-    // Moves when the encoding of any event moves: every kept fingerprint of a run moves with it.
+    // This changes if the encoding of any event changes, and so does every stored fingerprint of a run.
     assert_eq!(hex, "4fb7454d54c01d3eaa8e01945b7533201f15ddf5f23e3be2f3837577f1510d13");
 }
 
 #[test]
-fn an_empty_run_has_the_fingerprint_of_nothing_and_no_checkpoint() {
-    let outcome = run_beside(0, None, None);
+fn an_empty_run_has_the_empty_hash_and_no_checkpoint() {
+    let outcome = run_with_sink(0, None, None);
     assert_eq!(outcome.fingerprint[..4], [0xe3, 0xb0, 0xc4, 0x42]);
     assert!(outcome.checkpoints.is_empty());
 }
 
 #[test]
-fn checkpoints_stand_at_every_interval_and_the_last_covers_all() {
+fn each_interval_has_a_checkpoint_and_the_last_matches_the_fingerprint() {
     for (events, checkpoints) in [(1, 1), (1_023, 1), (1_024, 1), (1_025, 2), (2_048, 2), (2_049, 3)] {
-        let outcome = run_beside(events, None, None);
+        let outcome = run_with_sink(events, None, None);
         assert_eq!((outcome.events, outcome.checkpoints.len()), (events, checkpoints));
         assert_eq!(outcome.checkpoints.last().map(|last| &last[..]), Some(&outcome.fingerprint[..8]));
     }
 }
 
 #[test]
-fn two_runs_that_part_are_parted_at_the_exact_event_with_place_and_task() {
-    let strange = Event::World(World::Booted { node: NodeId(2), life: Life(9), wall: WallMs(77) });
+fn a_divergence_reports_the_exact_event_with_its_node_and_task() {
+    let different = Event::World(World::Booted { node: NodeId(2), life: Life(9), wall: WallMs(77) });
     let (first, events) = run(5_000, None);
     for at in [0, 1, 1_023, 1_024, 2_047, 3_333, 4_999] {
-        let (second, others) = run(5_000, Some((at, strange)));
+        let (second, others) = run(5_000, Some((at, different)));
         let interval = first_unlike_interval(&first.checkpoints, &second.checkpoints).expect("they differ");
         assert!(interval.contains(&at), "{at} in {interval:?}");
         assert_ne!(first.fingerprint, second.fingerprint);
-        let divergence = parted(5_000, None, others).expect("they differ");
+        let divergence = first_divergence(5_000, None, others).expect("they differ");
         assert_eq!(divergence.index, at);
         assert_eq!(divergence.left.as_ref(), events.get(at as usize));
         let right = divergence.right.expect("the second run goes on");
@@ -185,7 +190,7 @@ fn two_runs_that_part_are_parted_at_the_exact_event_with_place_and_task() {
         assert_eq!(right.task, "test (of the engine)");
         assert!(right.line.contains("wall 77 ms"), "{}", right.line);
         assert_eq!(
-            parted(5_000, Some((at, strange)), events.clone()).map(|divergence| divergence.index),
+            first_divergence(5_000, Some((at, different)), events.clone()).map(|divergence| divergence.index),
             Some(at)
         );
     }
@@ -196,33 +201,37 @@ fn equal_runs_have_no_first_difference() {
     let (first, events) = run(3_000, None);
     let (second, _) = run(3_000, None);
     assert_eq!(first_unlike_interval(&first.checkpoints, &second.checkpoints), None);
-    assert_eq!(run_beside(3_000, None, None).fingerprint, first.fingerprint, "looking on changes nothing");
-    assert_eq!(parted(3_000, None, events), None);
+    assert_eq!(
+        run_with_sink(3_000, None, None).fingerprint,
+        first.fingerprint,
+        "a sink does not change the fingerprint"
+    );
+    assert_eq!(first_divergence(3_000, None, events), None);
 }
 
 #[test]
-fn a_run_that_ends_early_parts_where_it_ends() {
+fn a_shorter_run_diverges_where_it_ends() {
     let (first, events) = run(3_000, None);
     for count in [0, 1_500, 2_048] {
         let (second, fewer) = run(count, None);
         let interval =
             first_unlike_interval(&first.checkpoints, &second.checkpoints).expect("one is shorter");
         assert!(interval.contains(&count), "{count} in {interval:?}");
-        let here_ends = parted(count, None, events.clone()).expect("one is shorter");
+        let this_ends = first_divergence(count, None, events.clone()).expect("one is shorter");
         assert_eq!(
-            (here_ends.index, here_ends.left, here_ends.right.as_ref()),
+            (this_ends.index, this_ends.left, this_ends.right.as_ref()),
             (count, None, events.get(count as usize))
         );
-        let there_ends = parted(3_000, None, fewer).expect("one is shorter");
+        let other_ends = first_divergence(3_000, None, fewer).expect("one is shorter");
         assert_eq!(
-            (there_ends.index, there_ends.left.as_ref(), there_ends.right),
+            (other_ends.index, other_ends.left.as_ref(), other_ends.right),
             (count, events.get(count as usize), None)
         );
     }
 }
 
 #[test]
-fn every_event_is_one_line_that_names_its_kind_and_the_words_of_most_begin_at_one_column() {
+fn every_event_is_one_line_with_its_kind_and_most_lines_align() {
     let names = names(|did| (did.0[0] == 1).then_some(NodeId(3)));
     let mut aligned = 0;
     for event in distinct() {
@@ -241,7 +250,7 @@ fn every_event_is_one_line_that_names_its_kind_and_the_words_of_most_begin_at_on
 }
 
 #[test]
-fn a_panic_of_several_lines_is_told_in_one() {
+fn a_multiline_panic_is_formatted_on_one_line() {
     let event = Event::World(World::Panicked { node: NodeId(1), life: Life(0), message: "left:\n  right\t" });
     let names = names(|_| None);
     assert_eq!(
@@ -251,7 +260,7 @@ fn a_panic_of_several_lines_is_told_in_one() {
 }
 
 #[test]
-fn a_line_names_time_place_and_subject() {
+fn a_line_shows_time_node_and_subject() {
     let names = names(|did| Some(NodeId(u16::from(did.0[0]))));
     let event = Event::World(World::Intended {
         message: message(4),
@@ -273,13 +282,13 @@ fn a_line_names_time_place_and_subject() {
     assert_eq!(line, "   0.000000 s n3.1    sign         n1->n2/application#41 message 3#4");
 }
 
-/// An invariant that is broken by each event that it is given.
-struct Grumbler {
+/// An invariant that reports a violation for every event that it reads.
+struct AlwaysViolated {
     reads: EventMask,
     seen: Arc<Mutex<Vec<u8>>>,
 }
 
-impl Monitor for Grumbler {
+impl Monitor for AlwaysViolated {
     fn reads(&self) -> EventMask {
         self.reads
     }
@@ -292,20 +301,20 @@ impl Monitor for Grumbler {
     }
 }
 
-fn grumbler(
+fn always_violated(
     id: &'static str,
     kind: InvariantKind,
     reads: EventMask,
     seen: &Arc<Mutex<Vec<u8>>>,
 ) -> (About, Box<dyn Monitor>) {
-    (About { id, kind, states: "" }, Box::new(Grumbler { reads, seen: Arc::clone(seen) }))
+    (About { id, kind, states: "" }, Box::new(AlwaysViolated { reads, seen: Arc::clone(seen) }))
 }
 
 #[test]
 fn an_invariant_reads_the_kinds_that_it_names_and_no_other() {
     let seen = Arc::default();
     let reads = kinds![World::Quiesced, Commit::CallerGone];
-    let invariant = grumbler("a", InvariantKind::Outcome, reads, &seen);
+    let invariant = always_violated("a", InvariantKind::Outcome, reads, &seen);
     let mut ledger = Ledger::new(&plan(1, 1, vec![]), vec![invariant], LedgerOptions::default());
     for event in distinct() {
         ledger.record(SimTime(1), &event, &EMPTY);
@@ -319,7 +328,7 @@ fn an_invariant_reads_the_kinds_that_it_names_and_no_other() {
 }
 
 #[test]
-fn invariants_are_selected_by_kind_or_id_and_one_that_breaks_always_is_asked_no_more() {
+fn invariants_are_selected_by_kind_or_id_and_stop_at_the_violation_limit() {
     let choices: [(InvariantSelection, &[&str]); 5] = [
         (InvariantSelection::All, &["a", "b"]),
         (InvariantSelection::None, &[]),
@@ -328,7 +337,7 @@ fn invariants_are_selected_by_kind_or_id_and_one_that_breaks_always_is_asked_no_
         (InvariantSelection::Ids(["b".to_owned()].into()), &["b"]),
     ];
     for (invariants, expected) in choices {
-        let invariant = |id, kind| grumbler(id, kind, EventMask::ALL, &Arc::default());
+        let invariant = |id, kind| always_violated(id, kind, EventMask::ALL, &Arc::default());
         let all = vec![invariant("a", InvariantKind::Outcome), invariant("b", InvariantKind::Mechanism)];
         let mut ledger =
             Ledger::new(&plan(1, 1, vec![]), all, LedgerOptions { invariants, ..LedgerOptions::default() });
@@ -345,9 +354,9 @@ fn invariants_are_selected_by_kind_or_id_and_one_that_breaks_always_is_asked_no_
 }
 
 #[test]
-fn the_sink_takes_every_event_with_what_invariants_said_to_it() {
+fn the_sink_receives_every_event_with_its_violations() {
     let reads = kinds![World::Quiesced];
-    let invariant = grumbler("a", InvariantKind::Outcome, reads, &Arc::default());
+    let invariant = always_violated("a", InvariantKind::Outcome, reads, &Arc::default());
     let lines = Arc::new(Mutex::new(Vec::new()));
     let sunk = Arc::clone(&lines);
     let options = LedgerOptions {

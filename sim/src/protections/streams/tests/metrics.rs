@@ -1,4 +1,4 @@
-//! The figures of an outcome and the coverage points, from events to numbers.
+//! Tests that events produce the expected metrics and coverage points.
 
 use crate::figures::Shape;
 use crate::invariants::View;
@@ -110,10 +110,10 @@ fn dispatched(life: u32, ordinal: u32, intended_ns: u64, sent_ns: u64) -> Event<
 const TWO: &[(RecordName, Option<u32>)] = &[(RECORD, Some(92)), (OTHER_RECORD, Some(92))];
 
 #[test]
-fn a_death_is_marked_by_kind_role_and_the_phase_of_the_batch_in_flight() {
+fn a_crash_is_counted_by_kind_role_and_phase_of_the_batch_in_flight() {
     let (flushed, renamed) = (step(1, Step::TemporaryFlushed), step(1, Step::Renamed));
-    // One batch of two records, step by step; after each prefix the phase that a death then strikes.
-    let way = [
+    // The steps of one batch of two records, each with the phase that a crash after it is counted in.
+    let steps = [
         (staged(1, Table::Sender), "gathering"),
         (closed(1, TWO), "temporaries"),
         (flushed, "temporaries"),
@@ -124,10 +124,10 @@ fn a_death_is_marked_by_kind_role_and_the_phase_of_the_batch_in_flight() {
         (step(1, Step::BeforeRelease), "before-release"),
         (durable(1), "before-release"),
     ];
-    for (end, (_, phase)) in way.iter().enumerate() {
+    for (end, (_, phase)) in steps.iter().enumerate() {
         for (death, word) in [(Death::Process, "process"), (Death::Power, "power")] {
             let mut events = vec![booted(0, 1), Event::World(World::Ready { node: NODE, life: Life(0) })];
-            events.extend(way[..=end].iter().map(|(event, _)| *event));
+            events.extend(steps[..=end].iter().map(|(event, _)| *event));
             events.push(died(death));
             let id = format!("death/{word}/sender/{phase}");
             assert_eq!(
@@ -140,7 +140,7 @@ fn a_death_is_marked_by_kind_role_and_the_phase_of_the_batch_in_flight() {
 }
 
 #[test]
-fn a_death_after_release_or_with_nothing_in_hand_reaches_no_phase() {
+fn a_crash_without_a_pending_batch_covers_no_phase() {
     let ready = Event::World(World::Ready { node: NODE, life: Life(0) });
     let idle = [booted(0, 1), ready, died(Death::Power)];
     assert!(outcome(&idle).coverage.is_empty());
@@ -195,7 +195,7 @@ fn a_batch_of_both_tables_counts_for_both_roles_and_two_batches_for_both_phases(
 }
 
 #[test]
-fn a_failed_batch_is_marked_with_another_on_top_and_where_it_landed() {
+fn a_failed_batch_is_counted_if_another_is_gathering_or_it_reached_the_disk() {
     let alone = [staged(4, Table::Sender), closed(4, TWO), failed(4)];
     let above = [staged(4, Table::Sender), closed(4, TWO), staged(5, Table::Receiver), failed(4)];
     let landed = Store { generation: 4, ..EMPTY };
@@ -255,7 +255,7 @@ fn clocks_and_delegations_reach_their_coverage() {
         ["clock/wrong-at-boot-corrected"]
     );
     assert_eq!(coverage_of(&[booted(0, 5), booted(1, 4)], vec![], 0), ["clock/boot-before-earlier-life"]);
-    // A step that the plan makes is no correction.
+    // A planned clock step does not count as a correction.
     let mut plan = plan(2, 8, step);
     plan.nodes[NODE.index()].clock.wrong_at_boot_ms = -4;
     let events =
@@ -267,7 +267,7 @@ fn clocks_and_delegations_reach_their_coverage() {
 }
 
 #[test]
-fn stalls_reach_their_coverage_only_when_something_passes_them() {
+fn a_stall_is_covered_only_if_other_traffic_overtakes_it() {
     let stall = || vec![OwnFault::StallHandler { node: NODE, class: Class::Application }.into()];
     let (begin, end) = (
         Event::World(World::FaultBegan { fault: FaultId(0) }),
@@ -312,7 +312,7 @@ fn stalls_reach_their_coverage_only_when_something_passes_them() {
 }
 
 #[test]
-fn every_point_has_an_id_of_its_own_a_sentence_and_a_scenario() {
+fn every_coverage_point_has_a_unique_id_a_description_and_a_scenario() {
     for (at, text) in COVERAGE_POINTS.iter().enumerate() {
         assert_eq!(COVERAGE_POINTS.iter().position(|other| other.id == text.id), Some(at), "{}", text.id);
         assert!(
@@ -326,11 +326,11 @@ fn every_point_has_an_id_of_its_own_a_sentence_and_a_scenario() {
 }
 
 #[test]
-fn latencies_are_those_of_the_first_dispatch_from_both_instants() {
+fn latency_is_measured_to_the_first_dispatch_from_intended_and_actual_send() {
     let at = 1_000; // microseconds
     let events = [(at, dispatched(0, 0, 400_000, 900_000)), (at + 5_000, dispatched(0, 0, 400_000, 900_000))];
     let outcome = outcome_of(&plan(2, 8, vec![]), &EMPTY, &events);
-    let Shape::Latency(latencies) = &outcome.figures["latency"].shape else { panic!("another shape") };
+    let Shape::Latency(latencies) = &outcome.figures["latency"].shape else { panic!("unexpected shape") };
     let latency = &latencies[Class::Application.id()];
     assert_eq!((latency.from_intended.len(), latency.from_sent.len()), (1, 1));
     assert!(latency.from_intended.equivalent(latency.from_intended.max(), 600_000));
@@ -338,9 +338,9 @@ fn latencies_are_those_of_the_first_dispatch_from_both_instants() {
     assert!(latencies.values().all(|other| std::ptr::eq(other, latency) || other.from_sent.is_empty()));
 }
 
-/// The most that was used of a limit, and the limit.
+/// Returns the peak use of a limit, and the limit.
 fn limit(outcome: &Outcome, figure: &str) -> (u64, u64) {
-    let Shape::Limit { used, .. } = outcome.figures[figure].shape else { panic!("another shape") };
+    let Shape::Limit { used, .. } = outcome.figures[figure].shape else { panic!("unexpected shape") };
     (used.most, used.limit)
 }
 
@@ -369,7 +369,7 @@ fn the_fullest_store_is_reported_against_its_limits() {
 }
 
 #[test]
-fn a_fault_is_a_span_from_its_begin_to_its_end_or_the_next_boot_of_the_node_it_took_down() {
+fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
     let node = NODE;
     let faults = vec![
         FaultKind::Crash { node, death: Death::Power, down_us: 5, survivors: None },
@@ -417,11 +417,12 @@ fn verdicts_refusals_and_messages_are_counted() {
     let outcome = outcome(&distinct());
     assert_eq!(outcome.events, distinct().len() as u64);
     let answers = distinct().iter().filter(|event| event.number() == SeenKind::Answered as u8).count() as u64;
-    let Shape::Counts(verdicts) = &outcome.figures["verdicts"].shape else { panic!("another shape") };
+    let Shape::Counts(verdicts) = &outcome.figures["verdicts"].shape else { panic!("unexpected shape") };
     assert_eq!(verdicts.values().sum::<u64>(), answers);
     assert_eq!((verdicts["stale"], verdicts["refused"], verdicts["failed-batch"]), (1, 2, 1));
     assert_eq!(outcome.counted("refusals", "exhausted"), 1);
-    // Of message 3#0 and 3#1 the reservations' callers were gone, and no other message was intended or dispatched.
+    // The callers of messages 3#0 and 3#1 cancelled their reservations. No other message was intended or
+    // dispatched.
     let accounted = outcome.dispatched + outcome.losses.values().sum::<u64>();
     assert_eq!((accounted, outcome.dispatched), (3, 1));
 }

@@ -1,9 +1,9 @@
-//! What is drawn from scenarios of streams, and plans in words.
+//! Tests that need the streams protection: plan generation, descriptions, the ledger and metrics.
 
 mod descriptions;
 mod generated_plans;
 #[cfg(test)]
 mod ledger;
-mod levels;
 #[cfg(test)]
 mod metrics;
+mod swarm_levels;

@@ -58,7 +58,7 @@ section! {
     }
 }
 
-/// Recorded frames that an adversary sends again.
+/// Generates replays of recorded frames.
 pub(crate) fn replays(draft: &mut Draft<'_>) {
     let recorded = recorded(draft);
     for mut dice in
@@ -86,12 +86,14 @@ pub(crate) fn replays(draft: &mut Draft<'_>) {
         others.retain(|other| {
             *other != burst.to && draft.chance(&ADVERSARIES.readdressed_per_mille, &mut dice)
         });
-        let (to, readdressed) = (others.first().copied().unwrap_or(burst.to), !others.is_empty());
+        let to = others.first().copied().unwrap_or(burst.to);
+        let readdressed = !others.is_empty();
         draft.act(at_us, node, Act::Replay(Replay { frame, to, lane, readdressed }));
     }
 }
 
-/// The bursts before the end of the chaos, each with the sequence that its first message has if nobody dies before it.
+/// The bursts of the fault period, each with the sequence number of its first message if its sender has not
+/// crashed before.
 fn recorded(draft: &Draft<'_>) -> Vec<(Sent, u64)> {
     let mut sent: Vec<Sent> = draft.sent().filter(|sent| sent.at_us < draft.chaos_us).collect();
     sent.sort_by_key(|sent| (sent.at_us, sent.from));
@@ -105,7 +107,7 @@ fn recorded(draft: &Draft<'_>) -> Vec<(Sent, u64)> {
     sent.into_iter().map(first).collect()
 }
 
-/// Honest connections are closed and opened again, those of hubs more often than not.
+/// Generates reconnections of honest nodes, mostly on the links of hubs.
 pub(crate) fn reconnects(draft: &mut Draft<'_>) {
     for mut dice in draft.occurrences(
         &ADVERSARIES.reconnects,
@@ -115,12 +117,17 @@ pub(crate) fn reconnects(draft: &mut Draft<'_>) {
         let (node, peer) = draft.busy_link(&mut dice);
         let after_us = draft.roll(&ADVERSARIES.away_us, &mut dice);
         let at_us = draft.start_us(&mut dice, draft.chaos_us, after_us);
-        retire(draft, (at_us, after_us), node, peer);
+        add_reconnect(draft, (at_us, after_us), node, peer);
     }
 }
 
-/// A connection is retired, and back before the chaos ends.
-pub(crate) fn retire(draft: &mut Draft<'_>, (at_us, after_us): (u64, u64), node: NodeId, peer: NodeId) {
+/// Closes a connection, and reopens it before the fault period ends.
+pub(crate) fn add_reconnect(
+    draft: &mut Draft<'_>,
+    (at_us, after_us): (u64, u64),
+    node: NodeId,
+    peer: NodeId,
+) {
     let at_us = at_us.min(draft.chaos_us - 1);
     let after_us = draft.at_most(&ADVERSARIES.away_us, after_us, draft.chaos_us - 1 - at_us, LONGER_CHAOS);
     draft.act(at_us, node, Act::Reconnect { peer, after_us });
@@ -144,20 +151,20 @@ pub(crate) fn put_backs(draft: &mut Draft<'_>) {
     }
 }
 
-/// Of the bursts that the first runtime sends, the second sends as many in a thousand.
+/// Share of the first runtime's outgoing bursts that the second also sends, per 1,000.
 const SHARED_PER_MILLE: u64 = 600;
 
-/// Of the bursts that the first runtime receives, as many in a thousand come to the second, too.
+/// Share of the first runtime's incoming bursts that the second also receives, per 1,000.
 const RECEIVED_PER_MILLE: u64 = 200;
 
-/// A lease and some: whoever sends as many has written a new one.
+/// Bounds on a number of messages that exceeds one lease, so that the sender must write a new lease.
 const MORE_THAN_A_LEASE: (u64, u64) = (66, 90);
 
-/// Second runtimes on an account: each on a machine of its own, beyond the scenario's nodes, that sends what the first
-/// sends. At least one stream of the account is used by both while both live, by each for longer than one lease lasts.
+/// Generates second runtimes. Each runs on an additional node and repeats some of the first runtime's
+/// traffic. While both are running, they share at least one stream, on which each sends more than one lease.
 pub(crate) fn second_runtimes(draft: &mut Draft<'_>) {
-    let seconds = draft.faults_of(&ADVERSARIES.second_runtimes, "second-runtimes");
-    for mut dice in draft.each(seconds, "second-runtime") {
+    let count = draft.faults_of(&ADVERSARIES.second_runtimes, "second-runtimes");
+    for mut dice in draft.each(count, "second-runtime") {
         second_runtime(draft, &mut dice);
     }
 }
@@ -171,25 +178,28 @@ fn second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
         let remedy = "it copies a direct sender; set load.bursts, without a ring";
         return draft.unused(&[ADVERSARIES.second_runtimes.path], remedy);
     };
-    let place = nodes + draft.more.len();
-    if place >= MAX_NODES {
+    let index = nodes + draft.more.len();
+    if index >= MAX_NODES {
         return draft.unused(&[ADVERSARIES.second_runtimes.path], "lower nodes");
     }
-    let node = NodeId(place as u16);
+    let node = NodeId(index as u16);
     draft.more.push(of);
     let chaos_us = draft.chaos_us;
     let begin_us = dice.between(chaos_us / 8, chaos_us / 2);
     let most_us = chaos_us - begin_us;
     let lasts_us = dice.per_mille(500).then(|| dice.between(most_us / 4, most_us - 1));
-    let lives = begin_us..lasts_us.map_or(draft.end_us, |lasts_us| begin_us + lasts_us);
+    let lifetime_us = begin_us..lasts_us.map_or(draft.end_us, |lasts_us| begin_us + lasts_us);
     draft.act(begin_us, node, Act::SecondRuntime { of, lasts_us });
     let rotates = |at: &&Action| at.node == of && matches!(at.act, Act::RotateDelegatee {});
     let rotations: Vec<u64> = draft.acts.iter().filter(rotates).map(|action| action.at_us).collect();
-    rotations.into_iter().filter(|at_us| lives.contains(at_us)).for_each(|at_us| draft.rotate(at_us, node));
-    // Both send on one stream at about the same time, each past the lease that it has. The second one's engines are open by
-    // then.
+    rotations
+        .into_iter()
+        .filter(|at_us| lifetime_us.contains(at_us))
+        .for_each(|at_us| draft.rotate(at_us, node));
+    // Both send on one stream at about the same time, each beyond its current lease. The second engine is
+    // open by then.
     draft.link(node, shared.to);
-    let both_us = lives.end.min(chaos_us) - begin_us;
+    let both_us = lifetime_us.end.min(chaos_us) - begin_us;
     let at_us = dice.between(begin_us + both_us / 8, begin_us + both_us / 4);
     for runtime in [of, node] {
         let count = dice.between(MORE_THAN_A_LEASE.0, MORE_THAN_A_LEASE.1) as u32;
@@ -199,11 +209,11 @@ fn second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
     }
     for Sent { at_us, from, burst } in sends {
         let at_us = at_us + dice.below(5_000);
-        if burst.to == of && lives.contains(&at_us) && dice.per_mille(RECEIVED_PER_MILLE) {
+        if burst.to == of && lifetime_us.contains(&at_us) && dice.per_mille(RECEIVED_PER_MILLE) {
             draft.link(from, node);
             draft.act(at_us, from, Act::Send(Burst { to: node, ..burst.clone() }));
         }
-        if from == of && lives.contains(&at_us) && dice.per_mille(SHARED_PER_MILLE) {
+        if from == of && lifetime_us.contains(&at_us) && dice.per_mille(SHARED_PER_MILLE) {
             draft.link(node, burst.to);
             draft.act(at_us, node, Act::Send(burst));
         }

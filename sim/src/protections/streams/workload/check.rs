@@ -1,28 +1,28 @@
 //! Validates the streams-specific parts of a plan.
 
-use super::acts::At;
+use super::acts::ActionContext;
 use super::rewrites::Rewrite;
 use crate::plan::PlanError;
-use crate::plan::check::{MAX_RUN_US, MAX_WAIT_US, TOO_MANY, ensure, within};
+use crate::plan::check::{MAX_RUN_US, MAX_WAIT_US, SHARE_TOO_HIGH, ensure, within};
 use crate::plan::message_limits::MessageTotal;
 use crate::protections::streams::{ChunksPlan, OwnFault, Plan, ReferencesPlan, RingPlan};
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES};
 use groundhog_engine::streams::transaction::LIFETIME_MAX_MS;
 
-/// The longest table of delegations.
+/// The maximum size of a delegation reference table.
 const MAX_REFERENCES: u32 = 65_536;
 
-/// Room that a piece leaves in its frame for its envelope.
+/// The space that a chunk's frame needs for its envelope.
 const CHUNK_OVERHEAD_BYTES: usize = 2_048;
 
 /// The longest time between two maintenance passes: a day.
 const MAX_MAINTENANCE_MS: u64 = 86_400_000;
 
-/// The most successors with which no share of the table is lost to its hard limit.
+/// The longest successor list for which all shares together fit into the table's hard limit.
 const MAX_SUCCESSORS: u64 = 15;
 
 impl Plan {
-    /// Checks what types do not.
+    /// Validates the constraints that the types do not enforce.
     pub(crate) fn check(&self) -> Result<(), PlanError> {
         self.check_config()?;
         self.ring.as_ref().map_or(Ok(()), |ring| self.check_ring(ring))?;
@@ -74,26 +74,26 @@ impl Plan {
             within(format_args!("ring.links.{name}"), most, range.0, range.1)?;
         }
         let shares = [links.ordered_per_mille, links.loss_per_mille, links.duplicate_per_mille];
-        ensure(shares.iter().all(|share| *share <= 1_000), "ring", TOO_MANY)?;
+        ensure(shares.iter().all(|share| *share <= 1_000), "ring", SHARE_TOO_HIGH)?;
         let exist = ring.outside.iter().all(|node| node.index() < self.nodes.len());
         let in_order = ring.outside.is_sorted_by(|one, next| one < next);
         let what = "a node in `outside` does not exist, is out of order, or is listed twice";
         ensure(exist && in_order, "ring", what)
     }
 
-    /// Each peer has one connection, and that a slot.
+    /// Checks that a node has at most one link to each peer, and a slot for each link.
     fn check_slots(&self) -> Result<(), PlanError> {
         let several = self.links.iter().position(|link| link.a == link.b || link.number > 0);
         let what = "streams keeps one connection with each peer, and none with itself";
         ensure(several.is_none(), format_args!("link {}", several.unwrap_or(0)), what)?;
         let most = self.config.slot_limits().slots;
         let mut peers = vec![0; self.nodes.len()];
-        for (place, end) in
+        for (index, end) in
             self.links.iter().zip(0_usize..).flat_map(|(link, at)| [(at, link.a), (at, link.b)])
         {
             peers[end.index()] += 1;
             let what = format_args!("{end} has more links than its {most} connection slots");
-            ensure(peers[end.index()] <= most, format_args!("link {place}"), what)?;
+            ensure(peers[end.index()] <= most, format_args!("link {index}"), what)?;
         }
         Ok(())
     }
@@ -102,7 +102,7 @@ impl Plan {
         let links = self.links.iter().map(|link| (link.a, link.b)).collect();
         let mut messages = MessageTotal::default();
         for action in &self.actions {
-            action.act.check(&At { plan: self, action, links: &links })?;
+            action.act.check(&ActionContext { plan: self, action, links: &links })?;
             messages.add(action.id, action.act.frames())?;
         }
         Ok(())
@@ -139,8 +139,8 @@ mod tests {
     use crate::protections::streams::{Act, Config, LinksPlan, NamespacePlan};
     use groundhog_engine::streams::key::Class;
 
-    /// What is wrong with a plan that says this of its connections and of one burst.
-    fn wrong(links: LinksPlan, class: Class, bytes: u32, envelopes: u32) -> Option<String> {
+    /// The validation error of a plan with these link features and burst settings, if any.
+    fn validation_error(links: LinksPlan, class: Class, bytes: u32, envelopes: u32) -> Option<String> {
         let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
         plan.config.change(|config: &mut Config| config.links = links);
         for action in &mut plan.actions {
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_that_its_connections_cannot_carry_says_why() {
+    fn bursts_and_limits_that_connections_cannot_support_are_rejected() {
         let chunks = |chunk_bytes| {
             let (pending_messages, cost_bytes, peer_cost_bytes, tombstones) = (1, 1 << 20, 1 << 20, 1);
             let chunks =
@@ -165,10 +165,10 @@ mod tests {
         let declared = LinksPlan { namespace, ..LinksPlan::default() };
         let references = Some(ReferencesPlan { sent: 0, received: 1 });
         let (application, plain) = (Class::Application, LinksPlan::default());
-        assert_eq!(wrong(plain, application, 64, 0), None);
-        assert_eq!(wrong(declared, application, 64, 2), None);
-        assert_eq!(wrong(chunks(1_024), application, 100_000, 0), None);
-        for (links, class, bytes, envelopes, says) in [
+        assert_eq!(validation_error(plain, application, 64, 0), None);
+        assert_eq!(validation_error(declared, application, 64, 2), None);
+        assert_eq!(validation_error(chunks(1_024), application, 100_000, 0), None);
+        for (links, class, bytes, envelopes, expected) in [
             (plain, application, 100_000, 0, "a frame holds at most"),
             (chunks(1_024), application, 60_000_000, 0, "a message sent in chunks holds at most"),
             (chunks(1), application, 64, 0, "1 bytes per chunk"),
@@ -176,13 +176,13 @@ mod tests {
             (plain, application, 64, 1, "declares none"),
             (declared, Class::Control, 64, 1, "must be of class application"),
         ] {
-            let saw = wrong(links, class, bytes, envelopes).expect("it cannot be");
-            assert!(saw.contains(says), "{saw}");
+            let error = validation_error(links, class, bytes, envelopes).expect("the plan is invalid");
+            assert!(error.contains(expected), "{error}");
         }
     }
 
     #[test]
-    fn what_is_left_out_is_not_written() {
+    fn unused_link_features_are_not_serialized() {
         let plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
         let text = plan.to_json();
         assert!(!text.contains("\"links\": {") && !text.contains("envelopes"), "{text}");

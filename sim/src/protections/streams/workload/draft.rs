@@ -12,7 +12,7 @@ use crate::protections::streams::{Config, Own, RingPlan, config};
 use crate::units::ActionId;
 use std::ops::{Deref, DerefMut};
 
-/// What every file needs that draws a part of a plan.
+/// The imports that the generators of a plan's parts share.
 pub(crate) mod prelude {
     pub(crate) use super::{Draft, Sent, any_class};
     pub(crate) use crate::plan::draw::adjust::{LONGER_CHAOS, MORE_NODES};
@@ -25,14 +25,14 @@ pub(crate) mod prelude {
     pub(crate) use groundhog_engine::streams::key::Class;
 }
 
-/// What is drawn of streams so far; the rest is the world's.
+/// The streams-specific parts of a plan under construction. It dereferences to the shared draft.
 pub(crate) struct Draft<'d> {
     world: &'d mut plan::Draft,
     pub config: Config,
     pub ring: Option<RingPlan>,
     /// The streams of each hub, in the order in which they open.
     pub streams: Vec<Vec<(NodeId, NodeId, Class)>>,
-    /// What is done so far.
+    /// The actions generated so far.
     pub acts: Vec<Action>,
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn any_class(dice: &mut Dice) -> Class {
     *dice.pick(&Class::ALL).expect("there are four classes")
 }
 
-/// A burst that somebody sends.
+/// A burst with its start time and sender.
 #[derive(Clone)]
 pub(crate) struct Sent {
     pub at_us: u64,
@@ -67,14 +67,14 @@ pub(crate) struct Sent {
 }
 
 impl Sent {
-    /// Its stream.
+    /// The origin, destination and class of its stream.
     pub fn route(&self) -> (NodeId, NodeId, Class) {
         (self.from, self.burst.to, self.burst.class)
     }
 }
 
 impl Draft<'_> {
-    /// Adds an act.
+    /// Adds an action.
     pub fn act(&mut self, at_us: u64, node: NodeId, act: Act) {
         if let Act::Send(_) = act {
             self.busy.push(node);
@@ -82,20 +82,20 @@ impl Draft<'_> {
         self.acts.push(Action { id: ActionId(0), at_us, node, act });
     }
 
-    /// Adds an act that comes before the chaos ends.
+    /// Adds an action, moving it earlier if necessary so that it starts within the fault period.
     pub fn act_in_chaos(&mut self, at_us: u64, node: NodeId, act: Act) {
         let applied_us = at_us.min(self.chaos_us - 1);
         self.changed("actions.at_us", at_us, applied_us, LONGER_CHAOS);
         self.act(applied_us, node, act);
     }
 
-    /// A node takes a fresh delegatee key.
+    /// Adds a rotation of a node's delegated key.
     pub fn rotate(&mut self, at_us: u64, node: NodeId) {
         self.act(at_us, node, Act::RotateDelegatee {});
     }
 
-    /// The first contact of a node with another, out of band.
-    pub fn greet(&mut self, at_us: u64, node: NodeId, other: NodeId) {
+    /// Adds an out-of-band message that opens a connection from `node` to `other`.
+    pub fn add_first_contact(&mut self, at_us: u64, node: NodeId, other: NodeId) {
         let hello = Burst { route: Route::OutOfBand, ..Burst::one(other, Class::Control) };
         self.act(at_us, node, Act::Send(hello));
     }
@@ -115,7 +115,7 @@ impl Draft<'_> {
     }
 }
 
-/// Draws all that is of streams, and in its place the world's part.
+/// Generates a streams plan, and calls the shared generators of links and faults at the right points.
 pub(crate) fn draw(world: &mut plan::Draft) {
     let traffic = Traffic::sample(world);
     let lost_mail = LostMail::sample(world);

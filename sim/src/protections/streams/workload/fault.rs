@@ -5,31 +5,31 @@ use crate::plan::{Entry, Span, Told};
 use crate::words::time;
 use serde::{Deserialize, Serialize};
 
-/// What such a fault does.
+/// A fault that is specific to streams.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum OwnFault {
     /// A node's handler of one class finishes nothing while this lasts.
     StallHandler {
-        /// Whose handler.
+        /// The affected node.
         node: NodeId,
-        /// Which class.
+        /// The stalled class.
         class: Class,
     },
-    /// Somebody, or something, lays hands on the node's store.
+    /// An operator action on the node's store, or damage to it.
     Store {
-        /// Whose store.
+        /// The affected node.
         node: NodeId,
-        /// What is done.
+        /// The change to the store.
         act: StoreAct,
-        /// How long the node is stopped for it, in microseconds; 0 where it happens while the node runs. A node that is
-        /// down already boots when it would.
+        /// How long the node is stopped for the change, in microseconds; 0 changes the store while the node
+        /// runs. A node that is already down boots at its planned time.
         stopped_us: u64,
     },
 }
 
 impl OwnFault {
-    /// It in words. One that lasts and is not the node's handler's says itself until when.
+    /// Describes the fault. `until` is the clause for its end, which only a lowered budget appends itself.
     pub(crate) fn told(&self, until: &str) -> Told {
         match self {
             OwnFault::StallHandler { node, class } => {

@@ -1,20 +1,20 @@
 //! Generates flooding attackers. Each has its own nodes, connections, accounts and rate, and is never a hub
 //! or a spoke. On a ring they are ordinary members, connected directly or through the victim's predecessor.
 
-use super::adversaries::{ADVERSARIES, put_backs, reconnects, retire};
+use super::adversaries::{ADVERSARIES, add_reconnect, put_backs, reconnects};
 use super::draft::prelude::*;
 use super::flood_episodes;
 use crate::plan::traffic::TRAFFIC;
 use crate::protections::streams::{Flood, Forgery};
 use std::collections::BTreeSet;
 
-/// Accounts of out-of-band signals are those of parties beyond these.
+/// The first party number for the accounts that send out-of-band signals.
 const SIGNALLERS_FROM: u32 = 1_000;
 
 /// How long before its flood a node on a ring opens its connection.
 const CONTACT_BEFORE_US: u64 = 200_000;
 
-/// One party.
+/// One attacker, with its nodes and its victim.
 struct Party {
     number: u32,
     victim: NodeId,
@@ -83,9 +83,9 @@ fn floods(draft: &mut Draft<'_>, party: &Party) {
         if at_us >= draft.chaos_us {
             return draft.adjusted(&ADVERSARIES.flood_waves, waves, wave, LONGER_CHAOS);
         }
-        for (node, place) in party.nodes.iter().zip(0u32..) {
+        for (node, index) in party.nodes.iter().zip(0u32..) {
             let dice = draft.dice("flood-of-node", u64::from(node.0) << 16 | u64::from(wave));
-            flood(draft, party, (*node, place * waves + wave), at_us, dice);
+            flood(draft, party, (*node, index * waves + wave), at_us, dice);
         }
         flood_episodes::draw(draft, party.victim, &party.relays, at_us, wave);
     }
@@ -95,10 +95,10 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     let key = &ADVERSARIES.flood_waves;
     let waves = draft.per_run(key, draft.roll(key, dice));
     let wave_us = draft.roll::<u64>(&ADVERSARIES.flood_wave_ms, dice) * 1_000;
-    // After the rotation that falls into the same part of the run.
+    // Start after the connection rotation that falls into the same part of the run.
     let mut begin_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
     let is_given = |key: &Key| draft.scenario.draws.contains_key(key.path);
-    // A scenario that delays its traffic asks what a flood leaves for later senders.
+    // A scenario that delays its traffic measures what an earlier flood leaves for later senders.
     if let Some(steady) = &draft.steady
         && !(is_given(&TRAFFIC.start_ms) && begin_us < steady.start_us)
     {
@@ -114,12 +114,13 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     (0..waves).map(|wave| begin_us.saturating_add(wave_us.saturating_mul(wave))).collect()
 }
 
-/// One wave of one node: its accounts, and those of them that send again through somebody honest.
-fn flood(draft: &mut Draft<'_>, party: &Party, (node, place): (NodeId, u32), at_us: u64, mut dice: Dice) {
+/// Generates one attacker node's flood for one wave. Some of its accounts may send again through an honest
+/// relay. `index` selects a range of the party's accounts that no other node or wave uses.
+fn flood(draft: &mut Draft<'_>, party: &Party, (node, index): (NodeId, u32), at_us: u64, mut dice: Dice) {
     let keys = draft.intensity(&ADVERSARIES.flood_keys);
-    let drawn: u32 = draft.roll(&ADVERSARIES.flood_keys, &mut dice);
+    let sampled: u32 = draft.roll(&ADVERSARIES.flood_keys, &mut dice);
     let every_us: u64 = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
-    let most = keys.count(draft.scenario.draw(&ADVERSARIES.flood_keys).bounds().1.max(1).unsigned_abs());
+    let max_keys = keys.count(draft.scenario.draw(&ADVERSARIES.flood_keys).bounds().1.max(1).unsigned_abs());
     let relayed_per_mille = draft.roll(&ADVERSARIES.flood_relayed_per_mille, &mut dice);
     let again_per_mille: u64 = draft.roll(&ADVERSARIES.flood_again_per_mille, &mut dice);
     let application = draft.roll(&ADVERSARIES.flood_application_per_mille, &mut dice);
@@ -134,7 +135,7 @@ fn flood(draft: &mut Draft<'_>, party: &Party, (node, place): (NodeId, u32), at_
     let forgeries = [Forgery::Transaction, Forgery::Payload, Forgery::Delegation];
     let forged_per_mille = draft.intensity(&ADVERSARIES.forged_per_mille).thin_share(forged_per_mille);
     let forgery = dice.pick(&forgeries).copied().filter(|_| dice.per_mille(forged_per_mille));
-    if drawn == 0 {
+    if sampled == 0 {
         return;
     }
     let flood = Flood {
@@ -142,9 +143,9 @@ fn flood(draft: &mut Draft<'_>, party: &Party, (node, place): (NodeId, u32), at_
         via: relay.filter(|_| relayed),
         class,
         keys: party.number,
-        first_key: place.saturating_mul(u32::try_from(most).unwrap_or(u32::MAX)),
+        first_key: index.saturating_mul(u32::try_from(max_keys).unwrap_or(u32::MAX)),
         sequence: 0,
-        count: u32::try_from(keys.count(drawn.into())).unwrap_or(u32::MAX),
+        count: u32::try_from(keys.count(sampled.into())).unwrap_or(u32::MAX),
         every_us,
         bytes: 32,
         stamp_ms,
@@ -152,8 +153,8 @@ fn flood(draft: &mut Draft<'_>, party: &Party, (node, place): (NodeId, u32), at_
     };
     flood.via.into_iter().for_each(|relay| draft.link(node, relay));
     let again = |count: u32| u32::try_from(u64::from(count) * again_per_mille / 1_000).unwrap_or(0);
-    if let Some(relay) = relay.filter(|_| again(drawn) > 0) {
-        // Linked though none is sent again, so that what a level takes away moves no link.
+    if let Some(relay) = relay.filter(|_| again(sampled) > 0) {
+        // Add the link even if nothing is sent again, so that the swarm level does not change the links.
         draft.link(node, relay);
         let later_us = every_us.saturating_mul(flood.count.into()).saturating_add(50_000);
         let count = again(flood.count);
@@ -164,7 +165,7 @@ fn flood(draft: &mut Draft<'_>, party: &Party, (node, place): (NodeId, u32), at_
     }
     if draft.ring.is_some() && !relayed {
         let contact_us = at_us.saturating_sub(CONTACT_BEFORE_US).min(draft.chaos_us - 1);
-        draft.greet(contact_us, node, party.victim);
+        draft.add_first_contact(contact_us, node, party.victim);
     }
     if flood.count > 0 {
         draft.act_in_chaos(at_us, node, Act::Flood(flood));
@@ -173,8 +174,8 @@ fn flood(draft: &mut Draft<'_>, party: &Party, (node, place): (NodeId, u32), at_
 
 fn signals(draft: &mut Draft<'_>, party: &Party) {
     let mut dice = draft.dice("signals", party.number.into());
-    let drawn = draft.per_run(&ADVERSARIES.signals, draft.roll(&ADVERSARIES.signals, &mut dice));
-    let count = u32::try_from(draft.intensity(&ADVERSARIES.signals).count(drawn)).unwrap_or(u32::MAX);
+    let sampled = draft.per_run(&ADVERSARIES.signals, draft.roll(&ADVERSARIES.signals, &mut dice));
+    let count = u32::try_from(draft.intensity(&ADVERSARIES.signals).count(sampled)).unwrap_or(u32::MAX);
     if count > 0 {
         let every_us = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
         let at_us = dice.below(draft.chaos_us / 2 + 1);
@@ -183,18 +184,18 @@ fn signals(draft: &mut Draft<'_>, party: &Party) {
     }
 }
 
-/// A rotation retires every connection of a party in a row.
+/// Generates rotations. Each closes and reopens all connections between one party and its victim.
 fn rotations(draft: &mut Draft<'_>, parties: &[Party]) {
-    // As many whatever the number of nodes, as there are parties.
-    let drawn = draft.roll(&ADVERSARIES.rotations, &mut draft.dice("rotations", 0));
-    let count = draft.intensity(&ADVERSARIES.rotations).count(draft.per_run(&ADVERSARIES.rotations, drawn));
-    for (place, party) in (0..count).zip(parties.iter().cycle()) {
-        let mut dice = draft.dice("rotation-of-party", place);
+    // Like the number of parties, this count does not scale with the number of nodes.
+    let sampled = draft.roll(&ADVERSARIES.rotations, &mut draft.dice("rotations", 0));
+    let count = draft.intensity(&ADVERSARIES.rotations).count(draft.per_run(&ADVERSARIES.rotations, sampled));
+    for (index, party) in (0..count).zip(parties.iter().cycle()) {
+        let mut dice = draft.dice("rotation-of-party", index);
         let part_us = draft.chaos_us / (count + 1);
-        let at_us = part_us * (place + 1) + dice.below(part_us / 16 + 1);
+        let at_us = part_us * (index + 1) + dice.below(part_us / 16 + 1);
         for node in &party.nodes {
             let after_us = draft.roll(&ADVERSARIES.away_us, &mut dice);
-            retire(draft, (at_us, after_us), *node, party.victim);
+            add_reconnect(draft, (at_us, after_us), *node, party.victim);
         }
     }
 }

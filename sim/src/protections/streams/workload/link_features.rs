@@ -4,57 +4,58 @@ use super::acts::is_zero;
 use super::draft::prelude::*;
 use serde::{Deserialize, Serialize};
 
-/// What connections carry beside plain frames. A part that is left out changes nothing, so that a plan from before it was
-/// there is the run that it was.
+/// The optional features of connections. An omitted feature has no effect, so plans that predate it run
+/// unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinksPlan {
-    /// The namespace that delegates its replay protection; absent where none is declared.
+    /// The namespace that has its own replay protection, or `None` if none is declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<NamespacePlan>,
-    /// How many delegations each end remembers, so that frames may refer to them; absent where every frame carries them.
+    /// The sizes of the delegation reference tables, or `None` if every frame carries its delegations inline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub references: Option<ReferencesPlan>,
-    /// How messages too long for a frame travel; absent where none may be that long.
+    /// The chunking settings, or `None` if every message must fit into one frame.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chunks: Option<ChunksPlan>,
-    /// Messages of a class that an application takes before it has handled one; 0 where it takes any number. One more is
-    /// dropped, after it was admitted.
+    /// The maximum number of dispatched but unhandled messages per class; 0 is unlimited. Further messages
+    /// are dropped after admission.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub mailbox_messages: u32,
 }
 
-/// A namespace of application traffic that acts on each payload at most once by a key of its own.
+/// An application namespace that uses its own key to act on each payload at most once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NamespacePlan {
-    /// Whether it limits its messages itself too, so that on its origin's own connection they need no token of the quota.
+    /// Whether it also limits its own message rate. If so, messages that arrive directly from their origin
+    /// use no message quota.
     pub delegates_message_limit: bool,
 }
 
-/// The tables of delegation references, a connection and direction.
+/// The sizes of the delegation reference tables, per connection and direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReferencesPlan {
-    /// Delegations that a sender refers to.
+    /// The number of delegations that a sender can refer to.
     pub sent: u32,
-    /// Delegations that a receiver keeps.
+    /// The number of delegations that a receiver caches.
     pub received: u32,
 }
 
-/// How long messages are cut and put together again.
+/// The settings for splitting long messages into chunks and reassembling them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChunksPlan {
-    /// Bytes of a piece; a message that is longer than one, encoded, is cut.
+    /// The chunk size in bytes. A message is split if its encoding is longer.
     pub chunk_bytes: u32,
-    /// Messages of one peer that may wait for pieces.
+    /// The maximum number of incomplete messages per peer.
     pub pending_messages: u32,
-    /// Bytes that everything that waits may cost.
+    /// The maximum memory for all incomplete messages, in bytes.
     pub cost_bytes: u64,
-    /// Bytes that what waits of one peer may cost.
+    /// The maximum memory for one peer's incomplete messages, in bytes.
     pub peer_cost_bytes: u64,
-    /// Messages of one peer that are remembered as complete.
+    /// The number of completed messages that are remembered per peer.
     pub tombstones: u32,
 }
 
@@ -112,7 +113,7 @@ section! {
     }
 }
 
-/// What the plan's engines say of it.
+/// Samples the link features for the plan's configuration.
 pub(crate) fn plan(draft: &plan::Draft) -> LinksPlan {
     let mut dice = draft.dice("peers", 0);
     let declares = draft.scenario.draw(&PEERS.namespace_bursts).bounds().1 > 0;
@@ -134,7 +135,7 @@ pub(crate) fn plan(draft: &plan::Draft) -> LinksPlan {
     }
 }
 
-/// Payloads of the namespace, over their origin's own connection or over a relay; and messages that do not fit a frame.
+/// Generates bursts of namespace payloads, direct or relayed, and bursts of chunked messages.
 pub(crate) fn draw(draft: &mut Draft<'_>) {
     let latest_us = draft.chaos_us * 3 / 4;
     for mut dice in draft.occurrences(
@@ -179,7 +180,7 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
     }
 }
 
-/// Connections are torn down once everything else is drawn.
+/// Generates dropped connections. Call it after the links and traffic have been generated.
 pub(crate) fn draw_faults(draft: &mut Draft<'_>) {
     for mut dice in draft.each_fault(&PEERS.dropped_connections, "dropped-connection") {
         let ends = draft.busy_link(&mut dice);

@@ -45,8 +45,8 @@ section! {
     }
 }
 
-/// The streams of each hub, in the order in which they open, and its waves: one in each of as many equal parts of the chaos,
-/// so that every life has work.
+/// Returns the streams of each hub in the order in which they open, and sets the times of its waves. Each
+/// wave falls into its own equal part of the fault period, so that every incarnation has work.
 pub(crate) fn streams(draft: &mut plan::Draft) -> Vec<Vec<(NodeId, NodeId, Class)>> {
     let (scenario, chaos_us) = (&draft.scenario, draft.chaos_us);
     let mut requested = Vec::new();
@@ -73,47 +73,50 @@ pub(crate) fn streams(draft: &mut plan::Draft) -> Vec<Vec<(NodeId, NodeId, Class
 
 pub(crate) fn draw(draft: &mut Draft<'_>) {
     let bursts = draft.occurrences(&LOAD.bursts, draft.count(&LOAD.bursts, "bursts"), "burst");
-    for (mut dice, place) in bursts.into_iter().zip(0..) {
-        let (from, way, wave_us) = way(draft, &mut dice, place);
+    for (mut dice, index) in bursts.into_iter().zip(0..) {
+        let (from, path, wave_us) = pick_path(draft, &mut dice, index);
         let spread: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
         let at_us = match wave_us {
             Some(wave) if dice.aim.is_none() => wave.saturating_add(dice.below(spread + 1)),
             _ => draft.start_us(&mut dice, draft.chaos_us, 0),
         };
-        let burst = burst(draft, &mut dice, way);
+        let burst = burst(draft, &mut dice, path);
         draft.act_in_chaos(at_us, from, Act::Send(burst));
     }
-    // Its node signs, and the relay, which signs the hop.
+    // Both the sender and the relay sign a message.
     let signers = draft.sent().flat_map(|sent| [Some(sent.from), sent.burst.via]).flatten().collect();
     rotations(draft, &signers);
     after_quiesce(draft);
 }
 
-/// Who sends a burst, one that has only its way yet, and the wave that it belongs to; `None` for any time.
-fn way(draft: &Draft<'_>, dice: &mut Dice, place: u64) -> (NodeId, Burst, Option<u64>) {
+/// Picks the path of a burst. Returns its sender, a burst with only the destination, relay and class set, and
+/// the time of its wave, or `None` if it may start at any time.
+fn pick_path(draft: &Draft<'_>, dice: &mut Dice, index: u64) -> (NodeId, Burst, Option<u64>) {
     if let Some((sender, steady)) = dice.aim.and_then(|aim| aim.node).zip(draft.steady.as_ref()) {
-        let ways = ["load.hub_per_mille", "load.relayed_per_mille", "load.streams", "load.wave*"];
-        draft.unused(&ways, "bursts take the way of the steady traffic; set load.target to any");
+        let path_keys = ["load.hub_per_mille", "load.relayed_per_mille", "load.streams", "load.wave*"];
+        draft.unused(&path_keys, "bursts take the way of the steady traffic; set load.target to any");
         let via = steady.relays.get(&sender).copied();
         return (sender, Burst { via, ..Burst::one(steady.receiver, super::steady::CLASS) }, None);
     }
     let hub_per_mille = draft.roll(&LOAD.hub_per_mille, dice);
     let relayed_per_mille = draft.roll(&LOAD.relayed_per_mille, dice);
     if !draft.hubs.is_empty() && dice.per_mille(hub_per_mille) {
-        let place = (place % draft.hubs.len() as u64) as usize;
-        let (hub, streams) = (&draft.hubs[place], &draft.streams[place]);
+        let index = (index % draft.hubs.len() as u64) as usize;
+        let hub = &draft.hubs[index];
+        let streams = &draft.streams[index];
         // Half of a hub's streams are open at first, all in its last wave.
         let waves = hub.waves_us.len().max(1);
         let wave = dice.below(waves as u64) as usize;
         let open = (streams.len() * (waves + wave + 1)).div_ceil(2 * waves).min(streams.len());
         if let Some((from, to, class)) = dice.pick(&streams[..open]).copied() {
-            let (way, wave_us) = (Burst::one(to, class), hub.waves_us.get(wave).copied());
-            // A relayed stream begins where another of the hub's neighbours sits.
+            let path = Burst::one(to, class);
+            let wave_us = hub.waves_us.get(wave).copied();
+            // A relayed stream starts at another spoke of the hub.
             let origin = hub.spokes.iter().find(|spoke| **spoke != to && **spoke != from);
             if let Some(origin) = origin.filter(|_| from == hub.node && dice.per_mille(relayed_per_mille)) {
-                return (*origin, Burst { via: Some(hub.node), ..way }, wave_us);
+                return (*origin, Burst { via: Some(hub.node), ..path }, wave_us);
             }
-            return (from, way, wave_us);
+            return (from, path, wave_us);
         }
     }
     let (from, to) = match dice.pick(&draft.links) {
@@ -124,10 +127,10 @@ fn way(draft: &Draft<'_>, dice: &mut Dice, place: u64) -> (NodeId, Burst, Option
     (from, Burst::one(to, any_class(dice)), None)
 }
 
-/// What is sent on a way.
-fn burst(draft: &Draft<'_>, dice: &mut Dice, way: Burst) -> Burst {
+/// Samples the remaining fields of a burst whose path is chosen.
+fn burst(draft: &Draft<'_>, dice: &mut Dice, path: Burst) -> Burst {
     let every = |key: &Key, dice: &mut Dice| draft.intensity(key).every(draft.roll(key, dice));
-    let route = match way.class {
+    let route = match path.class {
         _ if draft.ring.is_none() => Route::Links,
         Class::Control | Class::Storage if draft.chance(&RING.searches_per_mille, dice) => Route::Search,
         _ => Route::Ring,
@@ -142,7 +145,7 @@ fn burst(draft: &Draft<'_>, dice: &mut Dice, way: Burst) -> Burst {
         cancel_reserve_every: every(&LOAD.cancel_reserve_every, dice),
         cancel_admit_every: every(&LOAD.cancel_admit_every, dice),
         cancel_after_us: draft.roll(&LOAD.cancel_after_us, dice),
-        ..way
+        ..path
     }
 }
 
@@ -164,15 +167,15 @@ fn rotations(draft: &mut Draft<'_>, signers: &BTreeSet<NodeId>) {
     }
 }
 
-/// What is sent once everything has healed. Each node that signs for it takes a fresh delegatee key first where the old
-/// one's delegation may have expired by then.
+/// Generates the bursts that follow the end of all faults. If a delegation may have expired by then, each
+/// signer first rotates its key.
 fn after_quiesce(draft: &mut Draft<'_>) {
     let settle_us = draft.end_us - draft.chaos_us;
     let mut signers = BTreeSet::new();
     let bursts = draft.each(draft.count(&LOAD.after_quiesce_bursts, "after-quiesce"), "after-quiesce");
-    for (mut dice, place) in bursts.into_iter().zip(0..) {
-        let (from, way, _) = way(draft, &mut dice, place);
-        let full = burst(draft, &mut dice, way);
+    for (mut dice, index) in bursts.into_iter().zip(0..) {
+        let (from, path, _) = pick_path(draft, &mut dice, index);
+        let full = burst(draft, &mut dice, path);
         let burst = Burst {
             count: full.count.min(4),
             every_us: full.every_us.min(1_000),

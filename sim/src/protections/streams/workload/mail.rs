@@ -1,6 +1,6 @@
 //! Generates held mail: absent receivers, custody stalls, floods and faults of carriers.
 
-use super::acts::At;
+use super::acts::ActionContext;
 use super::draft::prelude::*;
 use crate::plan::PlanError;
 use crate::plan::check::ensure;
@@ -8,25 +8,26 @@ use crate::words::{counted, time};
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use serde::{Deserialize, Serialize};
 
-/// How mail is held.
+/// The settings of carriers and of the delivery of mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MailPlan {
     /// How long a carrier keeps it, in milliseconds of the carrier's wall clock.
     pub lifetime_ms: u64,
-    /// Bytes of mail that a carrier keeps in all.
+    /// The maximum total size of the mail at one carrier, in bytes.
     pub carrier_bytes: u64,
-    /// Time between two drain passes of a node, in microseconds of its oscillator. A member of a ring drains at its
-    /// maintenance passes instead.
+    /// Time between two drain passes of a node, in microseconds of its monotonic clock. A ring member drains
+    /// at its maintenance passes instead.
     pub drain_every_us: u64,
-    /// How long an application has mail before it takes it.
+    /// The delay before the application takes dispatched mail, in microseconds.
     pub take_after_us: u64,
 }
 
 impl MailPlan {
-    /// Says what is wrong with it, if anything is.
+    /// Validates the settings.
     pub(crate) fn check(&self) -> Result<(), PlanError> {
-        let (place, lifetime_ms) = ("config.mail", self.lifetime_ms);
+        let place = "config.mail";
+        let lifetime_ms = self.lifetime_ms;
         let what = format_args!(
             "carriers keep mail for {lifetime_ms} ms, but 1 to {RELAY_INBOX_MAX_MS} are allowed"
         );
@@ -35,7 +36,7 @@ impl MailPlan {
     }
 }
 
-/// What happens to the mail of the node that the action names.
+/// An action on the mail that is held for the action's node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "act", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum MailAct {
@@ -43,34 +44,35 @@ pub enum MailAct {
     Lose {},
     /// The first carrier on the ring that keeps something for the node loses it.
     LoseOne {},
-    /// For a while the node reaches no carrier that keeps something for it now: others are named to it, and keep nothing.
+    /// For a while, the node cannot reach the carriers that now hold its mail. It asks other carriers, which
+    /// have none.
     Unreachable {
-        /// How long.
+        /// The duration, in microseconds.
         for_us: u64,
     },
-    /// From now on the node's application takes its mail after so long; never while this is absent.
+    /// Sets the delay before the node's application takes mail.
     Taking {
-        /// How long it has mail before it takes it.
+        /// The delay in microseconds, or `None` to stop taking mail.
         after_us: Option<u64>,
     },
-    /// An adversary hands carriers mail for the node, each under an account of its own.
+    /// An adversary gives carriers mail for the node, each mail from a new account.
     Flood {
-        /// How many.
+        /// The number of mails.
         mails: u32,
-        /// Time between two.
+        /// The interval between mails, in microseconds.
         every_us: u64,
     },
 }
 
-/// The most mail of one flood.
-const MOST_MAILS: u32 = 10_000;
+/// The maximum number of mails in one flood.
+const MAX_FLOOD_MAILS: u32 = 10_000;
 
 impl MailAct {
-    pub(crate) fn check(&self, at: &At<'_>) -> Result<(), PlanError> {
+    pub(crate) fn check(&self, at: &ActionContext<'_>) -> Result<(), PlanError> {
         at.ensure(at.plan.config.mail.is_some(), "mail actions require config.mail")?;
         let &Self::Flood { mails, .. } = self else { return Ok(()) };
-        let what = format_args!("a flood of {mails} mails, but 1 to {MOST_MAILS} are allowed");
-        at.ensure((1..=MOST_MAILS).contains(&mails), what)
+        let what = format_args!("a flood of {mails} mails, but 1 to {MAX_FLOOD_MAILS} are allowed");
+        at.ensure((1..=MAX_FLOOD_MAILS).contains(&mails), what)
     }
 
     pub(crate) fn words(&self, node: NodeId) -> String {
@@ -86,7 +88,8 @@ impl MailAct {
                 format!("the application of {node} takes each mail {} after its delivery", time(after_us))
             }
             Self::Flood { mails, every_us } => {
-                let (mails, apart) = (counted(mails.into(), "mail"), time(every_us));
+                let mails = counted(mails.into(), "mail");
+                let apart = time(every_us);
                 format!("an attacker sends {mails} to {node} from new accounts, {apart} apart")
             }
         }
@@ -145,13 +148,13 @@ section! {
     }
 }
 
-/// How long after its boot a node's engines are open, with much to spare.
+/// A generous bound on the time from a boot until the node's engine is open.
 const OPEN_US: u64 = 30_000;
 
-/// Deliveries that fill custody.
-const CUSTODY: u32 = 64;
+/// The number of deliveries that fill custody.
+const CUSTODY_ENTRIES: u32 = 64;
 
-/// How mail is held; `None` where the scenario has none.
+/// Samples the mail settings. Returns `None` if the scenario holds no mail.
 pub(crate) fn plan(draft: &plan::Draft) -> Option<MailPlan> {
     let mut dice = draft.dice("mail", 0);
     let lifetime_ms = draft.roll(&MAIL.lifetime_ms, &mut dice);
@@ -170,47 +173,48 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
     if hubs.is_empty() {
         return;
     }
-    let mut scenes = |key, purpose, act: fn(Scene<'_, '_>, u64)| {
+    let mut add_episodes = |key, purpose, act: fn(MailEpisode<'_, '_>, u64)| {
         let count = draft.faults_of(key, purpose);
         let purpose = purpose.trim_end_matches('s');
-        for place in 0..count {
-            // All floods strike one hub: its share of the inbox is what they are to fill.
-            let hub = if purpose == "flood" { 0 } else { place as usize % hubs.len() };
+        for index in 0..count {
+            // All floods target one hub, so that together they fill its inbox share.
+            let hub = if purpose == "flood" { 0 } else { index as usize % hubs.len() };
             let (hub, neighbours) = &hubs[hub];
-            let dice = draft.dice(purpose, place);
-            act(Scene { draft, dice, place, hub: *hub, neighbours, mail }, count);
+            let dice = draft.dice(purpose, index);
+            act(MailEpisode { draft, dice, index, hub: *hub, neighbours, mail }, count);
         }
     };
-    scenes(&MAIL.absences, "absences", |scene, count| scene.absence(count));
-    scenes(&MAIL.stalls, "stalls", |scene, _| scene.full_custody(false));
-    scenes(&MAIL.resets, "resets", |scene, _| scene.full_custody(true));
-    scenes(&MAIL.floods, "floods", |scene, count| scene.flood(count));
+    add_episodes(&MAIL.absences, "absences", |episode, count| episode.absence(count));
+    add_episodes(&MAIL.stalls, "stalls", |episode, _| episode.full_custody(false));
+    add_episodes(&MAIL.resets, "resets", |episode, _| episode.full_custody(true));
+    add_episodes(&MAIL.floods, "floods", |episode, count| episode.flood(count));
 }
 
-/// Whether what a key has the chance of goes wrong.
-fn strikes(draft: &Draft<'_>, dice: &mut Dice, key: &Key) -> bool {
+/// Samples whether a fault occurs, given the key for its probability.
+fn fault_occurs(draft: &Draft<'_>, dice: &mut Dice, key: &Key) -> bool {
     let per_mille = draft.intensity(key).share(draft.roll(key, dice));
     dice.per_mille(per_mille)
 }
 
-/// One scene at one hub.
-struct Scene<'a, 'd> {
+/// Generates one episode of mail traffic and faults at one hub.
+struct MailEpisode<'a, 'd> {
     draft: &'a mut Draft<'d>,
     dice: Dice,
-    place: u64,
+    index: u64,
     hub: NodeId,
     neighbours: &'a [NodeId],
     mail: MailPlan,
 }
 
-impl Scene<'_, '_> {
-    /// The hub is away; mail comes; it is back, drains, and what the dice say goes wrong.
+impl MailEpisode<'_, '_> {
+    /// The hub is offline while mail arrives, then restarts and drains its inbox. Random faults are added on
+    /// the way.
     fn absence(mut self, absences: u64) {
         let (draft, dice) = (&self.draft, &mut self.dice);
         let away_us = draft.roll::<u64>(&MAIL.away_ms, dice) * 1_000;
         let origins: u32 = draft.roll(&MAIL.origins, dice);
         let requested_mails: u32 = draft.roll(&MAIL.mails, dice);
-        let mails = requested_mails.min(CUSTODY / origins.max(1)).max(1);
+        let mails = requested_mails.min(CUSTODY_ENTRIES / origins.max(1)).max(1);
         draft.adjusted(
             &MAIL.mails,
             requested_mails,
@@ -225,11 +229,12 @@ impl Scene<'_, '_> {
             &MAIL.refusing_per_mille,
             &MAIL.lost_per_mille,
         ];
-        let [dies, carrier_lost, unreachable, refusing, lost] = chances.map(|key| strikes(draft, dice, key));
-        // Each absence of a hub has a part of the time for itself.
+        let [crashes, carrier_lost, unreachable, refusing, lost] =
+            chances.map(|key| fault_occurs(draft, dice, key));
+        // Each absence of a hub gets its own part of the fault period.
         let hubs = draft.hubs.len() as u64;
         let part_us = draft.chaos_us / (absences / hubs).max(1).saturating_add(1);
-        let mut at_us = self.place / hubs * part_us + dice.below(part_us / 8 + 1) + OPEN_US;
+        let mut at_us = self.index / hubs * part_us + dice.below(part_us / 8 + 1) + OPEN_US;
         let MailPlan { drain_every_us, take_after_us, .. } = self.mail;
         let origins = self.origins(origins);
         if origins.is_empty() {
@@ -238,7 +243,7 @@ impl Scene<'_, '_> {
         if refusing {
             self.act(at_us, MailAct::Taking { after_us: None });
         }
-        self.be_away(at_us, away_us, &origins, |_| mails);
+        self.send_while_offline(at_us, away_us, &origins, |_| mails);
         if carrier_lost {
             self.act(at_us + away_us * 7 / 8, MailAct::LoseOne {});
         }
@@ -247,11 +252,11 @@ impl Scene<'_, '_> {
             self.act(at_us + 5_000, MailAct::Unreachable { for_us: 3 * drain_every_us });
             at_us += 2 * drain_every_us;
         }
-        if dies {
-            // The drain pass is under way, or over and its mail not taken.
-            let patience_us = if refusing { 2 * drain_every_us } else { take_after_us };
-            at_us += self.dice.below(patience_us + 20_000);
-            self.die(at_us, OPEN_US);
+        if crashes {
+            // Crash during the drain pass, or after it and before the mail is taken.
+            let untaken_us = if refusing { 2 * drain_every_us } else { take_after_us };
+            at_us += self.dice.below(untaken_us + 20_000);
+            self.crash(at_us, OPEN_US);
             at_us += 2 * OPEN_US;
             if overtaking > 0 {
                 self.send(at_us, origins[0], overtaking, 200);
@@ -265,14 +270,18 @@ impl Scene<'_, '_> {
         }
     }
 
-    /// The hub is away, and 64 deliveries fill its custody, of which it takes none. Then either every carrier loses them, and
-    /// more mail comes; or more mail is refused until an operator `resets` the hub by removing its store, so that what is still
-    /// held comes as new. Where the dice say so, every carrier has lost the 64 by then.
+    /// Fills the hub's custody with 64 mails that arrive while it is offline and that its application does
+    /// not take.
+    ///
+    /// Without `resets`, every carrier then loses those mails, and more mail arrives. With `resets`, further
+    /// mail is refused until an operator removes the hub's store, after which the mail that is still held
+    /// counts as new. The carriers may have lost the first 64 by then.
     fn full_custody(mut self, resets: bool) {
         let (draft, dice) = (&self.draft, &mut self.dice);
         let away_us = draft.roll::<u64>(&MAIL.away_ms, dice) * 1_000;
-        let (origins, mails) = (draft.roll(&MAIL.origins, dice), draft.roll(&MAIL.mails, dice));
-        let lost = resets && strikes(draft, dice, &MAIL.lost_per_mille);
+        let origins = draft.roll(&MAIL.origins, dice);
+        let mails = draft.roll(&MAIL.mails, dice);
+        let lost = resets && fault_occurs(draft, dice, &MAIL.lost_per_mille);
         let begin_us = OPEN_US + dice.below(1_000_000);
         self.act(begin_us, MailAct::Taking { after_us: None });
         let origins = self.origins(origins);
@@ -280,51 +289,58 @@ impl Scene<'_, '_> {
         if count == 0 {
             return;
         }
-        self.be_away(begin_us, away_us, &origins, |place| {
-            CUSTODY / count + u32::from(place < CUSTODY % count)
+        self.send_while_offline(begin_us, away_us, &origins, |index| {
+            CUSTODY_ENTRIES / count + u32::from(index < CUSTODY_ENTRIES % count)
         });
         let drain_us = self.mail.drain_every_us;
         let takes_again = MailAct::Taking { after_us: Some(self.mail.take_after_us) };
         if !resets {
-            // Two passes, and then the process that had them all dies: it knows of none any more.
-            let died_us = begin_us + away_us + 3 * drain_us;
-            self.act(died_us - 1_000, MailAct::Lose {});
-            self.die(died_us, OPEN_US);
-            self.act(died_us + 1_000, takes_again);
-            return self.be_away(died_us + 2 * drain_us, away_us, &origins, |_| mails);
+            // After two drain passes the hub crashes, and its application forgets the untaken mail.
+            let crash_us = begin_us + away_us + 3 * drain_us;
+            self.act(crash_us - 1_000, MailAct::Lose {});
+            self.crash(crash_us, OPEN_US);
+            self.act(crash_us + 1_000, takes_again);
+            return self.send_while_offline(crash_us + 2 * drain_us, away_us, &origins, |_| mails);
         }
         let full_us = begin_us + away_us + OPEN_US + 2 * drain_us;
         if lost {
             self.act(full_us, MailAct::Lose {});
         }
-        self.be_away(full_us + 1_000, away_us, &origins, |_| mails);
+        self.send_while_offline(full_us + 1_000, away_us, &origins, |_| mails);
         let reset_us = full_us + 1_000 + away_us + OPEN_US + 2 * drain_us;
         let at = When::Time { us: reset_us.min(self.draft.chaos_us - 1) };
         let store = OwnFault::Store { node: self.hub, act: StoreAct::RemoveStore, stopped_us: OPEN_US };
         self.draft.fault(at, None, store.into());
         self.act(reset_us + 1_000, takes_again);
-        // And the streams go on.
+        // The streams continue after the reset.
         origins.iter().for_each(|origin| self.send(reset_us + 3 * drain_us, *origin, mails, 1_000));
     }
 
-    /// The hub is away, and meanwhile each origin sends it so many mails, by its place.
-    fn be_away(&mut self, at_us: u64, away_us: u64, origins: &[NodeId], mails: impl Fn(u32) -> u32) {
+    /// Takes the hub offline while each origin sends it mail. `mails` maps an origin's index to its number of
+    /// mails.
+    fn send_while_offline(
+        &mut self,
+        at_us: u64,
+        away_us: u64,
+        origins: &[NodeId],
+        mails: impl Fn(u32) -> u32,
+    ) {
         let left_ms = self.draft.chaos_us.saturating_sub(at_us) / 1_000;
         // The end of the faults boots the hub.
         self.draft.at_most(&MAIL.away_ms, away_us / 1_000, left_ms, LONGER_CHAOS);
-        self.die(at_us, away_us);
-        for (origin, place) in origins.iter().zip(0..) {
-            let count = mails(place);
+        self.crash(at_us, away_us);
+        for (origin, index) in origins.iter().zip(0..) {
+            let count = mails(index);
             self.send(at_us + away_us / 8, *origin, count, away_us / 2 / u64::from(count.max(1)));
         }
     }
 
-    /// Part of the chaos, between two drain passes of the hub, which is there all the time.
+    /// Adds a mail flood in its own part of the fault period. The hub stays online and drains as usual.
     fn flood(mut self, floods: u64) {
         let mails = self.draft.roll(&MAIL.flood_mails, &mut self.dice);
         let part_us = self.draft.chaos_us / floods.saturating_add(1);
         let every_us = (part_us / 2 / u64::from(mails)).min(1_000);
-        self.act(OPEN_US + self.place * part_us, MailAct::Flood { mails, every_us });
+        self.act(OPEN_US + self.index * part_us, MailAct::Flood { mails, every_us });
     }
 
     fn origins(&mut self, count: u32) -> Vec<NodeId> {
@@ -344,7 +360,7 @@ impl Scene<'_, '_> {
         self.draft.act_in_chaos(at_us, self.hub, Act::Mail(act));
     }
 
-    fn die(&mut self, at_us: u64, down_us: u64) {
+    fn crash(&mut self, at_us: u64, down_us: u64) {
         let at = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
         let kind = FaultKind::Crash { node: self.hub, death: Death::Process, down_us, survivors: None };
         self.draft.fault(at, None, kind);

@@ -38,16 +38,17 @@ section! {
     }
 }
 
-/// In some seeds a scenario has nothing but its load and its scenes, on links of unlimited bandwidth, with scenes that last.
-pub(crate) fn quieted(scenario: &Scenario, seed: u64) -> Scenario {
+/// Returns the scenario to use for this seed. A quiet seed keeps only the load and the stalls of `[scenes]`:
+/// bandwidth is unlimited, and each stall lasts until the end of the fault period.
+pub(crate) fn scenario_for_seed(scenario: &Scenario, seed: u64) -> Scenario {
     let mut quiet = scenario.clone();
     let per_mille = scenario.roll(&SCENES.quiet_per_mille, &mut Dice::new(seed, "quiet", 0));
     if !Dice::new(seed, "quiet", 1).per_mille(per_mille) {
         return quiet;
     }
     let faults = ["crashes.", "disks.", "network.", "handlers.", "clocks."];
-    let calm = [LINKS.jitter_us.path, LOAD.bytes.path];
-    quiet.draws.retain(|path, _| !calm.contains(path) && !faults.iter().any(|of| path.starts_with(of)));
+    let reset_keys = [LINKS.jitter_us.path, LOAD.bytes.path];
+    quiet.draws.retain(|path, _| !reset_keys.contains(path) && !faults.iter().any(|of| path.starts_with(of)));
     quiet.draws.insert(LINKS.bandwidth_bytes_per_s.path, Draw::Fixed(0));
     for key in [&TIME.chaos_ms, &SCENES.lasts_ms] {
         quiet.draws.insert(key.path, scenario.draw(&SCENES.quiet_chaos_ms));
@@ -57,14 +58,15 @@ pub(crate) fn quieted(scenario: &Scenario, seed: u64) -> Scenario {
 
 pub(crate) fn draw(draft: &mut Draft<'_>) {
     for dice in draft.each_fault(&SCENES.stalled_classes, "stalled-class") {
-        scene(draft, dice, &SCENES.behind, |_| None);
+        add_stall(draft, dice, &SCENES.behind, |_| None);
     }
     for dice in draft.each_fault(&SCENES.stalled_channels, "stalled-pool") {
-        scene(draft, dice, &SCENES.behind, |channel| Some(LinkFault::StallChannel { channel }));
+        add_stall(draft, dice, &SCENES.behind, |channel| Some(LinkFault::StallChannel { channel }));
     }
-    // Behind its transport a receiver lets the lane go on: only a long burst shows what overtakes what.
+    // A stalled receiver still acknowledges frames, so the lane continues. Only a long burst reveals
+    // reordering.
     for dice in draft.each_fault(&SCENES.stalled_receivers, "stalled-receiver") {
-        scene(draft, dice, &SCENES.flood, |channel| Some(LinkFault::StallReceiver { channel }));
+        add_stall(draft, dice, &SCENES.flood, |channel| Some(LinkFault::StallReceiver { channel }));
     }
     for mut dice in draft.each_fault(&SCENES.floods, "flood") {
         let (from, to) = draft.busy_link(&mut dice);
@@ -77,17 +79,18 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
     }
 }
 
-/// One class of a pair of nodes stands still: `still` says by which fault of its channel; where it says none, the class's
-/// handler is stalled. `behind` says how many messages wait behind it.
-fn scene(draft: &mut Draft<'_>, mut dice: Dice, behind: &Key, still: fn(u8) -> Option<LinkFault>) {
+/// Stalls one class between two nodes, and sends traffic in all classes. `link_fault` returns the fault that
+/// stalls the class's channel, or `None` to stall its handler instead. `behind` is the key for the number of
+/// messages in the stalled class.
+fn add_stall(draft: &mut Draft<'_>, mut dice: Dice, behind: &Key, link_fault: fn(u8) -> Option<LinkFault>) {
     let (from, to) = draft.busy_link(&mut dice);
     let lasts_ms: u64 = draft.roll(&SCENES.lasts_ms, &mut dice);
-    // Not too late: what stood still needs time to arrive among the rest.
+    // Start in the first half, so that the stalled messages arrive while there is still other traffic.
     let begin_us = draft.start_us(&mut dice, draft.chaos_us / 2 + 1, lasts_ms * 1_000);
     let span = draft.reported(&SCENES.lasts_ms, lasts_ms, draft.span_from(begin_us, lasts_ms));
     let class = any_class(&mut dice);
     let channel = (class.index() % usize::from(draft.channels((from, to)))) as u8;
-    match still(channel) {
+    match link_fault(channel) {
         Some(fault) => draft.link_fault((from, to), true, span, fault),
         None => draft.fault_within(span, OwnFault::StallHandler { node: to, class }.into()),
     }
@@ -96,7 +99,7 @@ fn scene(draft: &mut Draft<'_>, mut dice: Dice, behind: &Key, still: fn(u8) -> O
     draft.act_in_chaos(begin_us.saturating_add(1), from, Act::Send(behind));
     for other in Class::ALL.into_iter().filter(|other| *other != class) {
         let count = draft.roll(&SCENES.beside, &mut dice);
-        // Soon, so that there is time to be late in.
+        // Start early in the stall, so that a delay of this traffic is long enough to detect.
         let later_us = dice.below((lasts_ms * 1_000 / 4).min(100_000) + 1);
         let beside = Burst { count, every_us, ..draft.one_message(to, other) };
         draft.act_in_chaos(begin_us.saturating_add(later_us), from, Act::Send(beside));

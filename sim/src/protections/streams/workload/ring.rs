@@ -8,11 +8,11 @@ use crate::plan::draw::links::LINKS;
 use crate::protections::streams::ring::{Order, View};
 use serde::{Deserialize, Serialize};
 
-/// The most relays that a message may pass.
+/// The maximum hop budget of a message.
 pub const HOP_BUDGET: u8 = 64;
 
-/// How members keep their views, and the links between them. Every node of the plan is a member whenever it is ready, from
-/// the beginning or from its first join on, until it leaves.
+/// The settings of the ring and its links. A node is a member whenever it is ready, from the start of the run
+/// or from its first join, until it leaves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RingPlan {
@@ -20,37 +20,37 @@ pub struct RingPlan {
     pub successors: u8,
     /// Time between two maintenance passes of a node, by its own clock, in milliseconds.
     pub maintenance_ms: u64,
-    /// Hops that a message may take.
+    /// The maximum number of hops per message.
     pub hop_budget: u8,
-    /// How long what a member answers for takes to get to the one that takes it over, in milliseconds.
+    /// The duration of a hand-off between two members, in milliseconds.
     #[serde(default)]
     pub hand_off_ms: u64,
-    /// Nodes that are no members when the run begins, in order: each boots at its first join.
+    /// The nodes that are not members at the start, sorted. Each boots at its first join.
     pub outside: Vec<NodeId>,
     /// The links between members.
     pub links: LinkTemplate,
 }
 
-/// From the first to the second, both included, each as likely.
+/// The inclusive bounds of a uniform distribution.
 pub type Span = (u64, u64);
 
-/// What the link of a pair is drawn from.
+/// The distributions from which the link between two members is sampled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinkTemplate {
-    /// Least one-way latency, in microseconds.
+    /// Minimum one-way latency, in microseconds.
     pub latency_us: Span,
-    /// Most latency added on top.
+    /// Maximum random extra latency, in microseconds.
     pub jitter_us: Span,
     /// Bandwidth of each direction; 0 is unlimited.
     pub bandwidth_bytes_per_s: Span,
-    /// Channels of the connection's pool, 1 to 4.
+    /// The number of channels per connection, 1 to 4.
     pub channels: Span,
-    /// Links whose channels deliver in order, in thousandths.
+    /// Share of links whose channels deliver in order, per 1,000.
     pub ordered_per_mille: u16,
-    /// Frames lost, in thousandths, all the time.
+    /// Share of frames lost throughout the run, per 1,000.
     pub loss_per_mille: u16,
-    /// Frames delivered twice, in thousandths, all the time.
+    /// Share of frames duplicated throughout the run, per 1,000.
     pub duplicate_per_mille: u16,
 }
 
@@ -100,7 +100,7 @@ section! {
     }
 }
 
-/// How long after a join its node makes its first contact: long enough for any store to open.
+/// The delay from a join to the node's first contact. It is long enough for any store to open.
 const CONTACT_AFTER_US: u64 = 2_000_000;
 
 /// The ring of a seed, if the scenario has one.
@@ -123,7 +123,7 @@ fn outside(draft: &plan::Draft) -> Vec<NodeId> {
     let count = draft.intensity(&RING.outside).count(count);
     let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
     dice.shuffle(&mut nodes);
-    // Two members at least: a ring of one sends nothing.
+    // Keep at least two members, because a ring of one has no traffic.
     nodes.truncate(
         draft.at_most(&RING.outside, count, u64::from(draft.scenario.nodes) - 2, MORE_NODES) as usize
     );
@@ -148,7 +148,7 @@ fn template(draft: &plan::Draft) -> LinkTemplate {
     }
 }
 
-/// The pairs of which one has the other in its view while everybody is there.
+/// The pairs in which the second node is in the first one's view when all members are present.
 pub(crate) fn near(draft: &plan::Draft, ring: &RingPlan) -> Vec<(NodeId, NodeId)> {
     let nodes = || (0..draft.scenario.nodes as u16).map(NodeId);
     let order = Order::new(nodes().map(|node| account(draft.seed, node)));
@@ -161,7 +161,7 @@ pub(crate) fn near(draft: &plan::Draft, ring: &RingPlan) -> Vec<(NodeId, NodeId)
     near
 }
 
-/// Who joins and leaves when.
+/// Generates joins and departures.
 pub(crate) fn membership(draft: &mut Draft<'_>) {
     let Some(ring) = &draft.ring else { return };
     for node in ring.outside.clone() {
@@ -181,13 +181,13 @@ pub(crate) fn membership(draft: &mut Draft<'_>) {
     }
 }
 
-/// A node joins and makes its first contact with some other node.
+/// Adds a join, followed by a first contact with a random other node.
 fn join(draft: &mut Draft<'_>, node: NodeId, at_us: u64, dice: &mut Dice) {
     draft.act(at_us, node, Act::Join {});
     let other = draft.other_than(node, dice);
     let at_us = at_us.saturating_add(CONTACT_AFTER_US);
     if at_us < draft.chaos_us {
-        draft.greet(at_us, node, other);
+        draft.add_first_contact(at_us, node, other);
     }
 }
 
@@ -196,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_link_of_a_pair_is_the_same_from_both_ends_and_another_for_another_pair() {
+    fn a_link_is_symmetric_and_differs_between_pairs() {
         let template = LinkTemplate {
             latency_us: (1_000, 40_000),
             jitter_us: (0, 5_000),

@@ -8,24 +8,26 @@ use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::FRAME_MAX_BYTES;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Streams of one node whose records wait for each other: one batch in flight and one that gathers on top of it.
+/// The maximum number of one node's records that are assumed to be written in sequence: a batch in flight and
+/// the one that gathers behind it.
 const RECORDS_IN_A_ROW: u64 = 64;
 
-/// Signatures verified for one message, the delegation's and the transaction's, on its origin's own connection.
+/// Signatures verified for a message that arrives directly from its origin: the delegation's and the
+/// transaction's.
 const VERIFICATIONS: u64 = 2;
 
-/// The same behind a relay, which signs too.
+/// Signatures verified for a relayed message, which the relay also signs.
 const RELAYED_VERIFICATIONS: u64 = 4;
 
-/// What a frame says beside its message's data: delegations, proofs, headers.
+/// The size of a frame without its data: delegations, proofs and headers.
 const PROOF_BYTES: u64 = 2_048;
 
-/// When the nodes are at rest at the latest, in microseconds since the run began.
+/// Estimates the latest time at which all nodes become idle, in microseconds from the start of the run.
 pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
-    let mut work = Work {
+    let mut backlog = Backlog {
         plan,
         links: plan.links.iter().map(|link| ((link.a, link.b), link)).collect(),
-        longest_passage_ns: longest_passage_ns(plan),
+        max_transit_ns: max_transit_ns(plan),
         queues: BTreeMap::new(),
         streams: BTreeMap::new(),
     };
@@ -36,18 +38,18 @@ pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
             Act::Send(burst) => {
                 let chunks = plan.config.links.chunks;
                 let pieces = chunks.map_or(1, |chunks| burst.bytes.div_ceil(chunks.chunk_bytes)).max(1);
-                work.sent(action, burst, pieces.into());
+                backlog.add_burst(action, burst, pieces.into());
             }
             &Act::Flood(Flood { to, via, class, count, bytes, .. }) => {
                 let route = if via.is_some() { Route::Links } else { Route::Ring };
-                work.sent(action, &Burst { via, route, count, bytes, ..Burst::one(to, class) }, 1);
+                backlog.add_burst(action, &Burst { via, route, count, bytes, ..Burst::one(to, class) }, 1);
             }
             _ => {}
         }
     }
-    let streams = work.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
+    let streams = backlog.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
     let on_disks_ns = plan.record_ns().saturating_mul(2 * streams.min(RECORDS_IN_A_ROW));
-    let done_us = work.queues.values().copied().max().unwrap_or(0).max(last_sent_us);
+    let done_us = backlog.queues.values().copied().max().unwrap_or(0).max(last_sent_us);
     done_us.saturating_add(on_disks_ns.div_ceil(1_000)).saturating_add(way_us(plan))
 }
 
@@ -65,24 +67,24 @@ fn sending_us(act: &Act) -> u64 {
     }
 }
 
-/// How long one message may be under way while nothing else is, in microseconds.
+/// An upper estimate of one message's end-to-end latency on an idle system, in microseconds.
 pub(crate) fn way_us(plan: &Plan) -> u64 {
     let hops = plan.ring.as_ref().map_or(2, |ring| hops(plan.nodes.len()).min(ring.hop_budget.into()));
-    let on_links = longest_passage_ns(plan).saturating_mul(2 * hops);
-    // Its reservation, its admission, and for each the batch that is in flight before it.
+    let on_links = max_transit_ns(plan).saturating_mul(2 * hops);
+    // Four writes: its reservation, its admission, and the batch in flight before each of them.
     let on_disks = plan.record_ns().saturating_mul(4);
     let work_ns = plan.profile.work_ns((1, RELAYED_VERIFICATIONS), PROOF_BYTES);
     let on_processors = work_ns.saturating_add(plan.profile.costs.handler_ns).saturating_mul(hops);
     on_links.saturating_add(on_disks).saturating_add(on_processors).div_ceil(1_000)
 }
 
-/// Greedy hops over fingers halve the distance.
+/// Bounds the hops of a route. Each greedy hop over a finger halves the remaining distance.
 fn hops(nodes: usize) -> u64 {
     2 * u64::from(nodes.ilog2() + 1)
 }
 
-/// What does one thing after the other: a node's processor, its handler of a class, or a lane of its, by the next node as far
-/// as the plan says which.
+/// A resource that works serially: a node's processor, its handler of one class, or one of its lanes. A lane
+/// includes the next node if the plan determines it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Queue {
     Processor(NodeId),
@@ -90,73 +92,75 @@ enum Queue {
     Lane(NodeId, Option<NodeId>, Class),
 }
 
-struct Work<'a> {
+struct Backlog<'a> {
     plan: &'a Plan,
     links: BTreeMap<(NodeId, NodeId), &'a LinkPlan>,
-    longest_passage_ns: u64,
-    /// When each has done all that came so far.
+    max_transit_ns: u64,
+    /// The time at which each queue finishes the work added so far, in microseconds.
     queues: BTreeMap<Queue, u64>,
     streams: BTreeMap<NodeId, BTreeSet<(NodeId, NodeId, Class)>>,
 }
 
-impl Work<'_> {
-    /// An action sends a burst, each message of it in so many pieces.
-    fn sent(&mut self, action: &Action, burst: &Burst, pieces: u64) {
-        let (at_us, from, &Burst { to, via, class, .. }) = (action.at_us, action.node, burst);
+impl Backlog<'_> {
+    /// Adds the work of a burst whose messages have `pieces` chunks each.
+    fn add_burst(&mut self, action: &Action, burst: &Burst, pieces: u64) {
+        let &Action { at_us, node: from, .. } = action;
+        let &Burst { to, via, class, .. } = burst;
         let frames = (u64::from(burst.count) * u64::from(burst.copies)).saturating_mul(pieces);
         let bytes = frames.saturating_mul(PROOF_BYTES + u64::from(burst.bytes));
         let verifications = if burst.is_relayed() { RELAYED_VERIFICATIONS } else { VERIFICATIONS };
         let work_ns = self.plan.profile.work_ns((frames, verifications), bytes);
         let handled_ns = frames.saturating_mul(self.plan.profile.costs.handler_ns);
-        let way: Vec<NodeId> = [Some(from), via, Some(to)].into_iter().flatten().collect();
-        for (place, node) in way.iter().enumerate() {
+        let path: Vec<NodeId> = [Some(from), via, Some(to)].into_iter().flatten().collect();
+        for (index, node) in path.iter().enumerate() {
             let work_us = work_ns.div_ceil(1_000 * u64::from(self.plan.nodes[node.index()].cores));
-            self.takes(Queue::Processor(*node), at_us, work_us);
-            self.takes(Queue::Handler(*node, class), at_us, handled_ns.div_ceil(1_000));
+            self.add_work(Queue::Processor(*node), at_us, work_us);
+            self.add_work(Queue::Handler(*node, class), at_us, handled_ns.div_ceil(1_000));
             self.streams.entry(*node).or_default().insert((from, to, class));
-            if let Some(next) = way.get(place + 1) {
-                // On a ring nobody knows who is next.
-                let next = Some(*next).filter(|_| burst.route == Route::Links);
-                // A transfer leaves its lane's window when the sender knows that it came; the slowest of a window decides.
-                let round_trip_ns = self.passage_ns(*node, next).saturating_mul(2);
-                let passage_us = round_trip_ns
+            if let Some(next) = path.get(index + 1) {
+                // On a ring, the next node is not known in advance.
+                let next = (burst.route == Route::Links).then_some(*next);
+                // A transfer occupies its lane's window until it is acknowledged, so each window takes one
+                // slowest round trip.
+                let round_trip_ns = self.transit_ns(*node, next).saturating_mul(2);
+                let transit_us = round_trip_ns
                     .saturating_mul(frames.div_ceil(self.plan.tuning.lane_window.get()))
                     .div_ceil(1_000);
-                self.takes(Queue::Lane(*node, next, class), at_us, passage_us);
+                self.add_work(Queue::Lane(*node, next, class), at_us, transit_us);
             }
         }
     }
 
-    fn takes(&mut self, queue: Queue, at_us: u64, work_us: u64) {
-        // What stands still until faults end has everything before it.
+    fn add_work(&mut self, queue: Queue, at_us: u64, work_us: u64) {
+        // A handler may be stalled until all faults end, so assume that its work starts then.
         let begins_us = if let Queue::Handler(..) = queue { self.plan.quiesce_us } else { 0 };
         let done_us = self.queues.entry(queue).or_insert(begins_us);
         *done_us = (*done_us).max(at_us).saturating_add(work_us);
     }
 
-    fn passage_ns(&self, node: NodeId, next: Option<NodeId>) -> u64 {
+    fn transit_ns(&self, node: NodeId, next: Option<NodeId>) -> u64 {
         let link = next.and_then(|next| self.links.get(&(node.min(next), node.max(next))));
-        link.map_or(self.longest_passage_ns, |link| passage_of_ns(link))
+        link.map_or(self.max_transit_ns, |link| link_transit_ns(link))
     }
 }
 
 /// How long one frame takes on the slowest link.
-fn longest_passage_ns(plan: &Plan) -> u64 {
+fn max_transit_ns(plan: &Plan) -> u64 {
     let of_ring = plan.ring.iter().map(|RingPlan { links, .. }| {
         let slowest = match links.bandwidth_bytes_per_s {
             (0, most) => most.min(1),
             (least, _) => least,
         };
-        passage_ns(links.latency_us.1, links.jitter_us.1, slowest)
+        transit_ns(links.latency_us.1, links.jitter_us.1, slowest)
     });
-    plan.links.iter().map(passage_of_ns).chain(of_ring).max().unwrap_or(0)
+    plan.links.iter().map(link_transit_ns).chain(of_ring).max().unwrap_or(0)
 }
 
-fn passage_of_ns(link: &LinkPlan) -> u64 {
-    passage_ns(link.latency_us, link.jitter_us, link.bandwidth_bytes_per_s)
+fn link_transit_ns(link: &LinkPlan) -> u64 {
+    transit_ns(link.latency_us, link.jitter_us, link.bandwidth_bytes_per_s)
 }
 
-fn passage_ns(latency_us: u64, jitter_us: u64, bytes_per_s: u64) -> u64 {
+fn transit_ns(latency_us: u64, jitter_us: u64, bytes_per_s: u64) -> u64 {
     let sent_ns = (FRAME_MAX_BYTES as u64 * 1_000_000_000).checked_div(bytes_per_s).unwrap_or(0);
     latency_us.saturating_add(jitter_us).saturating_mul(1_000).saturating_add(sent_ns)
 }
@@ -168,20 +172,20 @@ mod tests {
     use crate::protections::streams;
     use crate::protections::streams::workload::yardstick;
 
-    /// When a plan is at rest that differs from the yardstick's in one thing, in milliseconds.
-    fn at_rest_ms(differs: impl FnOnce(&mut Plan)) -> u64 {
+    /// The time at which a modified benchmark plan becomes idle, in milliseconds.
+    fn at_rest_ms(edit: impl FnOnce(&mut Plan)) -> u64 {
         let mut plan = yardstick::admissions(9, 10, Crypto::KeyedHash);
         plan.quiesce_us = 0;
-        differs(&mut plan);
+        edit(&mut plan);
         at_rest_us(&streams::Plan::of(&plan.into()).unwrap()) / 1_000
     }
 
     #[test]
-    fn whatever_is_slower_takes_longer_and_no_less_than_its_own_share() {
-        let as_it_is_ms = at_rest_ms(|_| ());
-        type Differs = fn(&mut Plan);
-        let slower: [(Differs, u64); 7] = [
-            // There, and known to be there.
+    fn each_slower_component_adds_at_least_its_own_delay() {
+        let baseline_ms = at_rest_ms(|_| ());
+        type Edit = fn(&mut Plan);
+        let slower: [(Edit, u64); 7] = [
+            // A round trip: the frame and its acknowledgement.
             (|plan| plan.links.iter_mut().for_each(|link| link.latency_us += 1_000_000), 2_000),
             (|plan| plan.links.iter_mut().for_each(|link| link.jitter_us += 1_000_000), 2_000),
             (|plan| plan.links.iter_mut().for_each(|link| link.bandwidth_bytes_per_s = 65_536), 1_000),
@@ -191,19 +195,21 @@ mod tests {
             (|plan| plan.profile.costs.verification_ns += 1_000_000_000, 2_000),
             (|plan| plan.profile.costs.handler_ns += 1_000_000_000, 1_000),
         ];
-        for (place, (differs, least_ms)) in slower.into_iter().enumerate() {
-            let saw_ms = at_rest_ms(differs);
-            assert!(saw_ms >= as_it_is_ms + least_ms, "{place}: {as_it_is_ms} ms, then {saw_ms} ms");
+        for (index, (edit, least_ms)) in slower.into_iter().enumerate() {
+            let actual_ms = at_rest_ms(edit);
+            assert!(actual_ms >= baseline_ms + least_ms, "{index}: {baseline_ms} ms, then {actual_ms} ms");
         }
     }
 
     #[test]
-    fn what_waits_in_one_lane_or_for_one_handler_adds_up_and_other_lanes_do_not() {
+    fn work_adds_up_only_within_one_lane_or_handler() {
         let burst = |plan: &mut Plan, count| {
-            for (place, action) in plan.actions.iter_mut().enumerate() {
+            for (index, action) in plan.actions.iter_mut().enumerate() {
                 action.act.change(|act: &mut Act| {
-                    let Act::Send(burst) = act else { unreachable!("the yardstick sends and does no more") };
-                    burst.count = if place == 0 { count } else { 1 };
+                    let Act::Send(burst) = act else {
+                        unreachable!("the benchmark plan has only send actions")
+                    };
+                    burst.count = if index == 0 { count } else { 1 };
                 });
             }
         };
@@ -215,7 +221,7 @@ mod tests {
                 burst(plan, count);
             })
         };
-        // Eight pass at once: of 80, ten times as many round trips as of 8.
+        // The window is 8, so 80 messages need 10 round trips instead of 1.
         assert_eq!(slow(80) - slow(8), 9 * 2_000);
         let handled = |count| {
             at_rest_ms(|plan| {
@@ -227,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_that_a_plan_can_say_is_no_overflow() {
+    fn extreme_latencies_do_not_overflow() {
         let ms = at_rest_ms(|plan| {
             plan.links.iter_mut().for_each(|link| link.latency_us = u64::MAX / 2);
             plan.profile.disk_latency.flush_ns = u64::MAX;

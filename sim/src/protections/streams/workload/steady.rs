@@ -1,6 +1,6 @@
 //! Steady traffic over streams: each sender has one application stream to the receiver, directly or through a relay.
 
-use super::adversaries::retire;
+use super::adversaries::add_reconnect;
 use super::draft::prelude::*;
 use crate::plan::traffic::{Sender, Traffic};
 
@@ -57,7 +57,7 @@ fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
     let away_us = first.at_us - 2 * margin_us;
     let direct: Vec<NodeId> = senders.iter().map(|sender| sender.node).collect();
     for node in if relays.is_empty() { &direct } else { relays } {
-        retire(draft, (margin_us, away_us), *node, first.to);
+        add_reconnect(draft, (margin_us, away_us), *node, first.to);
     }
 }
 

@@ -12,17 +12,17 @@ use groundhog_engine::streams::key::Table;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// One record: its stream, by whose accounts it is between, and its table.
+/// Identifies a record by its stream and table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordOf {
-    /// Who signs in the stream.
+    /// The node that signs the stream's transactions.
     pub origin: NodeId,
-    /// Who admits it.
+    /// The node that admits them.
     pub destination: NodeId,
     /// Its class.
     pub class: Class,
-    /// The sender's lease, or the receiver's window.
+    /// Selects the sender's lease or the receiver's window.
     pub table: Table,
 }
 
@@ -36,83 +36,85 @@ impl RecordOf {
     }
 }
 
-/// What is done to a store. An act on a record that is not there does nothing, and so does one that would take away or
-/// rename a record that has no marker yet.
+/// An operator action on a store, or damage to it. It does nothing if its record does not exist, or if it
+/// would remove or rename a record that has no marker yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum StoreAct {
     /// The record's file is removed, and its marker stays.
     RemoveRecord {
-        /// Which record.
+        /// The affected record.
         of: RecordOf,
     },
     /// The presence marker is removed, and the record stays.
     RemoveMarker {
-        /// Of which record.
+        /// The affected record.
         of: RecordOf,
     },
-    /// The record's file takes the name of another record of the same store, and that one's content is gone.
+    /// The record's file is renamed over another record of the same store, whose content is lost.
     Rename {
-        /// Which record.
+        /// The affected record.
         of: RecordOf,
-        /// Whose name it takes.
+        /// The record that is overwritten.
         to: RecordOf,
     },
-    /// The record's file takes its own name in upper case.
+    /// The record's file name is changed to upper case.
     UpperCase {
-        /// Which record.
+        /// The affected record.
         of: RecordOf,
     },
-    /// The files of two records of one store change places.
+    /// Two records of one store swap their file names.
     Swap {
-        /// One of them.
+        /// The first record.
         of: RecordOf,
-        /// The other.
+        /// The second record.
         with: RecordOf,
     },
-    /// The record's file is cut short.
+    /// The record's file is truncated.
     Truncate {
-        /// Which record.
+        /// The affected record.
         of: RecordOf,
-        /// What is left of it, in bytes; one that is no longer loses its last byte.
+        /// The new length in bytes. A file that is not longer than this loses its last byte.
         to_bytes: u32,
     },
-    /// One bit of the record's file is flipped where it lies.
+    /// One bit of the record's file is flipped in place.
     FlipBit {
-        /// Of which record.
+        /// The affected record.
         of: RecordOf,
         /// Which bit, modulo the file's number of bits.
         bit: u32,
     },
     /// One sector of the record's file can no longer be read, until every fault ends.
     Unreadable {
-        /// Of which record.
+        /// The affected record.
         of: RecordOf,
         /// Which sector, modulo the file's number of sectors.
         sector: u32,
     },
     /// The store's directory is removed with everything in it.
     RemoveStore,
-    /// The store is opened with this budget for as long as the act lasts; a life that was so opened ends with it.
+    /// While the fault lasts, the store is opened with this budget. An incarnation that booted with it is
+    /// restarted when the fault ends.
     LowerBudget {
         /// The budget in bytes.
         to_bytes: u64,
     },
     /// An operator clears one stream: marker and record are removed, in this order.
     Clear {
-        /// Which record.
+        /// The affected record.
         of: RecordOf,
     },
-    /// The receiver's record is as a build wrote it that did not charge streams to anybody.
+    /// The receiver's record is rewritten in the legacy format, which does not charge the stream to an
+    /// introducer.
     WithoutCharge {
-        /// Which record.
+        /// The affected record.
         of: RecordOf,
     },
-    /// What an older build kept of all streams together lies in the store.
+    /// A snapshot of all streams, as an older build wrote it, is added to the store.
     SharedSnapshot,
 }
 
-/// `sender record of n1->n3/control`.
+/// Formats the record as in `sender record of n1->n3/control`.
 impl fmt::Display for RecordOf {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { origin, destination, class, table } = self;
@@ -121,7 +123,7 @@ impl fmt::Display for RecordOf {
 }
 
 impl StoreAct {
-    /// Its kind, as counted, and what happens at a node.
+    /// Returns the id under which the act is counted, and a description of it.
     pub(crate) fn words(&self, node: NodeId) -> (&'static str, String) {
         let at = self.records().first().map_or_else(String::new, |of| format!("the {of} at {node}"));
         match self {
@@ -172,7 +174,7 @@ impl StoreAct {
         }
     }
 
-    /// Whether what it touches is forgotten, so that the streams begin again.
+    /// Whether it erases replay state, so that the affected streams start afresh.
     pub const fn forgets(&self) -> bool {
         matches!(self, Self::Clear { .. } | Self::RemoveStore)
     }
@@ -222,14 +224,15 @@ section! {
     }
 }
 
-/// From an act until its stream is used again, at least, in microseconds.
+/// The minimum time from an act until its stream is used again, in microseconds.
 const MARGIN_US: u64 = 60_000;
 
-/// An act out of the record that it is done to and another of the same store.
-type Deed = fn(&mut Dice, RecordOf, RecordOf) -> StoreAct;
+/// Builds an act from its target record and another record of the same store.
+type BuildAct = fn(&mut Dice, RecordOf, RecordOf) -> StoreAct;
 
-/// Each kind of act with its purpose, and which table's record it is done to; `None` for either.
-const DEEDS: [(&Key, &str, Option<Table>, Deed); 14] = [
+/// Each kind of act: its key, the purpose of its random stream, the table that it targets (`None` for
+/// either), and its constructor.
+const ACT_KINDS: [(&Key, &str, Option<Table>, BuildAct); 14] = [
     (&STORE.records_removed, "record-removed", None, |_, of, _| StoreAct::RemoveRecord { of }),
     (&STORE.markers_removed, "marker-removed", None, |_, of, _| StoreAct::RemoveMarker { of }),
     (&STORE.records_renamed, "record-renamed", None, |_, of, to| StoreAct::Rename { of, to }),
@@ -257,45 +260,45 @@ const DEEDS: [(&Key, &str, Option<Table>, Deed); 14] = [
     (&STORE.budgets_lowered, "budget-lowered", None, |_, _, _| StoreAct::LowerBudget { to_bytes: 64 }),
 ];
 
-/// The same for the acts that rewrite a record's value, each with the rewrites that it chooses from.
+/// Like [`ACT_KINDS`], for acts that rewrite a record's value. Each lists the rewrites that it chooses from.
 const REWRITES: [(&Key, &str, Option<Table>, &[Rewrite]); 2] = [
     (&STORE.leases_exhausted, "lease-exhausted", Some(Table::Sender), &[Rewrite::ExhaustedLease]),
     (&STORE.records_malformed, "malformed", None, Rewrite::MALFORMED),
 ];
 
 pub(crate) fn draw(draft: &mut Draft<'_>) {
-    let mut struck = Vec::new();
-    for (key, purpose, table, deed) in DEEDS {
-        draw_acts(draft, (key, purpose, table, deed), &[], &mut struck);
+    let mut targeted = Vec::new();
+    for (key, purpose, table, build_act) in ACT_KINDS {
+        draw_acts(draft, (key, purpose, table, build_act), &[], &mut targeted);
     }
     for (key, purpose, table, rewrites) in REWRITES {
         draw_acts(
             draft,
             (key, purpose, table, |_, of, _| StoreAct::WithoutCharge { of }),
             rewrites,
-            &mut struck,
+            &mut targeted,
         );
     }
-    if struck.is_empty() {
+    if targeted.is_empty() {
         draft.unused(&[STORE.stopped_us.path], "no node is stopped; set store.records_removed");
     }
-    whole_stores(draft, &mut struck);
+    draw_directory_faults(draft, &mut targeted);
 }
 
 /// Generates the acts of one kind.
 fn draw_acts(
     draft: &mut Draft<'_>,
-    (key, purpose, table, deed): (&Key, &'static str, Option<Table>, Deed),
+    (key, purpose, table, build_act): (&Key, &'static str, Option<Table>, BuildAct),
     rewrites: &[Rewrite],
-    struck: &mut Vec<NodeId>,
+    targeted: &mut Vec<NodeId>,
 ) {
-    let struck_before = struck.len();
+    let targeted_before = targeted.len();
     for mut dice in draft.each_fault(key, purpose) {
         let either = if dice.per_mille(700) { Table::Receiver } else { Table::Sender };
         let table = table.unwrap_or(either);
-        let Some((used, other)) = pick(draft, table, &mut dice, struck) else { continue };
+        let Some((used, other)) = pick_streams(draft, table, &mut dice, targeted) else { continue };
         let of = record(used.route(), table);
-        let act = deed(&mut dice, of, record(other.route(), table));
+        let act = build_act(&mut dice, of, record(other.route(), table));
         let sent_us = used.at_us.max(other.at_us) + u64::from(used.burst.count) * used.burst.every_us;
         let at_us = dice.between(sent_us + MARGIN_US, sent_us + 4 * MARGIN_US).min(draft.chaos_us * 3 / 4);
         let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
@@ -309,13 +312,13 @@ fn draw_acts(
         };
         draft.fault(When::Time { us: at_us }, until_us, kind);
         let after_us = until_us.unwrap_or(at_us + stopped_us) + MARGIN_US;
-        again(draft, &used, after_us, &mut dice);
-        again(draft, &other, after_us, &mut dice);
+        resume_and_replay(draft, &used, after_us, &mut dice);
+        resume_and_replay(draft, &other, after_us, &mut dice);
     }
-    report_shortfall(draft, key, purpose, struck.len() - struck_before);
+    report_shortfall(draft, key, purpose, targeted.len() - targeted_before);
 }
 
-/// Reports if fewer faults of a kind found a store to strike than the seed has.
+/// Reports if some of the seed's faults of one kind found no suitable store.
 fn report_shortfall(draft: &Draft<'_>, key: &Key, purpose: &str, placed: usize) {
     let remedy = "each needs its own node with two streams in use; raise nodes and load.bursts";
     draft.adjusted(key, draft.faults_of(key, purpose), placed as u64, remedy);
@@ -325,25 +328,31 @@ fn record((origin, destination, class): (NodeId, NodeId, Class), table: Table) -
     RecordOf { origin, destination, class, table }
 }
 
-/// A stream that travels straight, and ends in time for something to be done to it, at a node that nothing is done to yet;
-/// and another stream whose record the same node holds in the same table. The node is struck from now on.
-fn pick(draft: &Draft<'_>, table: Table, dice: &mut Dice, struck: &mut Vec<NodeId>) -> Option<(Sent, Sent)> {
+/// Picks two direct bursts of different streams whose records are in the same table of one node. Both start
+/// in the first half of the fault period, to leave time for the act. The node must not be in `targeted` yet,
+/// and is added to it.
+fn pick_streams(
+    draft: &Draft<'_>,
+    table: Table,
+    dice: &mut Dice,
+    targeted: &mut Vec<NodeId>,
+) -> Option<(Sent, Sent)> {
     let latest_us = draft.chaos_us / 2;
     let mut used: Vec<Sent> =
         draft.sent().filter(|sent| sent.burst.via.is_none() && sent.at_us < latest_us).collect();
     used.sort_by_key(|used| (used.at_us, used.route()));
     let holder = |used: &Sent| record(used.route(), table).holder();
-    let free = used.iter().filter(|used| !struck.contains(&holder(used))).filter_map(|one| {
+    let free = used.iter().filter(|used| !targeted.contains(&holder(used))).filter_map(|one| {
         let other = |other: &&Sent| holder(other) == holder(one) && other.route() != one.route();
         Some((one, used.iter().find(other)?))
     });
     let picked = dice.pick(&free.collect::<Vec<_>>()).map(|(one, other)| ((*one).clone(), (*other).clone()));
-    struck.extend(picked.iter().map(|(one, _)| holder(one)));
+    targeted.extend(picked.iter().map(|(one, _)| holder(one)));
     picked
 }
 
-/// The stream goes on, and a frame of before is sent once more.
-fn again(draft: &mut Draft<'_>, used: &Sent, after_us: u64, dice: &mut Dice) {
+/// Continues a stream after `after_us`, and replays one of its earlier frames.
+fn resume_and_replay(draft: &mut Draft<'_>, used: &Sent, after_us: u64, dice: &mut Dice) {
     let Sent { from, burst, .. } = used;
     let frame = FrameName {
         origin: *from,
@@ -358,30 +367,34 @@ fn again(draft: &mut Draft<'_>, used: &Sent, after_us: u64, dice: &mut Dice) {
     draft.act_in_chaos(dice.between(after_us, after_us + 2 * MARGIN_US), *from, Act::Send(more));
 }
 
-/// What strikes a store as a whole while its node runs, or is about to: the directory goes, or cannot be listed.
-fn whole_stores(draft: &mut Draft<'_>, struck: &mut Vec<NodeId>) {
-    let struck_before = struck.len();
+/// Generates faults of a whole store: its directory is removed while the node runs, or cannot be listed when
+/// the node restarts.
+fn draw_directory_faults(draft: &mut Draft<'_>, targeted: &mut Vec<NodeId>) {
+    let targeted_before = targeted.len();
     for mut dice in draft.each_fault(&STORE.roots_removed, "root-removed") {
-        let Some((used, other)) = pick(draft, Table::Receiver, &mut dice, struck) else { break };
-        let (node, at_us) = (used.burst.to, used.at_us.max(other.at_us) + MARGIN_US);
+        let Some((used, other)) = pick_streams(draft, Table::Receiver, &mut dice, targeted) else { break };
+        let node = used.burst.to;
+        let at_us = used.at_us.max(other.at_us) + MARGIN_US;
         let kind = OwnFault::Store { node, act: StoreAct::RemoveStore, stopped_us: 0 };
         draft.fault(When::Time { us: at_us }, None, kind.into());
-        again(draft, &used, at_us + MARGIN_US, &mut dice);
+        resume_and_replay(draft, &used, at_us + MARGIN_US, &mut dice);
         let us = (at_us + 6 * MARGIN_US).min(draft.chaos_us - 1);
         draft.die(When::Time { us }, node, Death::Process, &mut dice);
-        again(draft, &other, us + 4 * MARGIN_US, &mut dice);
+        resume_and_replay(draft, &other, us + 4 * MARGIN_US, &mut dice);
     }
-    report_shortfall(draft, &STORE.roots_removed, "root-removed", struck.len() - struck_before);
-    let struck_before = struck.len();
+    report_shortfall(draft, &STORE.roots_removed, "root-removed", targeted.len() - targeted_before);
+    let targeted_before = targeted.len();
     for mut dice in draft.each_fault(&STORE.unlisted, "unlisted") {
-        let Some((used, other)) = pick(draft, Table::Receiver, &mut dice, struck) else { break };
-        let (node, from_us) = (used.burst.to, used.at_us.max(other.at_us) + 2 * MARGIN_US);
+        let Some((used, other)) = pick_streams(draft, Table::Receiver, &mut dice, targeted) else { break };
+        let node = used.burst.to;
+        let from_us = used.at_us.max(other.at_us) + 2 * MARGIN_US;
         let span = Span { from_us, until_us: (from_us + 10 * MARGIN_US).min(draft.chaos_us) };
         let count = dice.below(3) as u32 + 1;
-        let (fault, operations) = (DiskFault::Error, vec![DiskOperation::List]);
+        let fault = DiskFault::Error;
+        let operations = vec![DiskOperation::List];
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count });
         draft.die(When::Time { us: from_us + 1 }, node, Death::Process, &mut dice);
-        again(draft, &used, from_us + 8 * MARGIN_US, &mut dice);
+        resume_and_replay(draft, &used, from_us + 8 * MARGIN_US, &mut dice);
     }
-    report_shortfall(draft, &STORE.unlisted, "unlisted", struck.len() - struck_before);
+    report_shortfall(draft, &STORE.unlisted, "unlisted", targeted.len() - targeted_before);
 }

@@ -10,22 +10,23 @@ use crate::units::{ActionId, NodeId};
 use groundhog_engine::streams::key::Class;
 use std::collections::BTreeMap;
 
-/// Neighbours on each side that a node is linked to.
+/// The number of neighbours that a node is linked to on each side.
 const REACH: u16 = 4;
 
 /// The fewest nodes whose neighbours on both sides are all different.
 pub const FEWEST_NODES: u16 = 2 * REACH + 1;
 
-/// Simulated time between two messages of one stream: about what a lane needs for one, so that batches fill while no
-/// backlog grows, whose memory would be measured instead.
+/// The interval between the messages of one stream. It is about what a lane needs per message, so batches
+/// fill but no backlog grows, whose memory would distort the measurement.
 const DENSE_EVERY_US: u64 = 400;
 
-/// After the last message was intended, everything that a stream's lane still holds is admitted within this for each.
+/// The time allowed per message for a lane to drain after the last send.
 const DRAIN_US_PER_MESSAGE: u64 = 5_000;
 
-/// Durable admissions: every node sends to its next neighbours, in all four classes, about as fast as lanes carry.
+/// A plan that measures durable admissions. Every node sends to its next four neighbours in all four classes,
+/// about as fast as the lanes allow.
 ///
-/// `messages_per_stream` is what each of the 16 streams that leave a node carries.
+/// Each node sends `messages_per_stream` messages on each of its 16 streams.
 ///
 /// # Panics
 /// With fewer than nine nodes.
@@ -42,7 +43,8 @@ pub fn admissions(nodes: u16, messages_per_stream: u32, crypto: Crypto) -> Plan 
     plan
 }
 
-/// Messages through the network alone: every node sends one every `every_us`, to its next neighbours in turn.
+/// A plan that measures the network alone. Every node sends a message every `every_us`, to its next four
+/// neighbours in turn.
 ///
 /// # Panics
 /// With fewer than nine nodes, or when `every_us` is 0.
@@ -60,7 +62,7 @@ pub fn messages(nodes: u16, messages_per_node: u32, every_us: u64) -> Plan {
     plan
 }
 
-/// So many messages to the `by`-th neighbour, after the nodes have opened their stores.
+/// Adds a burst to the `by`-th next neighbour, starting `after_us` after the stores have opened.
 fn send(plan: &mut Plan, after_us: u64, (node, by): (u16, u16), class: Class, (count, every_us): (u32, u64)) {
     let id = ActionId(u32::try_from(plan.actions.len()).expect("16 actions a node"));
     let to = NodeId((node + by) % plan.nodes.len() as u16);
@@ -68,7 +70,7 @@ fn send(plan: &mut Plan, after_us: u64, (node, by): (u16, u16), class: Class, (c
     plan.actions.push(Action { id, at_us: OPEN_US + after_us, node: NodeId(node), act });
 }
 
-/// Every store is open by then.
+/// The time by which every store is open.
 const OPEN_US: u64 = 100_000;
 
 fn end_after(plan: &mut Plan, us: u64) {
@@ -98,7 +100,7 @@ fn empty(nodes: u16, crypto: Crypto) -> Plan {
         schedule_seed: 1,
         bugs: Vec::new(),
         crypto,
-        // The machine that scenario files describe where they say nothing.
+        // Close to the default machine profile of scenarios.
         profile: Profile {
             disk: DiskProfile::Strict,
             disk_latency: DiskLatency {
@@ -143,7 +145,7 @@ mod tests {
     use crate::run::{RunOptions, run};
 
     #[test]
-    fn every_plan_is_one_at_every_size_that_is_measured() {
+    fn the_plans_are_valid_at_every_benchmarked_size() {
         for nodes in [FEWEST_NODES, 10, 100, 1_000] {
             admissions(nodes, 3, Crypto::Ed25519).check().unwrap();
             messages(nodes, 7, 10_000).check().unwrap();
@@ -155,13 +157,14 @@ mod tests {
         let plan = messages(10, 400, 1_000);
         let outcome = run_transport_alone(&plan, RunOptions::default()).unwrap();
         assert!(outcome.held(), "{:?}", outcome.violations);
-        // A node boots and is ready, a frame is sent and delivered; all faults end.
+        // Two events per node (boot, ready), two per frame (sent, delivered), and one for the end of all
+        // faults.
         assert_eq!(outcome.events, 2 * 10 + 2 * 10 * 400 + 1);
         assert_eq!((outcome.intended, outcome.dispatched), (0, 0));
     }
 
     #[test]
-    fn every_message_is_admitted_in_batches_of_many_and_every_invariant_holds() {
+    fn every_message_is_admitted_in_large_batches_without_violations() {
         let plan = admissions(10, 40, Crypto::KeyedHash);
         let outcome = run(&plan, RunOptions::default()).unwrap();
         assert!(outcome.held(), "{:?}", outcome.violations);

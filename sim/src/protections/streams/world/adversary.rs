@@ -35,7 +35,7 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// A recorder of what these actions will send again.
+    /// Creates a recorder for the frames that these actions replay.
     pub fn new(actions: &[Action]) -> Self {
         let wanted = actions.iter().filter_map(|action| match &action.act {
             Act::Replay(Replay { frame, .. }) => Some((*frame, None)),
@@ -45,17 +45,17 @@ impl Recorder {
     }
 
     /// Records the first transmission of a frame, if an action will replay it.
-    pub fn see(&mut self, name: &FrameName, bytes: &Bytes) {
-        let Some(place @ None) = self.wanted.get_mut(name) else { return };
+    pub fn record_frame(&mut self, name: &FrameName, bytes: &Bytes) {
+        let Some(slot @ None) = self.wanted.get_mut(name) else { return };
         if bytes.len() > MAX_RECORDED_BYTES - self.recorded_bytes {
             return;
         }
         self.recorded_bytes += bytes.len();
-        // A copy: a slice of a larger buffer would keep all of it.
-        *place = Some(Bytes::copy_from_slice(bytes));
+        // Copy the bytes, because a slice would keep its whole buffer alive.
+        *slot = Some(Bytes::copy_from_slice(bytes));
     }
 
-    /// A frame by its name; `None` when it was not seen or not kept.
+    /// Returns a recorded frame, or `None` if it was never sent or did not fit.
     pub fn recorded(&self, name: &FrameName) -> Option<&Bytes> {
         self.wanted.get(name)?.as_ref()
     }
@@ -73,7 +73,7 @@ pub struct AcceptedFrame {
 /// One transaction from a generated account.
 struct Minted<'a> {
     flood: &'a Flood,
-    /// Which of the party's accounts.
+    /// The index of the account within its party, which is one attacker's set of accounts.
     number: u32,
     issued: WallMs,
 }
@@ -158,8 +158,9 @@ impl StreamsWorld<'_> {
         self.hand_over(by, &Queued { message: None, bytes, tag: Tag::alone(name, self.now()) });
     }
 
-    /// One signal reaches a node over no connection, charged to the node itself.
-    pub(super) fn signalled(&mut self, action: &Action, ordinal: u32, keys: u32) {
+    /// Delivers one out-of-band signal. It uses no connection, so its stream is charged to the node's own
+    /// share.
+    pub(super) fn deliver_signalling(&mut self, action: &Action, ordinal: u32, keys: u32) {
         let node = action.node;
         let class = Class::Control;
         if !self.is_ready(node) {
@@ -189,7 +190,7 @@ mod tests {
     use crate::units::ActionId;
 
     #[test]
-    fn each_account_signs_under_its_own_name_and_the_same_each_time() {
+    fn flood_accounts_are_distinct_and_sign_deterministically() {
         let plan = Plan::of(&crate::protections::streams::workload::yardstick::messages(10, 4, 1_000).into())
             .unwrap();
         let delegatee = KeyPair::from_seed(&[1; 32]);
@@ -213,15 +214,15 @@ mod tests {
     }
 
     #[test]
-    fn what_no_act_names_is_not_kept() {
+    fn a_frame_that_no_action_replays_is_not_recorded() {
         let mut recorder = Recorder::new(&replays(&[name(1, 5)]));
         let bytes = Bytes::from_static(b"frame");
         for other in [name(1, 6), name(2, 5), FrameName { copy: 1, ..name(1, 5) }] {
-            recorder.see(&other, &bytes);
+            recorder.record_frame(&other, &bytes);
             assert_eq!(recorder.recorded(&other), None);
         }
         assert_eq!(recorder.recorded_bytes, 0);
-        recorder.see(&name(1, 5), &bytes);
+        recorder.record_frame(&name(1, 5), &bytes);
         assert_eq!(recorder.recorded_bytes, 5);
     }
 
@@ -229,8 +230,8 @@ mod tests {
     fn a_frame_is_kept_byte_for_byte_as_first_seen() {
         let mut recorder = Recorder::new(&replays(&[name(1, 5), name(1, 5)]));
         assert_eq!(recorder.recorded(&name(1, 5)), None);
-        recorder.see(&name(1, 5), &Bytes::from_static(b"first"));
-        recorder.see(&name(1, 5), &Bytes::from_static(b"relayed"));
+        recorder.record_frame(&name(1, 5), &Bytes::from_static(b"first"));
+        recorder.record_frame(&name(1, 5), &Bytes::from_static(b"relayed"));
         assert_eq!(recorder.recorded(&name(1, 5)).unwrap(), &b"first"[..]);
     }
 
@@ -238,9 +239,9 @@ mod tests {
     fn memory_is_bounded() {
         let mut recorder = Recorder::new(&replays(&[name(1, 1), name(1, 2), name(1, 3)]));
         recorder.recorded_bytes = MAX_RECORDED_BYTES - 10;
-        recorder.see(&name(1, 1), &Bytes::from_static(&[1; 6]));
-        recorder.see(&name(1, 2), &Bytes::from_static(&[2; 5]));
-        recorder.see(&name(1, 3), &Bytes::from_static(&[3; 4]));
+        recorder.record_frame(&name(1, 1), &Bytes::from_static(&[1; 6]));
+        recorder.record_frame(&name(1, 2), &Bytes::from_static(&[2; 5]));
+        recorder.record_frame(&name(1, 3), &Bytes::from_static(&[3; 4]));
         assert!(recorder.recorded(&name(1, 1)).is_some());
         assert!(recorder.recorded(&name(1, 2)).is_none());
         assert!(recorder.recorded(&name(1, 3)).is_some());

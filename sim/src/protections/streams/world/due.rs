@@ -11,9 +11,9 @@ pub(super) enum Due {
     FrameGivenUp { direction: Direction, generation: LinkGeneration, transfer: TransferId, ends: bool },
     /// A credit, a delivery notice or an answer about references reaches the sender.
     Signal(Signal, Notice),
-    /// A further copy of a sent message, from 1.
+    /// Sends another copy of a message. `copy` starts at 1.
     Copy { message: MessageId, copy: u32 },
-    /// A caller gives up waiting: its sending task is woken to notice.
+    /// A caller's deadline has passed. Wakes the sending task, which drops the job.
     GiveUp { node: NodeId, life: Life, class: Class },
     /// A ring member runs a maintenance pass.
     Maintain { node: NodeId, life: Life },
@@ -63,7 +63,7 @@ impl StreamsWorld<'_> {
                 self.lose_all_peers(node);
                 self.die(node, Death::Process, 0);
             }
-            Due::HandOff { from, to } => self.handed_off(from, to),
+            Due::HandOff { from, to } => self.run_hand_off(from, to),
         }
     }
 }

@@ -73,7 +73,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// A node boots as a second runtime of another.
+    /// Boots `node` as a second runtime of `of`.
     pub(super) fn begin_second_runtime(&mut self, node: NodeId, of: NodeId) {
         self.copy_durable_data(of, node);
         let first = self.node_state(of);

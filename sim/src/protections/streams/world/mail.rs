@@ -15,12 +15,12 @@ use rustc_hash::FxBuildHasher;
 /// Mail does not cross a link, so its frame numbers start above those of the network.
 const FRAMES_FROM: u64 = 1 << 61;
 
-/// One mail.
+/// Identifies one mail.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Letter {
-    /// The workload's message, where it is one.
+    /// The workload's message, or `None` for an adversary's mail.
     pub message: Option<MessageId>,
-    /// What was signed.
+    /// The signed transaction.
     pub transaction: Transaction,
 }
 
@@ -167,7 +167,7 @@ impl StreamsWorld<'_> {
         self.record_mail_gone(node, [*digest], MailGone::Fetched);
     }
 
-    /// The next mail that a node's application takes, or how long until then, in nanoseconds.
+    /// Returns the next mail for the application to take, or as `Err` the nanoseconds until it is due.
     pub(super) fn next_to_take(&mut self, node: NodeId, waker: &Waker) -> Poll<Result<Letter, u64>> {
         let now = self.now();
         let NodeState { life, takes_after_us, .. } = self.node_state(node);
@@ -192,14 +192,14 @@ impl StreamsWorld<'_> {
                 self.record_mail_gone(node, lost, MailGone::LostEverywhere);
             }
             MailAct::LoseOne {} => {
-                if let Some(carrier) = self.keeping_for(node).first() {
+                if let Some(carrier) = self.carriers_holding_for(node).first() {
                     let lost = self.node_state(*carrier).carrier.lose(did);
                     self.record_mail_gone(node, lost, MailGone::CarrierLost);
                 }
             }
             MailAct::Unreachable { for_us } => {
                 let until = self.now().plus_ns(for_us.saturating_mul(1_000));
-                self.node_state(node).unreachable = (until, self.keeping_for(node));
+                self.node_state(node).unreachable = (until, self.carriers_holding_for(node));
             }
             MailAct::Taking { after_us } => {
                 let state = self.node_state(node);
@@ -210,8 +210,8 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Every carrier that keeps something for a node, in ring order.
-    fn keeping_for(&self, node: NodeId) -> Vec<NodeId> {
+    /// The carriers that hold mail for a node, in ring order.
+    fn carriers_holding_for(&self, node: NodeId) -> Vec<NodeId> {
         let did = self.did(node);
         let RunState { order, nodes, .. } = self.streams();
         let keeps = |carrier: &NodeId| nodes[carrier.index()].carrier.read(did).next().is_some();
@@ -288,7 +288,7 @@ impl StreamsWorld<'_> {
                 let Some(until) = self.node_state(from).carrier.keeps_until(did, &digest) else { continue };
                 let taker = &mut self.node_state(to).carrier;
                 let had_it = taker.keeps(did, &digest);
-                // Where there is no room for it, the giver keeps it.
+                // If the recipient has no room, `from` keeps the mail.
                 let Ok(pushed_out) = taker.hold_until(did, digest, &mail, until) else { continue };
                 self.streams_mut().mail_expiry.invalidate(to);
                 self.sample_carrier(to);

@@ -130,7 +130,7 @@ pub struct RunState {
     released: BTreeSet<MessageId>,
     /// All mail by destination and digest, and whether the ledger last saw it on a carrier.
     letters: IndexMap<(NodeId, Digest), (Letter, bool), FxBuildHasher>,
-    /// Mails that were handed over to be held.
+    /// The number of mails that were handed to a holder. It numbers their frames.
     mails_handed_over: u64,
     mail_expiry: mail_expiry::ExpiryIndex,
     /// Disk backups, by the action that will restore them.
@@ -160,7 +160,7 @@ struct NodeState {
     member: Member,
     /// The mail that it holds for others.
     carrier: CheckedCarrier,
-    /// The carriers that it does not reach, and until when.
+    /// The time until which some carriers are unreachable for this node, and those carriers.
     unreachable: (SimTime, Vec<NodeId>),
     /// The number of mails that carriers hold for this node.
     mails_waiting: u32,
@@ -188,7 +188,7 @@ struct VolatileState {
     unsent_messages: FxHashSet<MessageId>,
     /// Messages of each class that were dispatched and not handled.
     in_mailbox: [u32; 4],
-    /// Mail that was dispatched and is not taken, and since when.
+    /// Dispatched mail that the application has not taken yet, with the time of its dispatch.
     untaken: Queue<(SimTime, Letter)>,
     /// One entry for each invalid mail that a hostile action has to offer.
     hostile_mail: Queue<ActionId>,
@@ -210,7 +210,7 @@ impl Protection for Streams {
     }
 
     fn scenario(&self, scenario: &Scenario, seed: u64) -> Scenario {
-        overtaking::quieted(scenario, seed)
+        overtaking::scenario_for_seed(scenario, seed)
     }
 
     fn scenario_remedy(&self) -> &str {
@@ -250,8 +250,11 @@ impl Protection for Streams {
     }
 
     fn link(&self, plan: &plan::Plan, one: NodeId, other: NodeId) -> Option<LinkPlan> {
-        let can_be = one != other && one.max(other).index() < plan.nodes.len();
-        let Own { ring } = plan.own.read::<Own>().ok().filter(|_| can_be)?;
+        let is_valid_pair = one != other && one.max(other).index() < plan.nodes.len();
+        if !is_valid_pair {
+            return None;
+        }
+        let Own { ring } = plan.own.read::<Own>().ok()?;
         Some(ring?.links.link(plan.seed, one, other))
     }
 
@@ -285,7 +288,7 @@ impl Protection for Streams {
         });
         let nodes: Vec<NodeState> = nodes.collect();
         let dids = nodes.iter().map(|node| node.identity.did);
-        // A second runtime is called by the node whose account it has.
+        // A second runtime shares an account, which is named after the original node.
         let accounts = plan.nodes.iter().map(|node| node.id).zip(dids.clone());
         let names = Names::new(accounts.filter(|(node, _)| owners.of(*node) == *node));
         let readers = Readers {
@@ -387,10 +390,10 @@ impl Protection for Streams {
     fn disconnected(&self, world: &mut World, node: NodeId, connection: Connection, under_way: [u32; 2]) {
         let mut world = StreamsWorld(world);
         let Connection { peer, generation, .. } = connection;
-        for ((from, to), on_the_link) in [(node, peer), (peer, node)].into_iter().zip(under_way) {
+        for ((from, to), in_flight) in [(node, peer), (peer, node)].into_iter().zip(under_way) {
             let cause = world.network().disconnection_cause(from, to);
             let in_lanes = world.close_lanes(Direction { from, to }, cause);
-            let retired = Some(on_the_link + in_lanes);
+            let retired = Some(in_flight + in_lanes);
             world.volatile(from).changes.push(ConnectionChange { peer: to, generation, retired });
         }
         world.members_disconnected(node, peer);

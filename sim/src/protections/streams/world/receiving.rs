@@ -11,7 +11,7 @@ use std::task::ready;
 pub struct Inbound {
     pub(super) frame: FrameNumber,
     pub(super) message: Option<MessageId>,
-    /// The workload's copy, from 0; [`REPLAYED`] for an adversary's.
+    /// The workload's copy number, from 0, or [`REPLAYED`] for an adversary's frame.
     pub(super) copy: u32,
     pub(super) duplicate: bool,
     pub(super) payload: Bytes,
@@ -106,12 +106,12 @@ impl StreamsWorld<'_> {
     pub(super) fn reserve_mailbox_space(&mut self, node: NodeId, class: Class) -> bool {
         let bound = self.streams().plan.config.links.mailbox_messages;
         let held = &mut self.volatile(node).in_mailbox[class.index()];
-        let has_place = bound == 0 || *held < bound;
-        *held += u32::from(has_place);
+        let has_room = bound == 0 || *held < bound;
+        *held += u32::from(has_room);
         if bound > 0 {
             let held = u64::from(*held);
             self.sample(buffer_gauges::MAILBOX, node, held);
         }
-        has_place
+        has_room
     }
 }

@@ -16,16 +16,16 @@ use std::collections::BTreeSet;
 /// How long a member keeps running after it announces its departure.
 const LEAVES_AFTER_US: u64 = 1_000_000;
 
-/// One node, as the ring knows it.
+/// The ring state of one node.
 #[derive(Debug, Default)]
 pub(super) struct Member {
-    /// Whether it can be reached now: ready, and not about to leave.
+    /// Whether it is reachable: ready, and not about to leave.
     pub present: bool,
     /// The members that it knows.
     pub view: View,
     /// The number of reachability changes that its view reflects.
-    seen: u64,
-    /// The peers that it has a connection of the ring to.
+    changes_seen: u64,
+    /// The peers that it has a ring connection to.
     connected: BTreeSet<NodeId>,
 }
 
@@ -50,8 +50,8 @@ impl StreamsWorld<'_> {
     fn admit_connection(&mut self, node: NodeId, peer: NodeId) {
         let plan = &self.streams().plan;
         let Some(ring) = &plan.ring else { return };
-        let most = usize::from(plan.config.slot_limits().slots);
-        let has_slot = |end: NodeId| self.member(end).connected.len() < most;
+        let max_slots = usize::from(plan.config.slot_limits().slots);
+        let has_slot = |end: NodeId| self.member(end).connected.len() < max_slots;
         if self.connection(node, peer).is_some() || !has_slot(node) || !has_slot(peer) {
             return;
         }
@@ -66,7 +66,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Two members have no connection any more.
+    /// Records that two members are no longer connected.
     pub(super) fn members_disconnected(&mut self, node: NodeId, peer: NodeId) {
         self.member_mut(node).connected.remove(&peer);
         self.member_mut(peer).connected.remove(&node);
@@ -99,10 +99,10 @@ impl StreamsWorld<'_> {
     pub(super) fn maintain(&mut self, node: NodeId, life: Life) {
         let RunState { plan, ring_changes, .. } = self.streams();
         let Some(ring) = &plan.ring else { return };
-        let Member { present, seen, .. } = *self.member(node);
-        let looks = present && seen != *ring_changes;
+        let Member { present, changes_seen, .. } = *self.member(node);
+        let is_stale = present && changes_seen != *ring_changes;
         self.schedule_pass(node, life, ring.maintenance_ms * 1_000_000);
-        if looks {
+        if is_stale {
             self.refresh_view(node);
         }
         if self.can_be_reached(node) {
@@ -120,10 +120,10 @@ impl StreamsWorld<'_> {
             nodes[peer.index()].member.present && !network.is_cut(node, peer)
         });
         let peers = view.peers().to_vec();
-        let seen = *ring_changes;
+        let changes_seen = *ring_changes;
         let member = self.member_mut(node);
         member.view = view;
-        member.seen = seen;
+        member.changes_seen = changes_seen;
         for peer in member.connected.clone() {
             let member = self.member(node);
             let other = self.member(peer);
@@ -139,7 +139,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// The node becomes a member: it boots.
+    /// Makes the node a member and boots it, unless it is a member already.
     pub(super) fn join(&mut self, node: NodeId) {
         if !std::mem::replace(&mut self.node_state(node).belongs, true) {
             self.see(&Seen::Joined { node });
@@ -148,7 +148,7 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// The node stops being a member.
+    /// Removes the node from the ring, with an announcement or by crashing it.
     pub(super) fn leave(&mut self, node: NodeId, hand_off: bool) {
         if !std::mem::replace(&mut self.node_state(node).belongs, false) {
             return;
@@ -186,8 +186,8 @@ impl StreamsWorld<'_> {
         self.refresh_view(node);
         self.hand_off(node, true);
         // A random phase keeps members from all running their passes at once.
-        let place = u64::from(node.0) << 32 | u64::from(life.0);
-        self.schedule_pass(node, life, Dice::new(seed, "maintenance phase", place).below(period_ns));
+        let index = u64::from(node.0) << 32 | u64::from(life.0);
+        self.schedule_pass(node, life, Dice::new(seed, "maintenance phase", index).below(period_ns));
     }
 
     /// Removes a crashed node from the ring. Its peers notice immediately.
@@ -209,7 +209,7 @@ impl StreamsWorld<'_> {
     }
 
     /// Performs a scheduled hand-off.
-    pub(super) fn handed_off(&mut self, from: NodeId, to: NodeId) {
+    pub(super) fn run_hand_off(&mut self, from: NodeId, to: NodeId) {
         if self.member(to).present {
             let mails = self.hand_mail_over(from, to);
             self.see(&Seen::HandedOff { from, to, mails });
@@ -241,7 +241,7 @@ impl StreamsWorld<'_> {
         if hops >= plan.ring.as_ref().map_or(0, |ring| ring.hop_budget) {
             return Err(LossCause::HOP_BUDGET);
         }
-        let stale = self.member(node).seen != *ring_changes;
+        let stale = self.member(node).changes_seen != *ring_changes;
         self.see(&Seen::Routed { message, node, next, hops: hops + 1, stale });
         Ok(next)
     }

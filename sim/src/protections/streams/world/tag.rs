@@ -6,7 +6,7 @@ use groundhog_engine::streams::lanes::TransferId;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tag {
-    /// What the frame carries.
+    /// Identifies the transaction and the copy that the frame carries.
     pub name: FrameName,
     /// The action that sent it, if an adversary did.
     pub replay: Option<ActionId>,
@@ -14,15 +14,15 @@ pub(super) struct Tag {
     pub transfer: Option<TransferId>,
     /// When the workload meant to send the message.
     pub intended: SimTime,
-    /// When the frame was handed over.
+    /// When the frame was handed to the network.
     pub sent: SimTime,
-    /// Whether it leaves its origin in signing order, as the original copy, straight for its destination.
+    /// Whether it is the original copy, sent in signing order directly to its destination.
     pub in_order: bool,
     /// The chunk index, if the message was split.
     pub piece: Option<u32>,
     /// Whether it is the last frame of its transfer.
     pub ends: bool,
-    /// Hops that it has taken on the ring, this one included; 0 off the ring.
+    /// The number of ring hops, including this one; 0 if it is not routed over the ring.
     pub hops: u8,
     /// Whether it is out-of-band signalling, whose streams are charged to the receiver's own share.
     pub out_of_band: bool,
@@ -31,7 +31,7 @@ pub(super) struct Tag {
 }
 
 impl Tag {
-    /// A frame that no lane waits for, sent now.
+    /// Creates the tag of a frame that is sent at `now` and bypasses the sender's lanes.
     pub const fn alone(name: FrameName, now: SimTime) -> Self {
         Self {
             name,

@@ -23,7 +23,7 @@ pub(super) struct Queued {
     /// The workload's message, or `None` for an adversary's frame that is being relayed.
     pub message: Option<MessageId>,
     pub bytes: Bytes,
-    /// Completed when the frame is sent.
+    /// Its remaining fields are set when the frame is sent.
     pub tag: Tag,
 }
 
@@ -43,7 +43,7 @@ pub(super) struct Sending {
 pub(super) struct ConnectionChange {
     /// The other end.
     pub peer: NodeId,
-    /// Which connection.
+    /// Distinguishes successive connections to the same peer.
     pub generation: LinkGeneration,
     /// `None` if it was opened. Otherwise, the number of frames and queued messages that this end lost by
     /// closing it, not counting losses due to a crash.
@@ -53,9 +53,9 @@ pub(super) struct ConnectionChange {
 /// The content of a signal.
 #[derive(Clone, Debug)]
 pub(super) enum Notice {
-    /// The receiver's transport has a transfer.
+    /// A transfer has reached the receiver's transport.
     Arrived(TransferId),
-    /// A frame of a class was handled: its credit.
+    /// Returns the credit of a handled frame.
     Handled(Class),
     /// The receiver's answers to the delegations in a frame.
     Answered(Answers),
@@ -125,9 +125,9 @@ impl StreamsWorld<'_> {
             form: Some(Form::WellFormed),
             ..Tag::alone(FrameName { origin: from, destination: to, class, sequence, copy }, now)
         };
-        let is_cut = signed.frames.len() > 1;
+        let is_chunked = signed.frames.len() > 1;
         let frames = signed.frames.iter().zip(0_u32..).map(|(bytes, index)| {
-            let tag = Tag { piece: is_cut.then_some(index), ..tag };
+            let tag = Tag { piece: is_chunked.then_some(index), ..tag };
             Queued { message: Some(message), bytes: bytes.clone(), tag }
         });
         let frames = frames.collect();
@@ -237,7 +237,7 @@ impl StreamsWorld<'_> {
     /// Sends a frame, and lets the adversary record it.
     fn send_frame(&mut self, outgoing: Outgoing) {
         let tag = *Tag::of(&outgoing);
-        self.streams_mut().recorder.see(&tag.name, &outgoing.bytes);
+        self.streams_mut().recorder.record_frame(&tag.name, &outgoing.bytes);
         let is_own = tag.replay.is_none() && outgoing.from == tag.name.origin;
         if let Some(message) = outgoing.message
             && is_own
@@ -325,7 +325,7 @@ impl StreamsWorld<'_> {
         sending.filter(|sending| sending.generation == generation)
     }
 
-    /// A signal is due at its sender.
+    /// Delivers a signal to the sender, or schedules a retry.
     pub(super) fn signal_arrives(&mut self, signal: Signal, notice: Notice) {
         let ReturnPath { origin_end, receiving_end, generation, .. } = signal.path;
         let direction = Direction { from: origin_end, to: receiving_end };

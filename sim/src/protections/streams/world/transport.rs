@@ -18,7 +18,7 @@ const ZEROS: &[u8] = &[0; 65_536];
 /// Runs a streams plan without engines. Messages go straight to the network and are discarded on delivery.
 ///
 /// # Errors
-/// [`RunError`].
+/// Returns the same errors as [`run`].
 pub fn run_transport_alone(plan: &plan::Plan, options: RunOptions) -> Result<Outcome, RunError> {
     run(&plan::Plan { protection: TransportAlone.into(), ..plan.clone() }, options)
 }

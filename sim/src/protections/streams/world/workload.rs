@@ -64,7 +64,7 @@ impl StreamsWorld<'_> {
                 Some(hostility) => self.act_hostile(action, ordinal, flood, *hostility),
                 None => self.flood(action, ordinal, flood),
             },
-            Act::Signalling { keys, .. } => self.signalled(action, ordinal, *keys),
+            Act::Signalling { keys, .. } => self.deliver_signalling(action, ordinal, *keys),
             Act::Reconnect { peer, after_us } if ordinal == 0 => {
                 self.retire_connection(node, *peer);
                 self.schedule_repetition(index, ordinal, (2, *after_us));
@@ -90,6 +90,7 @@ impl StreamsWorld<'_> {
         }
     }
 
+    /// Records that the workload wants to send a message, and queues it for the node's sending task.
     fn intend(&mut self, node: NodeId, message: MessageId, burst: &Burst) {
         let now = self.now();
         self.record(&Event::Intended { message, node, to: burst.to, lane: burst.class.into() });
@@ -114,7 +115,7 @@ impl StreamsWorld<'_> {
         let RunState { nodes, released, plan, .. } = self.streams_mut();
         let queue = &mut nodes[node.index()].life.jobs[class.index()];
         let Some(planted) = planted else { return queue.pop(waker) };
-        let first = first_by_map(&planted, &mut queue.waiting, released, plan);
+        let first = pop_in_hash_order(&planted, &mut queue.waiting, released, plan);
         first.map_or_else(|| queue.park(waker), Poll::Ready)
     }
 
@@ -148,7 +149,7 @@ impl StreamsWorld<'_> {
 
 /// Injects nondeterminism: waits for a pair of messages from one burst and orders it by a hash map.
 /// `released` contains the pairs that are already ordered.
-fn first_by_map(
+fn pop_in_hash_order(
     planted: &Planted,
     jobs: &mut VecDeque<Job>,
     released: &mut BTreeSet<MessageId>,

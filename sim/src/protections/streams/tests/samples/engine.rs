@@ -1,4 +1,4 @@
-//! What engines report.
+//! Sample events that engines report.
 
 use super::*;
 use crate::protections::streams::event::Report;

@@ -1,4 +1,4 @@
-//! What transports and applications do beside admissions.
+//! Sample events of transports and applications.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What happens to nodes, and on the ring.
+//! Sample events of nodes and of the ring.
 
 use super::*;
 use crate::ledger::event::LastStep;

@@ -1,4 +1,4 @@
-//! A message's way from its origin to its handler.
+//! Sample events of a message, from its origin to its handler.
 
 use super::*;
 use crate::protections::streams::event::{Freed, World};

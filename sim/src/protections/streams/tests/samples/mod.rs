@@ -1,4 +1,5 @@
-//! Events and plans for tests: at least one event of every kind, and for every field one that differs in it alone.
+//! Sample events and plans for tests. The events cover every kind, and for every field two of them differ
+//! only in that field.
 
 mod engine;
 mod links;
@@ -43,7 +44,7 @@ use machine::{machine, ring};
 use messages::{admission, journey};
 use std::sync::Arc;
 
-/// Hands an event on as a ledger takes it.
+/// Converts a typed event to a ledger event, and passes it to `then`.
 pub fn recorded<T>(event: &Event<'_>, then: impl FnOnce(&Recorded<'_>) -> T) -> T {
     match event {
         Event::World(event) => then(event),
@@ -57,7 +58,7 @@ pub fn recorded<T>(event: &Event<'_>, then: impl FnOnce(&Recorded<'_>) -> T) -> 
     }
 }
 
-/// A ledger that streams read, and these invariants.
+/// A ledger with the readers of streams and a given set of invariants.
 pub struct TestLedger(Ledger, Doer);
 
 impl TestLedger {
@@ -85,12 +86,12 @@ impl TestLedger {
     }
 }
 
-/// A plan as streams reads it.
+/// Parses the streams-specific entries of a plan.
 pub fn read(plan: Plan) -> streams::Plan {
     streams::Plan::of(&plan.into()).expect("a plan of streams")
 }
 
-/// A plan of `nodes` nodes in which node 0 sends `messages` messages to node 1, with these faults, of 24 s.
+/// A 24 s plan with these faults, in which node 0 sends `messages` messages to node 1.
 pub fn plan(nodes: u16, messages: u32, faults: Vec<FaultKind>) -> Plan {
     let burst = Burst { count: messages, every_us: 1_000, ..Burst::one(NodeId(1), Class::Application) };
     let fault = |(id, kind)| Fault { id: FaultId(id), at: When::Time { us: 1 }, until_us: None, kind };
@@ -155,7 +156,7 @@ pub const fn message(ordinal: u32) -> MessageId {
     MessageId { action: ActionId(3), ordinal }
 }
 
-/// A store of which every file is whole, of one generation, and of one size.
+/// A fake store in which every file is intact and has the same generation.
 pub struct Store {
     pub generation: u64,
     pub bytes: u64,
@@ -219,7 +220,7 @@ const B2: BatchNumber = BatchNumber(u64::MAX);
 const ONE: Roles = Roles { leases: 1, windows: 0 };
 const MANY: Roles = Roles { leases: u32::MAX, windows: u32::MAX };
 
-/// A slot is given by a lease alone, or found in a record.
+/// Two slot introducers. They are deserialized, because `SlotIndex` has no public constructor.
 static SLOTS: std::sync::LazyLock<[Introducer; 2]> = std::sync::LazyLock::new(|| [0, u16::MAX].map(slot));
 
 fn slot_of(index: u16) -> groundhog_engine::streams::slots::SlotIndex {
@@ -239,7 +240,7 @@ static OTHERS: [Transaction; 6] = [
     Transaction { digest: [8; 32], ..TRANSACTION },
 ];
 
-/// Events that all differ; of each field at least one event differs from another in that field alone.
+/// Pairwise distinct events. For every field, two of them differ only in that field.
 pub fn distinct() -> Vec<Event<'static>> {
     let mut all = machine();
     all.extend(journey());

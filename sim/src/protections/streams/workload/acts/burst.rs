@@ -1,73 +1,77 @@
 //! A burst of messages from one node to another.
 
-use super::{At, IN_A_FRAME, is_zero};
+use super::{ActionContext, FRAME_LIMIT, is_zero};
 use crate::plan::PlanError;
 use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
 use groundhog_engine::streams::key::Class;
 use serde::{Deserialize, Serialize};
 
-/// The most data in one message that is cut: with its proofs it stays within what a message may be.
-const IN_CHUNKS: (&str, u32) = ("a message sent in chunks", 59_000_000);
+/// The name and the data limit of a chunked message. With its proofs, it stays within the maximum message
+/// size.
+const CHUNKED_LIMIT: (&str, u32) = ("a message sent in chunks", 59_000_000);
 
-/// See the module.
+/// A series of messages from the action's node to one destination, in one class.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Burst {
     /// The destination.
     pub to: NodeId,
-    /// A fixed relay on the way; `None` when the two are linked.
+    /// A fixed relay, if any.
     pub via: Option<NodeId>,
-    /// How its messages find their way.
+    /// How its messages are routed.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub route: Route,
     /// The class.
     pub class: Class,
-    /// Messages.
+    /// The number of messages.
     pub count: u32,
-    /// Time between two intended sends.
+    /// The interval between intended sends, in microseconds.
     pub every_us: u64,
-    /// Bytes of data in each.
+    /// Bytes of data in each message.
     pub bytes: u32,
-    /// Sent in all this many times, the same signed bytes each time, whatever became of the earlier copies.
+    /// The number of times that each message is sent. Every copy has the same signed bytes, and is sent
+    /// regardless of what happened to earlier ones.
     pub copies: u32,
-    /// Time between two copies.
+    /// The interval between copies, in microseconds.
     pub copy_every_us: u64,
-    /// Every this-many-th message's caller gives up waiting for its reservation; 0 for never.
+    /// The caller cancels the reservation of every Nth message; 0 cancels none.
     pub cancel_reserve_every: u32,
-    /// Every this-many-th message's admission at the destination is abandoned by its caller; 0 for never.
+    /// The destination cancels the admission of every Nth message; 0 cancels none.
     pub cancel_admit_every: u32,
-    /// How long a caller that gives up has waited.
+    /// The delay before a reservation or admission is cancelled, in microseconds.
     pub cancel_after_us: u64,
-    /// How many messages carry each payload of the plan's namespace, one after another; 0 where these are no messages of it.
+    /// The number of consecutive messages that carry the same namespace payload; 0 if the burst does not use
+    /// the namespace.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub envelopes: u32,
 }
 
-/// How a burst's messages find their way.
+/// How a burst's messages are routed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Route {
     /// Over the link to the destination, or over its one relay.
     #[default]
     Links,
-    /// By the ring: straight where a connection stands, else from member to member, each by its own view.
+    /// Over the ring: directly if there is a connection, and otherwise hop by hop, using each member's own
+    /// view.
     Ring,
-    /// The same, as requests that look for their end on the way: they are signed for their first hop.
+    /// Over the ring, as lookups whose final node is found by routing. They are signed for their first hop.
     Search,
-    /// Out of band, as a handshake comes that opens a connection: what it opens at its receiver is charged to that node
-    /// itself.
+    /// Out of band, like the handshake that opens a connection. New streams are charged to the receiver's own
+    /// share.
     OutOfBand,
 }
 
 impl Burst {
-    /// Whether others send its messages on: the plan's relay, or members of the ring.
+    /// Whether its messages may pass through a fixed relay or through members of the ring.
     pub fn is_relayed(&self) -> bool {
         self.via.is_some() || self.route != Route::Links
     }
 
-    /// One small message of a class to a linked node, sent once, whose callers wait for it. What is different is said beside
-    /// it: `Burst { count: 3, ..Burst::one(to, class) }`.
+    /// One small message to a linked node, sent once and never cancelled. Override fields as needed:
+    /// `Burst { count: 3, ..Burst::one(to, class) }`.
     pub const fn one(to: NodeId, class: Class) -> Self {
         Self {
             to,
@@ -86,10 +90,10 @@ impl Burst {
         }
     }
 
-    pub(super) fn check(&self, at: &At<'_>) -> Result<(), PlanError> {
+    pub(super) fn check(&self, at: &ActionContext<'_>) -> Result<(), PlanError> {
         at.ensure(self.copies > 0, "`copies` must be at least 1")?;
-        let most = at.plan.config.links.chunks.map_or(IN_A_FRAME, |_| IN_CHUNKS);
-        at.has_messages(self.count, self.bytes, most)?;
+        let most = at.plan.config.links.chunks.map_or(FRAME_LIMIT, |_| CHUNKED_LIMIT);
+        at.check_messages(self.count, self.bytes, most)?;
         if self.envelopes > 0 {
             let sends = "it sends payloads of a namespace";
             let is_declared = at.plan.config.links.namespace.is_some();
@@ -102,13 +106,13 @@ impl Burst {
         let node = at.action.node;
         at.ensure(node != self.to, format_args!("{node} sends to itself"))?;
         if self.route == Route::Links {
-            return at.linked_by(self.via, self.to);
+            return at.check_path(self.via, self.to);
         }
         at.on_ring()?;
         let may_search = matches!(self.class, Class::Control | Class::Storage);
         let what = "ring lookups must be of class control or storage, not";
         at.ensure(may_search || self.route != Route::Search, format_args!("{what} {}", self.class))?;
-        at.by_ring(self.via)?;
+        at.check_no_relay(self.via)?;
         at.exists(self.to)
     }
 
@@ -123,7 +127,9 @@ impl Burst {
             Route::OutOfBand => " out of band",
         });
         let each = if self.count > 1 { " each" } else { "" };
-        text.extend((self.bytes > 0).then(|| format!(", {}{each}", counted(self.bytes.into(), "byte"))));
+        if self.bytes > 0 {
+            text.push_str(&format!(", {}{each}", counted(self.bytes.into(), "byte")));
+        }
         text.push_str(&apart(self.count, self.every_us));
         if self.copies > 1 {
             let every = match self.copy_every_us {

@@ -1,6 +1,7 @@
-//! What is done in a plan of streams: inputs of the workload and acts of adversaries.
+//! The actions of a streams plan: the workload's inputs and the adversaries' attacks.
 //!
-//! Promise: an act says whose budget it is drawn on: which keys, which connection, how many frames, how fast.
+//! Each action specifies the resources that it uses: its keys, its connection, and the number and rate of its
+//! frames.
 
 mod burst;
 mod flood;
@@ -19,91 +20,91 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-/// The most data in one message that travels in one frame: with its proofs it fits 64 KiB.
-const IN_A_FRAME: (&str, u32) = ("a frame", 61_440);
+/// The name and the data limit of a frame. With its proofs, such a message fits into 64 KiB.
+const FRAME_LIMIT: (&str, u32) = ("a frame", 61_440);
 
-/// What is done.
+/// The content of an action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Act {
     /// The node signs and sends a burst of messages.
     Send(Burst),
-    /// The node's account delegates to a fresh delegatee key; the old one signs no more.
+    /// The node's account delegates to a new key, and stops signing with the old one.
     RotateDelegatee {},
-    /// An adversary at the node's place sends a recorded frame again.
+    /// An adversary at the node replays a recorded frame.
     Replay(Replay),
-    /// An adversary at the node's place sends transactions of fresh accounts.
+    /// An adversary at the node sends transactions from new accounts.
     Flood(Flood),
-    /// The connection to a peer is retired at both ends, and admitted anew later. What was in flight is lost with the old
-    /// connection; the new one takes the cleanest free slot at each end.
+    /// The connection to a peer is closed at both ends and reopened later. Frames in flight are lost. The new
+    /// connection gets the least used free slot at each end.
     Reconnect {
         /// The other end.
         peer: NodeId,
-        /// How long there is no connection.
+        /// How long the connection stays closed, in microseconds.
         after_us: u64,
     },
-    /// Out-of-band connection signalling: one control message of each of `count` accounts, which reaches the node over no
-    /// connection, and is charged to itself.
+    /// Out-of-band connection signalling: one control message from each of `count` accounts. The messages use
+    /// no connection, and their streams are charged to the node's own share.
     Signalling {
-        /// The party whose accounts these are, as for a flood.
+        /// The party that owns the accounts, as in [`Flood::keys`].
         keys: u32,
-        /// Accounts.
+        /// The number of accounts.
         count: u32,
-        /// Time between two of them.
+        /// The interval between messages, in microseconds.
         every_us: u64,
     },
-    /// A backup of the node's disk is put back between two lives: the node signs again what it had signed since, as two
-    /// runtimes on one allocator would. The life that runs when the act comes ends; the next one opens the copy.
+    /// The node is stopped and its disk is restored from a backup. The next incarnation signs again the
+    /// sequence numbers that were used since the backup, as a second runtime would.
     PutBack {
-        /// When the copy was taken.
+        /// When the backup is taken.
         taken_us: u64,
         /// How long the node is down meanwhile.
         down_us: u64,
     },
-    /// A second runtime on an allocator: a copy of another node's disk that is started beside it with the same account key,
-    /// so that both reserve, sign and admit at once. The action's node is the machine that it runs on: it boots when the act
-    /// comes and not before, with what was durable on the disk of the other then.
+    /// The action's node boots for the first time, as a second runtime of another node. It has the same
+    /// account key and a copy of that node's durable data, so both reserve, sign and admit concurrently.
     SecondRuntime {
-        /// Whose account and disk it has.
+        /// The node whose account and disk are copied.
         of: NodeId,
         /// How long it runs; until the end of the run when absent.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         lasts_us: Option<u64>,
     },
-    /// Something happens to the mail that is held for the node.
+    /// An action on the mail that is held for the node.
     Mail(MailAct),
-    /// The node becomes a member of the ring: it boots, with the store that it has. Nothing happens when it is one.
+    /// The node joins the ring and boots with its existing store. Does nothing if it is already a member.
     Join {},
-    /// The node stops being a member of the ring and does not come back by itself. Nothing happens when it is none.
+    /// The node leaves the ring, and stays down until it joins again. Does nothing if it is not a member.
     Leave {
-        /// Whether it says so and hands over what it holds, or is gone as by a crash.
+        /// Whether it announces its departure and hands over its mail. Otherwise it disappears as in a crash.
         hand_off: bool,
     },
 }
 
-/// A recorded frame that an adversary in the action's node's place sends again, byte for byte.
+/// A byte-for-byte replay of a recorded frame, by an adversary at the action's node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Replay {
-    /// Which frame. Nothing happens, and that is counted, when it was never recorded.
+    /// The frame to replay. If it was never recorded, the replay is counted as missed.
     pub frame: FrameName,
-    /// Who receives it.
+    /// The node to send it to.
     pub to: NodeId,
     /// The lane that it travels on; the frame's own class when absent.
     pub lane: Option<Class>,
-    /// Whether its header names whoever receives it, and not the node that it was signed for: no signature covers that.
+    /// Whether its routing header names `to` instead of the signed destination. No signature covers that
+    /// header.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub readdressed: bool,
 }
 
 impl Replay {
-    /// A frame that is sent to whom it was signed for, as its header says.
+    /// Creates a replay that leaves the routing header unchanged.
     pub const fn of(frame: FrameName, to: NodeId, lane: Option<Class>) -> Self {
         Self { frame, to, lane, readdressed: false }
     }
 }
 
-/// A frame, named by what it carries and never by a number of the run.
+/// Identifies a frame by its content. Unlike a frame number, this does not depend on the course of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FrameName {
@@ -115,13 +116,13 @@ pub struct FrameName {
     pub class: Class,
     /// Its sequence.
     pub sequence: u64,
-    /// Which copy on the wire, from 0.
+    /// The copy number, from 0.
     pub copy: u32,
 }
 
 impl Act {
-    /// Says what is wrong with it in its place, if anything is.
-    pub(crate) fn check(&self, at: &At<'_>) -> Result<(), PlanError> {
+    /// Validates the action against its plan.
+    pub(crate) fn check(&self, at: &ActionContext<'_>) -> Result<(), PlanError> {
         let at_us = at.action.at_us;
         match self {
             Self::Send(burst) => burst.check(at),
@@ -140,7 +141,7 @@ impl Act {
                 );
                 at.ensure(*taken_us <= at_us, what)
             }
-            Self::SecondRuntime { of, .. } => at.copies(*of),
+            Self::SecondRuntime { of, .. } => at.check_second_runtime(*of),
             Self::Mail(act) => act.check(at),
             Self::Join {} => at.on_ring(),
             Self::Leave { .. } => {
@@ -150,7 +151,7 @@ impl Act {
         }
     }
 
-    /// How many frames it sends at least.
+    /// The minimum number of frames that it sends.
     pub(crate) fn frames(&self) -> u64 {
         match self {
             Self::Send(burst) => u64::from(burst.count).saturating_mul(burst.copies.into()),
@@ -160,7 +161,7 @@ impl Act {
         }
     }
 
-    /// What the node does, or what happens to it, in words.
+    /// Describes the action.
     pub(crate) fn words(&self, node: NodeId) -> String {
         match self {
             Self::Send(burst) => burst.words(node),
@@ -185,7 +186,8 @@ impl Act {
                 format!("{signals} from new accounts of attacker {keys} reach {node}{apart}")
             }
             Self::PutBack { taken_us, down_us } => {
-                let (taken, down) = (time(*taken_us), time(*down_us));
+                let taken = time(*taken_us);
+                let down = time(*down_us);
                 format!(
                     "the disk of {node} is restored to its state at {taken}, and the node is down for {down}"
                 )
@@ -209,7 +211,7 @@ impl From<Act> for Entry {
     }
 }
 
-/// Whose account each node of a plan has.
+/// Maps each node of a plan to the node whose account it uses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Accounts(BTreeMap<NodeId, NodeId>);
 
@@ -221,7 +223,7 @@ impl Accounts {
 }
 
 impl Plan {
-    /// The second runtimes that it begins, each with the node whose account it has.
+    /// The plan's second runtimes, each with the node whose account it uses.
     pub fn second_runtimes(&self) -> impl Iterator<Item = (NodeId, NodeId)> {
         self.actions.iter().filter_map(|action| match action.act {
             Act::SecondRuntime { of, .. } => Some((action.node, of)),
@@ -229,28 +231,28 @@ impl Plan {
         })
     }
 
-    /// Whose account each node has.
+    /// Maps each node to the node whose account it uses.
     pub fn accounts(&self) -> Accounts {
         Accounts(self.second_runtimes().collect())
     }
 }
 
-/// The place of an act that is checked.
-pub(crate) struct At<'a> {
+/// An action under validation, with its plan.
+pub(crate) struct ActionContext<'a> {
     pub plan: &'a Plan,
     pub action: &'a Action,
-    /// The links of the plan, each by its ends in order.
+    /// The ends of each link in the plan, lower id first.
     pub links: &'a BTreeSet<(NodeId, NodeId)>,
 }
 
-impl At<'_> {
-    /// Says what is wrong with the act, unless it holds.
+impl ActionContext<'_> {
+    /// Returns the error `what` for this action, unless `holds` is true.
     pub fn ensure(&self, holds: bool, what: impl Display) -> Result<(), PlanError> {
         ensure(holds, format_args!("action {}", self.action.id.0), what)
     }
 
-    /// There are messages, and each has no more data than `holder` holds.
-    fn has_messages(&self, count: u32, bytes: u32, (holder, most): (&str, u32)) -> Result<(), PlanError> {
+    /// Checks that there is at least one message, and that its data fits into `holder`.
+    fn check_messages(&self, count: u32, bytes: u32, (holder, most): (&str, u32)) -> Result<(), PlanError> {
         self.ensure(count > 0, "`count` must be at least 1")?;
         let what = format_args!("`bytes` is {bytes}, but {holder} holds at most {most}");
         self.ensure(bytes <= most, what)
@@ -260,19 +262,19 @@ impl At<'_> {
         self.ensure(node.index() < self.plan.nodes.len(), format_args!("there is no {node}"))
     }
 
-    /// The plan lists a link between the two.
+    /// Checks that the plan lists a link between the two nodes.
     fn linked(&self, one: NodeId, other: NodeId) -> Result<(), PlanError> {
         let found = self.links.contains(&(one.min(other), one.max(other)));
         self.ensure(found, format_args!("{one} and {other} are not linked"))
     }
 
-    /// The plan lists the links on the way from the action's node, straight or over a relay.
-    fn linked_by(&self, via: Option<NodeId>, to: NodeId) -> Result<(), PlanError> {
+    /// Checks that the plan lists the links from the action's node to `to`, directly or through `via`.
+    fn check_path(&self, via: Option<NodeId>, to: NodeId) -> Result<(), PlanError> {
         self.linked(self.action.node, via.unwrap_or(to))?;
         via.map_or(Ok(()), |via| self.linked(via, to))
     }
 
-    /// The action's node and the other are linked, or can be since they are members of one ring.
+    /// Checks that the action's node is linked to `other`, or can connect to it on the ring.
     fn connected(&self, other: NodeId) -> Result<(), PlanError> {
         let node = self.action.node;
         if self.plan.ring.is_some() && node != other { self.exists(other) } else { self.linked(node, other) }
@@ -282,14 +284,15 @@ impl At<'_> {
         self.ensure(self.plan.ring.is_some(), "the plan has no ring")
     }
 
-    /// On a ring no relay is named.
-    fn by_ring(&self, via: Option<NodeId>) -> Result<(), PlanError> {
+    /// Checks that no relay is named, because the ring chooses its own.
+    fn check_no_relay(&self, via: Option<NodeId>) -> Result<(), PlanError> {
         self.ensure(via.is_none(), "`via` is not allowed here: the ring finds its own relays")
     }
 
-    /// The action's node can begin as a copy of another.
-    fn copies(&self, of: NodeId) -> Result<(), PlanError> {
-        let (plan, node) = (self.plan, self.action.node);
+    /// Checks that the action's node can start as a second runtime of `of`.
+    fn check_second_runtime(&self, of: NodeId) -> Result<(), PlanError> {
+        let plan = self.plan;
+        let node = self.action.node;
         self.exists(of)?;
         self.ensure(of != node, format_args!("{node} cannot run as a copy of itself"))?;
         let is_original = plan.accounts().of(of) == of;

@@ -1,6 +1,5 @@
 //! Peers that violate the link protocol. Each labels what it sends, so the receiver's verdict can be checked.
 
-mod author;
 mod chunks;
 mod envelopes;
 mod fields;
@@ -8,6 +7,7 @@ mod frames;
 mod mail;
 mod sequences;
 mod signals;
+mod signing;
 
 pub(super) use mail::MailVerdict;
 

@@ -21,7 +21,7 @@ pub(super) struct Admission {
     pub message: Option<MessageId>,
     pub transaction: Transaction,
     pub passage: Passage,
-    /// Whether it is of the declared namespace and came over its origin's open connection.
+    /// Whether it belongs to the declared namespace and arrived over its origin's open connection.
     pub is_link_local: bool,
 }
 

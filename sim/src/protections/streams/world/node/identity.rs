@@ -6,23 +6,23 @@ use crate::world::clock::EPOCH_MS;
 use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::units::WallMs;
 
-/// A node's account was set up this long before the run began, so that no clock within tolerance finds its first
-/// delegation in the future.
+/// How long before the run each account is created, so that its first delegation is not in the future on any
+/// clock within the tolerance.
 pub const SET_UP_BEFORE_MS: u64 = 60_000;
 
-/// A node's account and its present delegatee.
+/// A node's account and its current delegatee.
 #[derive(Clone, Debug)]
 pub struct Identity {
     account: KeyPair,
     /// The account's DID.
     pub did: Did,
-    /// Who signs now.
+    /// The current delegated key.
     pub signer: Arc<Signer>,
     rotations: u64,
 }
 
 impl Identity {
-    /// The identity of one node, its first delegation issued shortly before the run begins.
+    /// Creates a node's identity. Its first delegation is issued shortly before the run begins.
     pub fn new(plan: &Plan, node: NodeId) -> Self {
         let account = key_pair(plan.seed, node, 0);
         let did = account.public().did();
@@ -33,7 +33,7 @@ impl Identity {
 }
 
 impl StreamsWorld<'_> {
-    /// The node's account delegates to a fresh key.
+    /// Delegates the node's account to a new key.
     pub(in crate::protections::streams::world) fn rotate_delegatee(&mut self, node: NodeId) {
         let issued = self.wall_now(node);
         let RunState { plan, nodes, .. } = self.streams_mut();

@@ -52,7 +52,7 @@ struct Process {
     namespace: Option<NamespaceApplication>,
     reassembly: Mutex<ReassemblyModel>,
     oracle: Mutex<Oracle>,
-    /// The mail that was dispatched, until its take has returned.
+    /// The digests of dispatched mail for which `take_mail` has not returned yet.
     untaken_mail: Mutex<BTreeSet<Digest>>,
     framing: Auditor,
     verification: Auditor,

@@ -1,4 +1,4 @@
-//! What levels do to a plan, and what they leave alone.
+//! Tests that a swarm level changes only the parts of a plan that belong to its kind.
 
 use super::generated_plans::everything;
 use crate::plan::draw::with_levels;
@@ -9,7 +9,7 @@ use crate::protections::streams::{Act, Streams};
 use crate::units::{ActionId, FaultId};
 use std::collections::BTreeSet;
 
-/// A kind of fault, by its word.
+/// The id of a kind of fault.
 type Kind = &'static str;
 
 /// Every kind of fault.
@@ -17,24 +17,25 @@ fn kinds() -> impl Iterator<Item = Kind> {
     Streams.vocabulary().keys().filter_map(|key| Some(key.kind.as_ref()?.id))
 }
 
-/// One kind at a level.
+/// Levels that set only one kind.
 fn one(kind: Kind, level: Level) -> Levels {
     [(kind.to_owned(), level)].into_iter().collect()
 }
 
 const SEEDS: u64 = 12;
 
-/// Seeds within which every kind makes a difference: some need others beside them.
-const MOST_SEEDS: u64 = 200;
+/// The number of seeds within which every kind must change a plan. Some kinds have an effect only together
+/// with others.
+const MAX_SEEDS: u64 = 200;
 
-/// A little of everything that nobody means.
+/// A scenario with a few of each accidental fault.
 fn scenario() -> Scenario {
     let mut scenario = everything(10, 2_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(2));
     scenario
 }
 
-/// The same, and acts of adversaries and of operators.
+/// The base scenario with actions of adversaries and operators.
 fn with_acts() -> Scenario {
     let mut scenario = scenario();
     scenario.draws.insert("adversaries.parties", Draw::Fixed(1));
@@ -73,14 +74,14 @@ fn with_acts() -> Scenario {
     scenario
 }
 
-/// The same, and second runtimes, whose traffic moves nothing but itself.
-fn with_seconds() -> Scenario {
+/// The base scenario with second runtimes, whose traffic changes nothing else.
+fn with_second_runtimes() -> Scenario {
     let mut scenario = scenario();
     scenario.draws.insert("adversaries.second_runtimes", Draw::Between(0, 1));
     scenario
 }
 
-/// The same on a ring.
+/// A scenario with a ring.
 fn on_ring() -> Scenario {
     let mut scenario = everything(10, 2_000);
     scenario.draws.insert("ring.successors", Draw::Fixed(3));
@@ -89,7 +90,7 @@ fn on_ring() -> Scenario {
     scenario
 }
 
-/// The same with mail.
+/// A scenario with mail.
 fn with_mail() -> Scenario {
     let mut scenario = everything(10, 20_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(2));
@@ -110,58 +111,58 @@ fn with_mail() -> Scenario {
     scenario
 }
 
-/// The scenario that has some of a kind.
+/// A scenario that enables this kind.
 fn scenario_of(kind: Kind) -> Scenario {
-    match reach(kind) {
-        Reach::Members => on_ring(),
-        Reach::Mail => with_mail(),
-        Reach::Floods | Reach::Acts | Reach::Stores => with_acts(),
-        Reach::Seconds => with_seconds(),
+    match scope(kind) {
+        Scope::Members => on_ring(),
+        Scope::Mail => with_mail(),
+        Scope::Floods | Scope::Acts | Scope::Stores => with_acts(),
+        Scope::SecondRuntimes => with_second_runtimes(),
         _ => scenario(),
     }
 }
 
-/// The plan with one kind at a level, and every other as the scenario says.
-fn at(kind: Kind, level: Level, seed: u64) -> Plan {
+/// The plan with one kind at `level` and all others light.
+fn plan_at_level(kind: Kind, level: Level, seed: u64) -> Plan {
     with_levels(&scenario_of(kind), seed, |_| one(kind, level))
 }
 
 /// What a kind's level may change in a plan.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Reach {
-    /// It adds faults of its own, and moves nothing that stands without them.
+enum Scope {
+    /// It adds its own faults, and changes nothing else.
     Faults,
-    /// The same with acts of adversaries.
+    /// It adds replays, and changes nothing else.
     Replays,
-    /// What links are like.
+    /// The properties of links.
     Links,
-    /// What the messages of a burst are like; and with how many copies there are, which of them is replayed.
+    /// The copies and cancellations of bursts, and therefore which copy is replayed.
     Messages,
-    /// Deaths: one that is aimed at a life is aimed at the next one after those before it.
-    Deaths,
-    /// Clocks: what one error uses up of a node's tolerance is not left for the next.
+    /// Crashes, which can affect the timing of later crashes.
+    Crashes,
+    /// Clock faults, which share each node's tolerance.
     Clocks,
     /// Traffic, and with it which nodes and links are busy.
     Traffic,
     /// What floods send.
     Floods,
-    /// Acts of adversaries that are no traffic.
+    /// Actions of adversaries that are not traffic.
     Acts,
-    /// Who joins and leaves, and what a newcomer sends.
+    /// Joins and departures, and the first contacts of new members.
     Members,
-    /// Scenes of mail, which share the time that there is.
+    /// Mail episodes, which share the fault period.
     Mail,
-    /// Acts on stores, each on a node that no other strikes, and traffic of their streams after it.
+    /// Acts on stores, each at a different node, and the later traffic of their streams.
     Stores,
     /// More nodes, and their traffic.
-    Seconds,
+    SecondRuntimes,
 }
 
-fn reach(kind: Kind) -> Reach {
+fn scope(kind: Kind) -> Scope {
     match kind {
-        "unordered-channels" | "steady-loss" | "steady-duplicates" => Reach::Links,
-        "copies" | "cancelled-reservations" | "cancelled-admissions" => Reach::Messages,
-        "deaths-in-commit" | "deaths-in-open" | "deaths-at-operations" | "deaths-at-polls" => Reach::Deaths,
+        "unordered-channels" | "steady-loss" | "steady-duplicates" => Scope::Links,
+        "copies" | "cancelled-reservations" | "cancelled-admissions" => Scope::Messages,
+        "deaths-in-commit" | "deaths-in-open" | "deaths-at-operations" | "deaths-at-polls" => Scope::Crashes,
         "deaths-at-times"
         | "failing-batches"
         | "power-after-failing-batches"
@@ -184,9 +185,9 @@ fn reach(kind: Kind) -> Reach {
         | "stalled-handlers"
         | "dropped-connections"
         | "slow-processors"
-        | "clock-pauses" => Reach::Faults,
+        | "clock-pauses" => Scope::Faults,
         "scenes-stalled-class" | "scenes-stalled-channel" | "scenes-stalled-receiver" | "floods" => {
-            Reach::Traffic
+            Scope::Traffic
         }
         "clock-offsets"
         | "clock-drift"
@@ -194,12 +195,12 @@ fn reach(kind: Kind) -> Reach {
         | "clock-steps"
         | "clock-drift-times"
         | "clock-freezes"
-        | "snapshots" => Reach::Clocks,
-        "replays" => Reach::Replays,
-        "origin-floods" | "forged-floods" => Reach::Floods,
-        "rotations" | "reconnects" | "signals" | "put-backs" => Reach::Acts,
-        "second-runtimes" => Reach::Seconds,
-        "late-joins" | "leaves" => Reach::Members,
+        | "snapshots" => Scope::Clocks,
+        "replays" => Scope::Replays,
+        "origin-floods" | "forged-floods" => Scope::Floods,
+        "rotations" | "reconnects" | "signals" | "put-backs" => Scope::Acts,
+        "second-runtimes" => Scope::SecondRuntimes,
+        "late-joins" | "leaves" => Scope::Members,
         "mail-absences"
         | "mail-deaths"
         | "lost-carriers"
@@ -208,7 +209,7 @@ fn reach(kind: Kind) -> Reach {
         | "lost-mail"
         | "custody-stalls"
         | "custody-resets"
-        | "mail-floods" => Reach::Mail,
+        | "mail-floods" => Scope::Mail,
         "records-removed"
         | "markers-removed"
         | "records-renamed"
@@ -226,7 +227,7 @@ fn reach(kind: Kind) -> Reach {
         | "records-without-charge"
         | "records-malformed"
         | "leases-exhausted"
-        | "shared-snapshots" => Reach::Stores,
+        | "shared-snapshots" => Scope::Stores,
         _ => unreachable!("{kind} is new: say what it may change"),
     }
 }
@@ -240,12 +241,12 @@ fn acts(plan: &Plan, of: impl Fn(&Act) -> bool) -> Vec<Action> {
     acts.map(|action| Action { id: ActionId(0), ..action.clone() }).collect()
 }
 
-/// Whether an act is one that a kind of this reach adds.
-const fn is_own(reach: Reach, act: &Act) -> bool {
-    match reach {
-        Reach::Floods => matches!(act, Act::Flood(_)),
-        Reach::Acts => matches!(act, Act::Reconnect { .. } | Act::Signalling { .. } | Act::PutBack { .. }),
-        Reach::Mail | Reach::Stores => {
+/// Whether kinds with this scope add such an action.
+const fn is_own(scope: Scope, act: &Act) -> bool {
+    match scope {
+        Scope::Floods => matches!(act, Act::Flood(_)),
+        Scope::Acts => matches!(act, Act::Reconnect { .. } | Act::Signalling { .. } | Act::PutBack { .. }),
+        Scope::Mail | Scope::Stores => {
             matches!(act, Act::Mail(_) | Act::Send(_) | Act::Replay(_))
         }
         _ => false,
@@ -269,12 +270,12 @@ fn plain_bursts(plan: &Plan) -> Vec<Action> {
     bursts
 }
 
-/// Whether every item of `few`, as often as it stands there, stands in `many`.
-fn within<T: PartialEq + Clone>(few: &[T], many: &[T]) -> bool {
+/// Whether `few` is a sub-multiset of `many`.
+fn is_subset<T: PartialEq + Clone>(few: &[T], many: &[T]) -> bool {
     let mut left = many.to_vec();
     few.iter().all(|item| {
-        let place = left.iter().position(|other| other == item);
-        place.map(|place| left.swap_remove(place)).is_some()
+        let index = left.iter().position(|other| other == item);
+        index.map(|index| left.swap_remove(index)).is_some()
     })
 }
 
@@ -282,46 +283,46 @@ fn faults_of(plan: &Plan, of: impl Fn(&FaultKind) -> bool) -> Vec<Fault> {
     unnumbered(&plan.faults).into_iter().filter(|fault| of(&fault.kind)).collect()
 }
 
-/// Asserts that `more` is `less` and what its kind adds.
-fn assert_nothing_else_moved(kind: Kind, less: &Plan, more: &Plan) {
-    let (reach, seed) = (reach(kind), less.seed);
-    let same = |one: bool, what: &str| assert!(one, "{kind}, seed {seed}: {what} moved");
-    same(matches!(reach, Reach::Links | Reach::Seconds) || less.links == more.links, "links");
-    same(matches!(reach, Reach::Clocks | Reach::Seconds) || less.nodes == more.nodes, "nodes");
+/// Asserts that `more` differs from `less` only in what the kind may change.
+fn assert_nothing_else_changed(kind: Kind, less: &Plan, more: &Plan) {
+    let (scope, seed) = (scope(kind), less.seed);
+    let same = |one: bool, what: &str| assert!(one, "{kind}, seed {seed}: {what} changed");
+    same(matches!(scope, Scope::Links | Scope::SecondRuntimes) || less.links == more.links, "links");
+    same(matches!(scope, Scope::Clocks | Scope::SecondRuntimes) || less.nodes == more.nodes, "nodes");
     same(less.profile == more.profile && less.config == more.config, "machines");
     same((less.quiesce_us, less.end_us) == (more.quiesce_us, more.end_us), "times");
-    match reach {
-        Reach::Traffic | Reach::Members | Reach::Seconds => {
-            return same(within(&plain_bursts(less), &plain_bursts(more)), "bursts");
+    match scope {
+        Scope::Traffic | Scope::Members | Scope::SecondRuntimes => {
+            return same(is_subset(&plain_bursts(less), &plain_bursts(more)), "bursts");
         }
-        Reach::Floods | Reach::Acts | Reach::Mail | Reach::Stores => {
-            let others = |plan| acts(plan, |act| !is_own(reach, act));
+        Scope::Floods | Scope::Acts | Scope::Mail | Scope::Stores => {
+            let others = |plan| acts(plan, |act| !is_own(scope, act));
             same(others(less) == others(more), "other acts");
         }
-        Reach::Messages => same(plain_bursts(less) == plain_bursts(more), "bursts"),
+        Scope::Messages => same(plain_bursts(less) == plain_bursts(more), "bursts"),
         _ => same(acts(less, |act| !is_replay(act)) == acts(more, |act| !is_replay(act)), "bursts"),
     }
-    match reach {
-        Reach::Replays => same(within(&acts(less, is_replay), &acts(more, is_replay)), "replays"),
-        Reach::Messages => same(acts(less, is_replay).len() == acts(more, is_replay).len(), "replays"),
-        Reach::Mail | Reach::Stores => {}
+    match scope {
+        Scope::Replays => same(is_subset(&acts(less, is_replay), &acts(more, is_replay)), "replays"),
+        Scope::Messages => same(acts(less, is_replay).len() == acts(more, is_replay).len(), "replays"),
+        Scope::Mail | Scope::Stores => {}
         _ => same(acts(less, is_replay) == acts(more, is_replay), "replays"),
     }
     let (faults, all) = (unnumbered(&less.faults), unnumbered(&more.faults));
-    let death = |kind: &FaultKind| matches!(kind, FaultKind::Crash { .. });
+    let is_crash = |kind: &FaultKind| matches!(kind, FaultKind::Crash { .. });
     let clock = |kind: &FaultKind| matches!(kind, FaultKind::Clock { .. });
-    match reach {
-        Reach::Faults => same(within(&faults, &all), "faults"),
-        Reach::Deaths => {
-            same(faults_of(less, |kind| !death(kind)) == faults_of(more, |kind| !death(kind)), "faults")
+    match scope {
+        Scope::Faults => same(is_subset(&faults, &all), "faults"),
+        Scope::Crashes => {
+            same(faults_of(less, |kind| !is_crash(kind)) == faults_of(more, |kind| !is_crash(kind)), "faults")
         }
-        Reach::Clocks => {
-            // A snapshot comes with a death, and none comes where no tolerance is left for it.
-            let others = |plan| faults_of(plan, |fault| !clock(fault) && !death(fault));
+        Scope::Clocks => {
+            // A snapshot comes with a crash, and is omitted if no tolerance is left for it.
+            let others = |plan| faults_of(plan, |fault| !clock(fault) && !is_crash(fault));
             same(others(less) == others(more), "faults");
         }
-        // Who is busy has changed, and with it whom other kinds strike; never which links.
-        Reach::Mail | Reach::Stores => {
+        // The busy nodes have changed, and so have the targets of other faults, except link faults.
+        Scope::Mail | Scope::Stores => {
             let links = |plan| faults_of(plan, |fault| matches!(fault, FaultKind::Link { .. }));
             same(links(less) == links(more), "faults of links");
         }
@@ -330,42 +331,42 @@ fn assert_nothing_else_moved(kind: Kind, less: &Plan, more: &Plan) {
 }
 
 #[test]
-fn one_kinds_level_moves_nothing_of_any_other_kind() {
+fn the_level_of_one_kind_does_not_affect_other_kinds() {
     assert_levels_are_independent(1);
 }
 
 #[test]
 #[ignore = "exhaustive: generates a thousand plans without optimisation"]
-fn one_kinds_level_moves_nothing_of_any_other_kind_in_many_seeds() {
+fn the_level_of_one_kind_does_not_affect_other_kinds_in_many_seeds() {
     assert_levels_are_independent(SEEDS);
 }
 
 fn assert_levels_are_independent(least_seeds: u64) {
     for kind in kinds() {
         let mut moved = [false; 2];
-        for seed in 0..MOST_SEEDS {
+        for seed in 0..MAX_SEEDS {
             if seed >= least_seeds && moved == [true; 2] {
                 break;
             }
             let [off, light, heavy] =
-                [Level::Off, Level::Light, Level::Heavy].map(|level| at(kind, level, seed));
-            assert_nothing_else_moved(kind, &off, &light);
-            assert_nothing_else_moved(kind, &light, &heavy);
+                [Level::Off, Level::Light, Level::Heavy].map(|level| plan_at_level(kind, level, seed));
+            assert_nothing_else_changed(kind, &off, &light);
+            assert_nothing_else_changed(kind, &light, &heavy);
             let differ =
                 |one: &Plan, other: &Plan| Plan { swarm: other.swarm.clone(), ..one.clone() } != *other;
             moved[0] |= differ(&off, &light);
             moved[1] |= differ(&light, &heavy);
         }
-        assert_eq!(moved, [true; 2], "{kind}: its levels are one and the same");
+        assert_eq!(moved, [true; 2], "{kind}: two of its levels give the same plans");
     }
 }
 
 #[test]
-fn a_seed_without_swarm_and_one_in_which_all_is_light_have_one_plan() {
+fn all_light_levels_give_the_same_plan_as_no_swarm() {
     let scenarios = [scenario(), with_acts(), on_ring(), with_mail()];
     for (seed, scenario) in (0..SEEDS).flat_map(|seed| scenarios.iter().map(move |of| (seed, of))) {
         let plain = generate(scenario, seed);
-        assert!(!plain.to_json().contains("swarm"), "a plan without swarm says nothing of it");
+        assert!(!plain.to_json().contains("swarm"), "a plan without swarm omits the field");
         let all_light = kinds().map(|kind| (kind.to_owned(), Level::Light)).collect();
         let light = with_levels(scenario, seed, |_| all_light);
         assert_eq!(Plan { swarm: plain.swarm.clone(), ..light }, plain);
@@ -373,14 +374,14 @@ fn a_seed_without_swarm_and_one_in_which_all_is_light_have_one_plan() {
 }
 
 #[test]
-fn a_plan_says_what_its_seed_has_and_reads_it_back() {
+fn a_plan_stores_its_levels_and_round_trips() {
     let scenario = scenario();
     let plan = generate_swarm(&scenario, 3);
     assert_eq!(plan.swarm, levels(&scenario, 3));
     let scenarios = [scenario, with_acts(), on_ring(), with_mail()];
     let all: BTreeSet<String> =
         scenarios.iter().flat_map(|scenario| generate_swarm(scenario, 3).swarm.into_keys()).collect();
-    assert_eq!(all.len(), kinds().count(), "these scenarios have a little of everything");
+    assert_eq!(all.len(), kinds().count(), "these scenarios cover every kind");
     let text = plan.to_json();
     assert!(text.contains("\"swarm\": {") && text.contains("\"partitions\": \""), "{text}");
     assert_eq!(Plan::from_json(&text).map_err(|error| error.to_string()), Ok(plan));
@@ -390,9 +391,9 @@ fn a_plan_says_what_its_seed_has_and_reads_it_back() {
 }
 
 #[test]
-fn what_is_misspelt_in_a_plan_is_refused_with_the_words_that_there_are() {
+fn a_misspelt_name_in_a_plan_is_rejected_with_a_helpful_error() {
     let text = generate_swarm(&with_acts(), 3).to_json();
-    for (word, misspelt, says) in [
+    for (word, misspelt, expected) in [
         ("\"kind\": \"crash\"", "\"kind\": \"chrash\"", "`store`, or one of `crash`, `disk`"),
         ("\"death\": \"p", "\"death\": \"q", "expected `process` or `power`"),
         ("\"faults\":", "\"shows\": \"streams/nothing\", \"faults\":", "is not an invariant of streams"),
@@ -402,12 +403,12 @@ fn what_is_misspelt_in_a_plan_is_refused_with_the_words_that_there_are() {
         assert!(text.contains(word), "{word}: {text}");
         let misspelt = text.replacen(word, misspelt, 1).replace(", }", "}").replace(", \n", "\n");
         let refused = Plan::from_json(&misspelt).expect_err("it is misspelt").to_string();
-        assert!(refused.contains(says), "{refused}");
+        assert!(refused.contains(expected), "{refused}");
     }
 }
 
 #[test]
-fn a_seed_that_is_quiet_has_the_kinds_that_are_left_in_it() {
+fn a_quiet_seed_has_levels_only_for_its_remaining_kinds() {
     let mut scenario = scenario();
     scenario.draws.insert("scenes.quiet_per_mille", Draw::Fixed(1_000));
     let plan = generate_swarm(&scenario, 1);
@@ -416,7 +417,7 @@ fn a_seed_that_is_quiet_has_the_kinds_that_are_left_in_it() {
 }
 
 #[test]
-fn what_is_off_is_not_in_the_plan() {
+fn a_kind_that_is_off_adds_nothing_to_the_plan() {
     let scenarios = [scenario(), with_acts(), on_ring(), with_mail()];
     let all_off = kinds().map(|kind| (kind.to_owned(), Level::Off)).collect::<Levels>();
     for (seed, scenario) in (0..SEEDS).flat_map(|seed| scenarios.iter().map(move |of| (seed, of))) {
@@ -439,7 +440,7 @@ fn what_is_off_is_not_in_the_plan() {
 }
 
 #[test]
-fn a_deviations_ceiling_grows_with_what_is_heavy_and_never_from_nothing() {
+fn a_heavy_level_raises_only_nonzero_deviation_ceilings() {
     let mut scenario = scenario();
     scenario.deviations = [("failed-batch-landed".to_owned(), 5), ("cancelled-caller".to_owned(), 0)].into();
     let ceilings = |level| {

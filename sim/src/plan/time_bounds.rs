@@ -1,4 +1,4 @@
-//! How long machines take for what protections do while no fault is on: estimates from above, by what a plan says of them.
+//! Upper estimates of processor and disk time without faults, from a plan's machine profile.
 
 use super::disk_model::Percentiles;
 use super::{DiskLatency, Plan, Profile};
@@ -9,13 +9,15 @@ use std::num::NonZero;
 const PASSES_OVER_BYTES: u64 = 6;
 
 impl Profile {
-    /// What frames, of so many signatures each, with so many bytes together cost one core.
+    /// The time that one core needs for `frames` frames of `bytes` bytes in total, with one signature and
+    /// `verifications` verifications each.
     pub(crate) fn work_ns(&self, (frames, verifications): (u64, u64), bytes: u64) -> u64 {
         let costs = &self.costs;
-        let of_a_frame = costs.verification_ns.saturating_mul(verifications);
-        let of_a_frame = of_a_frame.saturating_add(costs.signature_ns);
-        let of_a_kib = costs.hash_kib_ns.saturating_add(costs.code_kib_ns).saturating_mul(PASSES_OVER_BYTES);
-        frames.saturating_mul(of_a_frame).saturating_add(bytes.div_ceil(1_024).saturating_mul(of_a_kib))
+        let per_frame_ns = costs.verification_ns.saturating_mul(verifications);
+        let per_frame_ns = per_frame_ns.saturating_add(costs.signature_ns);
+        let per_kib_ns =
+            costs.hash_kib_ns.saturating_add(costs.code_kib_ns).saturating_mul(PASSES_OVER_BYTES);
+        frames.saturating_mul(per_frame_ns).saturating_add(bytes.div_ceil(1_024).saturating_mul(per_kib_ns))
     }
 }
 
@@ -53,8 +55,8 @@ impl Plan {
         }
     }
 
-    /// How long one record, its marker included, takes to be durable on an idle disk: each is looked for, created, written,
-    /// flushed, renamed, its directory flushed, and what stood there before is removed.
+    /// Bounds the time to make one record and its marker durable on an idle disk. Each file is looked up,
+    /// created, written, flushed and renamed, its directory is flushed, and the previous file is removed.
     pub(crate) fn record_ns(&self) -> u64 {
         let latency = self.disk_latency_bound();
         let operations_ns = latency
