@@ -4,55 +4,55 @@ use crate::units::{FrameNumber, MessageId, NodeId};
 use groundhog_engine::host::observe::Encode;
 use std::fmt;
 
-/// See the module.
+/// An event of a node's transport or application, other than an admission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkEvent {
-    /// The namespace acted on a payload, or did not, for a reason in kebab case. `payload` names it by its origin and its
-    /// content, whatever envelope it came in.
+    /// The namespace acted on a payload or refused it. `payload` identifies it by origin and content,
+    /// regardless of the transaction that carried it.
     Acted {
-        /// The message whose envelope it was; `None` for an adversary's.
+        /// The message that carried it; `None` for an adversary's.
         message: Option<MessageId>,
         /// SHA-256 of origin and data.
         payload: [u8; 32],
-        /// Why it did not act.
+        /// The reason for a refusal, in kebab case.
         refused: Option<&'static str>,
     },
-    /// A frame left with this many delegations by reference, two at most.
+    /// A frame was sent with references in place of delegations.
     Referenced {
         /// The frame's message.
         message: Option<MessageId>,
-        /// Who receives it.
+        /// The receiver.
         to: NodeId,
-        /// Delegations by reference.
+        /// The number of references, at most two.
         references: u8,
     },
-    /// A frame arrived with this many delegations by reference, all of which were kept.
+    /// A frame arrived with references, and the receiver resolved all of them.
     Resolved {
-        /// Which.
+        /// The frame.
         frame: FrameNumber,
-        /// Delegations by reference.
+        /// The number of references, at most two.
         references: u8,
     },
-    /// A receiver told a sender whether it keeps a delegation that came inline.
+    /// A receiver reported to a sender whether it has cached a delegation that arrived inline.
     Told {
         /// The sender.
         peer: NodeId,
-        /// Whether it does.
+        /// Whether the delegation is cached.
         known: bool,
     },
-    /// A piece of a message was taken, or not; `outcome` in kebab case.
+    /// A chunk was accepted or rejected.
     Chunk {
         /// The message; `None` for an adversary's.
         message: Option<MessageId>,
-        /// What came of it.
+        /// The result, in kebab case.
         outcome: &'static str,
-        /// What everything that waits costs from then on, in bytes.
+        /// The memory cost of all incomplete messages after this chunk, in bytes.
         cost_bytes: u64,
-        /// Messages that wait from then on.
+        /// The number of incomplete messages after this chunk.
         pending: u32,
-        /// Partial messages that expired meanwhile, and tombstones dropped before their time, since the last one.
+        /// The number of incomplete messages that have expired since the previous chunk.
         expired: u32,
-        /// See `expired`.
+        /// The number of tombstones that were evicted early since the previous chunk.
         overflowed: u32,
     },
     /// A transaction was admitted and not dispatched: the application's mailbox was full.
@@ -75,7 +75,7 @@ impl LinkEvent {
     }
 }
 
-/// The fields as numbers, a text and a digest, in an order that reads back one way only.
+/// Encodes the fields unambiguously: a tag, the message, five numbers, a text and, for `Acted`, the digest.
 impl Encode for LinkEvent {
     fn encode(&self, out: &mut Vec<u8>) {
         let (tag, numbers, text): (u8, [u64; 5], &str) = match self {
@@ -97,7 +97,7 @@ impl Encode for LinkEvent {
     }
 }
 
-/// In words, as a timeline's line goes on.
+/// Formats the event for a timeline line.
 impl fmt::Display for LinkEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

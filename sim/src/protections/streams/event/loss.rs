@@ -15,16 +15,16 @@ impl LossCause {
     pub const DROP_AFTER_ADMISSION: Self = Self::new(9, 12, "drop-after-admission");
     /// A frame referred to a delegation that its receiver no longer kept.
     pub const REFERENCE_MISS: Self = Self::new(11, 5, "reference-miss");
-    /// Its destination was away, and no carrier held it.
+    /// Its destination was offline, and no carrier stored it.
     pub const HOLD_REFUSED: Self = Self::new(12, 5, "hold-refused");
-    /// Newer mail of the same inbox pushed it out of every carrier.
+    /// Newer mail for the same inbox evicted it from every carrier.
     pub const PUSHED_OUT: Self = Self::new(13, 5, "pushed-out");
-    /// No carrier keeps it any longer: its time there was over.
+    /// It expired at every carrier.
     pub const MAIL_EXPIRED: Self = Self::new(14, 5, "mail-expired");
-    /// An accident took it at every carrier.
+    /// A fault removed it from every carrier.
     pub const LOST_AT_CARRIERS: Self = Self::new(15, 5, "lost-at-carriers");
-    /// No member nearer to its destination was known, or there was nobody to open a connection to.
+    /// No member closer to its destination was known, or no connection could be opened.
     pub const NO_ROUTE: Self = Self::new(16, 5, "no-route");
-    /// It had taken as many hops on the ring as it may.
+    /// It used up its hop budget on the ring.
     pub const HOP_BUDGET: Self = Self::new(17, 5, "hop-budget");
 }

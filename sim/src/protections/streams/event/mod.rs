@@ -21,10 +21,10 @@ use std::fmt;
 use transaction::{Answer, MailStep, Passage, Transaction};
 
 groundhog_engine::events! {
-    /// One thing that was seen of a node and its streams.
+    /// An event of a streams node that is observed outside its engine.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     Seen,
-    /// The kinds of things that are seen.
+    /// The kinds of [`Seen`] event.
     SeenKind;
 
     /// A reservation was answered.
@@ -37,17 +37,17 @@ groundhog_engine::events! {
     };
     /// A signature leaves the node that made it, for the first time.
     Exposed = 14 "sign" { message: MessageId, node: NodeId, life: Life, transaction: Transaction, };
-    /// A relay sends a message on.
+    /// A relay forwards a message.
     Relayed = 18 "relay" { message: Option<MessageId>, node: NodeId, life: Life, };
-    /// A transaction did not verify at its destination or at a relay; `reason` in kebab case.
+    /// A transaction failed verification at its destination or at a relay. `reason` is in kebab case.
     Unverified = 19 "unverified" {
         message: Option<MessageId>,
         node: NodeId,
         life: Life,
         reason: &'static str,
     };
-    /// A transaction is handed to the engine for admission. Events of this kind stand in the order of admission.
-    /// `introducer` is whom the world has it charged to if its stream is new.
+    /// A transaction is submitted to the engine. These events are in the order of admission. `introducer` is
+    /// what its stream is charged to if the stream is new.
     Arrived = 20 "arrive" {
         message: Option<MessageId>,
         node: NodeId,
@@ -86,11 +86,12 @@ groundhog_engine::events! {
     };
     /// Its handler has finished.
     Handled = 24 "handled" { message: Option<MessageId>, node: NodeId, life: Life, class: Class, };
-    /// A connection was given a slot by the node's engine. Told when the engine is asked, at the next arrival.
+    /// The node's engine gave a connection a slot. Recorded when the node registers the connection, at the
+    /// latest before its next admission.
     ConnectionAdmitted = 27 "connect" { node: NodeId, life: Life, peer: NodeId, slot: SlotIndex, };
-    /// A connection was retired, and its slot is free. Told at the next arrival.
+    /// A connection was closed, and its slot is free. Recorded at the latest before the next admission.
     ConnectionRetired = 28 "disconnect" { node: NodeId, life: Life, peer: NodeId, freed: Freed, };
-    /// What happens to mail for the node `node`, in whatever life it is.
+    /// A step in the handling of mail for `node`. `life` is that node's incarnation at the time.
     Mail = 29 "mail" {
         message: Option<MessageId>,
         node: NodeId,
@@ -98,14 +99,14 @@ groundhog_engine::events! {
         transaction: Transaction,
         step: MailStep,
     };
-    /// What a transport or an application did beside admissions.
+    /// An event of the transport or the application, other than an admission.
     Link = 52 "link" { node: NodeId, life: Life, event: LinkEvent, };
     /// A node becomes a member of the ring: it boots if it is down.
     Joined = 54 "join" { node: NodeId, };
-    /// A node stops being a member; `hand_off` when it says so and hands over what it holds.
+    /// A node leaves the ring. With `hand_off`, it announces this and hands over the mail that it holds.
     Left = 55 "leave" { node: NodeId, life: Life, hand_off: bool, };
-    /// A message takes its `hops`-th hop on the ring, to `next`; `stale` when the node's view is older than the last change
-    /// of the members that can be reached.
+    /// A message takes its `hops`-th hop on the ring, to `next`. `stale` is set if the node's view is older
+    /// than the last change in which members are reachable.
     Routed = 56 "route" {
         message: Option<MessageId>,
         node: NodeId,
@@ -113,8 +114,8 @@ groundhog_engine::events! {
         hops: u8,
         stale: bool,
     };
-    /// What a member answers for goes over from one to another, with `mails` of absent members: after a join, or after a
-    /// leave that says so.
+    /// Responsibility for a part of the ring moves to another member, with `mails` mails for absent members.
+    /// This follows a join or an announced departure.
     HandedOff = 57 "hand-off" { from: NodeId, to: NodeId, mails: u32, };
     /// A second runtime of the account of `of` is about to boot on `node`, with a copy of its disk.
     SecondRuntime = 61 "second-runtime" { node: NodeId, of: NodeId, };
@@ -132,11 +133,11 @@ impl From<Lane> for Class {
     }
 }
 
-/// What streams call their lanes.
+/// The names of the lanes, by index.
 pub const LANES: &[&str] =
     &[Class::Control.id(), Class::Storage.id(), Class::E2e.id(), Class::Application.id()];
 
-/// The set of these kinds of events.
+/// Builds the `EventMask` of the listed event kinds.
 macro_rules! kinds {
     (@ World $event:ident) => { $crate::ledger::event::EventKind::$event as u8 };
     (@ Seen $event:ident) => { $crate::protections::streams::event::SeenKind::$event as u8 };
@@ -148,12 +149,13 @@ macro_rules! kinds {
 }
 pub(crate) use kinds;
 
-/// A slot that a connection gave back.
+/// A slot that was freed when its connection closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Freed {
     /// The slot.
     pub slot: SlotIndex,
-    /// Frames and waiting messages that were lost with the connection, though neither end had failed.
+    /// The number of frames and queued messages that were lost with the connection, although neither end had
+    /// crashed.
     pub under_way: u32,
 }
 
@@ -161,35 +163,35 @@ groundhog_engine::encoded! {
     number Freed: |freed| u64::from(freed.under_way) << 16 | u64::from(freed.slot.get());
 }
 
-/// One event as invariants of streams read it.
+/// A typed event, as the invariants of streams read it.
 #[derive(Clone, Copy, Debug)]
 pub enum Event<'a> {
-    /// What every world tells.
+    /// An event that all protections share.
     World(World<'a>),
-    /// What was seen of a node and its streams.
+    /// An event that was observed outside the engine.
     Seen(Seen),
-    /// What the engine of a node reports.
+    /// An event that a node's engine reported.
     Engine {
-        /// Whose.
+        /// The reporting node.
         node: NodeId,
-        /// In which life.
+        /// Its incarnation.
         life: Life,
-        /// What.
+        /// The report.
         event: Report<'a>,
     },
 }
 
-/// What the engine of a node reports.
+/// An event that a node's engine reports.
 #[derive(Clone, Copy, Debug)]
 pub enum Report<'a> {
-    /// Of its store and its batches.
+    /// An event of the store or of group commit.
     Commit(CommitEvent<'a>),
-    /// Of its streams.
+    /// An event that is specific to streams.
     Own(EngineEvent),
 }
 
 impl<'a> Event<'a> {
-    /// An event of the ledger; `None` where it is another protection's.
+    /// Converts a ledger event. Returns `None` if it belongs to another protection.
     #[inline]
     pub fn read(event: &World<'a>) -> Option<Self> {
         Some(match *event {
@@ -203,10 +205,10 @@ impl<'a> Event<'a> {
         })
     }
 
-    /// An event of a run of streams.
+    /// Converts a ledger event of a streams run.
     ///
     /// # Panics
-    /// When it is another protection's.
+    /// If the event belongs to another protection.
     #[inline]
     pub fn of(event: &World<'a>) -> Self {
         Self::read(event).expect("a run has one protection")

@@ -7,30 +7,32 @@ use crate::protections::streams::model::prelude::*;
 use crate::protections::streams::{FrameName, Replay};
 use groundhog_engine::host::observe::TransitionNumber;
 
-/// Batches of one life whose streams are remembered: those that can still be written, and a few that ended.
+/// How many batches of an incarnation to remember: those that can still be written, and a few that have
+/// ended.
 const BATCHES_KEPT: u64 = 8;
 
-/// What one node's engine is at.
+/// The streams of the records, transitions and batches that one node's engine has reported.
 #[derive(Debug, Default)]
-struct Engine {
+struct EngineStreams {
     records: BTreeMap<RecordName, Subject>,
     transitions: BTreeMap<TransitionNumber, Subject>,
     batches: BTreeMap<BatchNumber, Vec<Subject>>,
 }
 
-/// Follows the events of one run.
+/// Maps the events of one run to the streams that they concern.
 #[derive(Debug, Default)]
 pub struct Subjects {
     messages: BTreeMap<MessageId, Subject>,
-    /// What adversaries send again, by when, from where and to where; several in the order of their actions.
+    /// The streams of planned replays, by time, sender and receiver. Each list is popped in the order of the
+    /// actions.
     replays: BTreeMap<(u64, NodeId, NodeId), Vec<Subject>>,
     replayed: BTreeMap<FrameNumber, Subject>,
-    engines: PerNode<Engine>,
+    engines: PerNode<EngineStreams>,
     found: Vec<Subject>,
 }
 
 impl Subjects {
-    /// Of a run of `plan` that has not begun.
+    /// Creates the state for a new run of `plan`.
     pub fn new(plan: &Plan) -> Self {
         let mut replays: BTreeMap<_, Vec<Subject>> = BTreeMap::new();
         for action in plan.actions.iter().rev() {
@@ -43,8 +45,8 @@ impl Subjects {
         Self { replays, ..Self::default() }
     }
 
-    /// The streams of one event, in order and each once.
-    fn look(&mut self, at: SimTime, event: &Event<'_>, account_of: &AccountOf) -> &[Subject] {
+    /// Returns the streams that an event concerns, sorted and without duplicates.
+    fn streams_of(&mut self, at: SimTime, event: &Event<'_>, account_of: &AccountOf) -> &[Subject] {
         self.found.clear();
         match *event {
             Event::World(World::Intended { message, node, to, lane }) => {
@@ -69,7 +71,7 @@ impl Subjects {
             | Event::Seen(Seen::AdmissionAbandoned { transaction, .. })
             | Event::Seen(Seen::Mail { transaction, .. })
             | Event::Seen(Seen::Dispatched { transaction, .. }) => {
-                self.found.extend(named(&transaction.stream, account_of));
+                self.found.extend(subject_of(&transaction.stream, account_of));
             }
             Event::World(World::NotSent { message, .. })
             | Event::World(World::FrameSent { message: Some(message), .. })
@@ -85,7 +87,7 @@ impl Subjects {
             Event::Seen(Seen::Link { event, .. }) => {
                 self.found.extend(event.message().and_then(|message| self.messages.get(&message)));
             }
-            Event::World(World::Booted { node, .. }) => *self.engines.at(node) = Engine::default(),
+            Event::World(World::Booted { node, .. }) => *self.engines.at(node) = EngineStreams::default(),
             Event::World(World::Died { node, during, .. }) => {
                 let engine = std::mem::take(self.engines.at(node));
                 let batch = during.and_then(|LastStep(_, batch, _)| engine.batches.get(&batch));
@@ -104,14 +106,14 @@ impl Subjects {
 
 impl Reader for Subjects {
     fn of(&mut self, at: SimTime, event: &Recorded<'_>, names: &Names) -> &[Subject] {
-        self.look(at, &Event::of(event), &names.account_of)
+        self.streams_of(at, &Event::of(event), &names.account_of)
     }
 }
 
-impl Engine {
+impl EngineStreams {
     fn event(&mut self, event: &Report<'_>, account_of: &AccountOf, found: &mut Vec<Subject>) {
         match *event {
-            Report::Own(event) => found.extend(self.own(&event, account_of)),
+            Report::Own(event) => found.extend(self.stream_of(&event, account_of)),
             Report::Commit(CommitEvent::Released { transition, .. })
             | Report::Commit(CommitEvent::CallerGone { transition }) => {
                 found.extend(self.transitions.remove(&transition));
@@ -136,8 +138,8 @@ impl Engine {
         }
     }
 
-    /// The stream that an event names, which is then known by the record, the transition and the batch that it names too.
-    fn own(&mut self, event: &EngineEvent, account_of: &AccountOf) -> Option<Subject> {
+    /// Returns the stream that an event names, and remembers it for the event's record, transition and batch.
+    fn stream_of(&mut self, event: &EngineEvent, account_of: &AccountOf) -> Option<Subject> {
         let (stream, record, transition, batch) = match *event {
             EngineEvent::Transition { transition, stream, record, staged, .. } => {
                 (stream, Some(record), Some(transition), staged)
@@ -153,9 +155,13 @@ impl Engine {
             | EngineEvent::TableUse { .. }
             | EngineEvent::CustodyStall { .. } => return None,
         };
-        let stream = named(&stream, account_of)?;
-        self.records.extend(record.map(|record| (record, stream)));
-        self.transitions.extend(transition.map(|transition| (transition, stream)));
+        let stream = subject_of(&stream, account_of)?;
+        if let Some(record) = record {
+            self.records.insert(record, stream);
+        }
+        if let Some(transition) = transition {
+            self.transitions.insert(transition, stream);
+        }
         if let Some(batch) = batch {
             self.batches.entry(batch).or_default().push(stream);
         }
@@ -163,9 +169,10 @@ impl Engine {
     }
 }
 
-/// A stream whose two accounts are nodes'.
-fn named(stream: &StreamKey, account_of: &AccountOf) -> Option<Subject> {
-    let (origin, destination) = (account_of(&stream.origin)?, account_of(&stream.destination)?);
+/// Converts a stream key to a subject. Returns `None` unless both accounts belong to nodes.
+fn subject_of(stream: &StreamKey, account_of: &AccountOf) -> Option<Subject> {
+    let origin = account_of(&stream.origin)?;
+    let destination = account_of(&stream.destination)?;
     Some(Subject { origin, destination, lane: stream.class.into() })
 }
 
@@ -192,27 +199,27 @@ mod tests {
     }
 
     #[test]
-    fn a_message_carries_its_stream_from_its_intention_to_its_handler() {
+    fn every_event_of_a_message_has_its_stream() {
         let (mut subjects, accounts) =
             (Subjects::new(&samples::read(samples::plan(4, 8, vec![]))), accounts());
         let (message, to, class) = (message(1), NodeId(1), Class::Application);
         let stream = Subject { origin: NODE, destination: to, lane: class.into() };
         let intended = Event::World(World::Intended { message, node: NODE, to, lane: class.into() });
-        assert_eq!(subjects.look(SimTime(1), &intended, &accounts), [stream]);
+        assert_eq!(subjects.streams_of(SimTime(1), &intended, &accounts), [stream]);
         let frame = FrameNumber(0);
         for event in [
             Event::World(World::FrameDelivered { frame, message: Some(message), to, duplicate: false }),
             Event::Seen(Seen::Handled { message: Some(message), node: to, life: LIFE, class }),
         ] {
-            assert_eq!(subjects.look(SimTime(2), &event, &accounts), [stream], "{event:?}");
+            assert_eq!(subjects.streams_of(SimTime(2), &event, &accounts), [stream], "{event:?}");
         }
     }
 
     #[test]
-    fn a_batch_is_about_the_streams_staged_into_it_until_its_node_dies() {
+    fn a_batch_has_its_staged_streams_until_the_node_crashes() {
         let (mut subjects, accounts) =
             (Subjects::new(&samples::read(samples::plan(4, 8, vec![]))), accounts());
-        let stream = named(&TRANSACTION.stream, &accounts).expect("every account is a node's");
+        let stream = subject_of(&TRANSACTION.stream, &accounts).expect("every account belongs to a node");
         let transition = Report::Own(EngineEvent::Transition {
             transition: TransitionNumber(0),
             stream: TRANSACTION.stream,
@@ -232,7 +239,7 @@ mod tests {
         for event in
             [transition, step, Report::Commit(CommitEvent::BatchDurable { batch: BatchNumber(3) }), released]
         {
-            assert_eq!(subjects.look(SimTime(1), &engine(event), &accounts), [stream], "{event:?}");
+            assert_eq!(subjects.streams_of(SimTime(1), &engine(event), &accounts), [stream], "{event:?}");
         }
         let during = Some(LastStep(Step::Marked, BatchNumber(3), Roles::default()));
         let death = crate::plan::Death::Power;
@@ -244,8 +251,8 @@ mod tests {
             gathering: false,
             fault: None,
         });
-        assert_eq!(subjects.look(SimTime(2), &died, &accounts), [stream]);
-        assert_eq!(subjects.look(SimTime(3), &engine(step), &accounts), []);
+        assert_eq!(subjects.streams_of(SimTime(2), &died, &accounts), [stream]);
+        assert_eq!(subjects.streams_of(SimTime(3), &engine(step), &accounts), []);
     }
 
     #[test]
@@ -268,14 +275,14 @@ mod tests {
             bytes: 9,
         });
         let stream = Subject { origin, destination, lane: class.into() };
-        assert_eq!(subjects.look(SimTime::from_us(5), &sent, &accounts), [stream]);
+        assert_eq!(subjects.streams_of(SimTime::from_us(5), &sent, &accounts), [stream]);
         let delivered = Event::World(World::FrameDelivered { frame, message: None, to, duplicate: false });
-        assert_eq!(subjects.look(SimTime::from_us(9), &delivered, &accounts), [stream]);
-        assert_eq!(subjects.look(SimTime::from_us(9), &sent, &accounts), [], "the plan names it once");
+        assert_eq!(subjects.streams_of(SimTime::from_us(9), &delivered, &accounts), [stream]);
+        assert_eq!(subjects.streams_of(SimTime::from_us(9), &sent, &accounts), [], "the plan names it once");
     }
 
     #[test]
-    fn a_stream_of_strangers_has_no_name() {
+    fn a_stream_of_unknown_accounts_has_no_subject() {
         let mut subjects = Subjects::new(&samples::read(samples::plan(4, 8, vec![])));
         let accounts: AccountOf = Box::new(|_| None);
         let event = Event::Seen(Seen::Exposed {
@@ -284,6 +291,6 @@ mod tests {
             life: LIFE,
             transaction: TRANSACTION,
         });
-        assert_eq!(subjects.look(SimTime(1), &event, &accounts), []);
+        assert_eq!(subjects.streams_of(SimTime(1), &event, &accounts), []);
     }
 }

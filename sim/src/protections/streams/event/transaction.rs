@@ -9,7 +9,7 @@ use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::{Sequence, WallMs};
 use std::fmt;
 
-/// What travels: a signed transaction, named by what its signature binds.
+/// A signed transaction, identified by the fields that its signature covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transaction {
     /// The true stream, keyed by delegator, regardless of the key that the engine uses.
@@ -18,33 +18,34 @@ pub struct Transaction {
     pub sequence: Sequence,
     /// Its digest.
     pub digest: [u8; 32],
-    /// The last instant of its lifetime. It is signed, and so the digest stands for it.
+    /// When it expires. The digest covers this signed field, so the event encoding omits it.
     pub expires: WallMs,
 }
 
 impl Transaction {
-    /// By its stream and its sequence: `n1->n3/control#41`.
+    /// Formats its stream and sequence, such as `n1->n3/control#41`.
     pub fn named(&self, whose: Whose<'_>) -> String {
         format!("{}#{}", self.stream.named(whose), self.sequence)
     }
 }
 
-/// How a frame came to its admission.
+/// How a frame reached admission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Passage {
-    /// Whether it came straight from its origin, over one link generation and one channel, pushed in signing order, as
-    /// the original copy (no retransmission, no transport duplicate, no adversary, no relay): the premise of
-    /// `streams/honest`.
+    /// Whether it is the original copy, sent in signing order directly from its origin over one connection
+    /// and channel. That excludes retransmissions, transport duplicates, replays and relayed frames.
+    /// `streams/honest` applies only to such frames.
     pub honest: bool,
-    /// The copy of the workload, from 0; [`REPLAYED`] for an adversary's, and one less for what came out of the relay inbox.
+    /// The workload's copy number, from 0. It is [`REPLAYED`] for an adversary's frame, and `REPLAYED - 1`
+    /// for mail from the relay inbox.
     pub copy: u32,
-    /// Which connection of its origin with this node it came by, where that connection's volatile window is to judge it: the
-    /// plan declares its namespace, and the connection stands.
+    /// The generation of the connection from its origin, if that connection's in-memory window checks it.
+    /// This requires a declared namespace and a connection that is still open.
     pub link: Option<u32>,
 }
 
 impl Passage {
-    /// Out of the destination's own relay inbox.
+    /// The passage of mail from the destination's own relay inbox.
     pub const FROM_INBOX: Self = Self { honest: false, copy: REPLAYED - 1, link: None };
 
     /// Whether it came out of the destination's own relay inbox.
@@ -52,59 +53,59 @@ impl Passage {
         self.copy == Self::FROM_INBOX.copy
     }
 
-    /// Which copy it is, as a line goes on.
+    /// Describes the copy, as a suffix for a timeline line.
     pub fn copied(&self) -> String {
         if self.is_from_inbox() { " from the relay inbox".to_owned() } else { OfCopy(self.copy).to_string() }
     }
 }
 
-/// What happens to mail that is held for a node.
+/// A step in the handling of mail that is held for a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MailStep {
-    /// Carriers took it.
+    /// Carriers stored it.
     Held {
-        /// Who signed that it is held.
+        /// The holder, which signed the proof of holding.
         owner: NodeId,
-        /// How many carriers took it.
+        /// The number of carriers that stored it.
         copies: u8,
-        /// How many were asked.
+        /// The number of carriers that were asked to store it.
         asked: u8,
     },
-    /// No carrier took it; `reason` in kebab case.
+    /// No carrier stored it.
     HoldRefused {
-        /// Why.
+        /// The reason, in kebab case.
         reason: &'static str,
     },
     /// No carrier keeps it any more.
     Gone {
-        /// Why.
+        /// The reason.
         why: MailGone,
     },
     /// The application begins to take it.
     Taking,
-    /// It is the application's.
+    /// The application has taken it.
     Taken,
-    /// The application does not get it; `reason` in kebab case.
+    /// The application did not receive it.
     NotTaken {
-        /// Why.
+        /// The reason, in kebab case.
         reason: &'static str,
     },
-    /// The run is over, and a carrier keeps it.
+    /// A carrier still holds it at the end of the run.
     Stored,
 }
 
 /// Why no carrier keeps mail any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MailGone {
-    /// Its destination has done with it.
+    /// Its destination has finished with it and deleted it.
     Fetched,
-    /// Newer mail of the same inbox pushed it out.
+    /// Newer mail for the same inbox evicted it.
     PushedOut,
-    /// Its time was over.
+    /// It expired.
     Expired,
-    /// An act of the plan took it at every carrier.
+    /// An action of the plan removed it from every carrier.
     LostEverywhere,
-    /// An act of the plan took it at one carrier, and no other had it.
+    /// An action of the plan removed it from the only carrier that had it.
     CarrierLost,
 }
 
@@ -124,13 +125,13 @@ impl MailGone {
 /// How an admission or a reservation ended, as its caller saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// Classified; dispatched iff the verdict says so.
+    /// The window returned a verdict, which determines whether it is dispatched.
     Verdict(VerdictKind),
-    /// Refused; the typed error's name in kebab case.
+    /// It was refused. Holds the error's id, in kebab case.
     Refused(&'static str),
     /// Its batch failed.
     FailedBatch,
-    /// The engine was going down.
+    /// The engine was shutting down.
     Unscheduled,
 }
 
@@ -140,7 +141,7 @@ impl Answer {
         matches!(self, Self::Verdict(verdict) if verdict.dispatches())
     }
 
-    /// Whether the stream's window took it in.
+    /// Whether the stream's window admitted it.
     pub const fn admits(self) -> bool {
         matches!(self, Self::Verdict(verdict) if verdict.admits())
     }
@@ -162,7 +163,7 @@ impl Encode for Passage {
     }
 }
 
-/// As a line goes on behind the transaction.
+/// Formats the answer as the suffix that follows the transaction in a timeline line.
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -185,7 +186,6 @@ impl Encode for Answer {
     }
 }
 
-/// What happens to mail, in words.
 impl fmt::Display for MailStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

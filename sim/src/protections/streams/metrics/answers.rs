@@ -1,8 +1,8 @@
-//! What receivers answered, and what was refused.
+//! Counts the verdicts of admissions and the reasons for refusals.
 
 use super::*;
 
-/// See the module.
+/// Counts answers by verdict, refusals by reason, and undispatched admissions over time.
 #[derive(Default)]
 pub struct Answers {
     verdicts: BTreeMap<&'static str, u64>,

@@ -1,7 +1,7 @@
-//! What floods of fresh accounts took, and what they cost those who are honest.
+//! Measures the streams that floods from new accounts open, and their effect on honest senders.
 //!
-//! Promise: counted from arrivals and answers; only a run whose plan has a flood counts anything. Whatever belongs to the
-//! workload is honest, and nothing else is.
+//! It uses arrivals and answers, and runs only if the plan has a flood. A transaction is honest if and only
+//! if it belongs to the workload.
 
 use super::*;
 use crate::figures::{Cell, add_row};
@@ -16,23 +16,24 @@ const COLUMNS: &[&str] = &[
     "fullest table and its limit",
 ];
 
-/// One node that is flooded.
+/// The counts of one flooded node.
 #[derive(Default)]
 struct Victim {
-    /// Who floods it, each over a connection with a slot of its own.
+    /// The nodes that flood it. Each has its own connection and slot.
     attackers: BTreeSet<NodeId>,
-    /// The first four columns.
+    /// The counts of the first four [`COLUMNS`].
     streams: [u64; 4],
-    /// The most streams in its table that were not spent.
+    /// The peak number of unspent streams in its table.
     most: u64,
     longest_refusal_ns: u64,
-    /// Edges that are refused, and since when.
+    /// The introducers whose new streams are being refused, and since when.
     refused_since: BTreeMap<Introducer, SimTime>,
-    /// Whom each arrival came through that is not answered: what a crash left behind is replaced when it comes again.
-    open: FxHashMap<TransactionNumber, Introducer>,
+    /// The introducer of each unanswered arrival. An entry left by a crash is overwritten if the transaction
+    /// arrives again.
+    unanswered: FxHashMap<TransactionNumber, Introducer>,
 }
 
-/// See the module.
+/// Collects the counts of each flooded node.
 #[derive(Default)]
 pub struct Floods {
     victims: BTreeMap<NodeId, Victim>,
@@ -42,7 +43,7 @@ impl Monitor for Floods {
     reads!(Seen { Arrived Answered });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        // The size of an attacker is that of its own connections, whatever it sends through others.
+        // An attacker's size is the number of its own nodes, even if they send through relays.
         for action in &plan.actions {
             if let Act::Flood(flood) = &action.act {
                 self.victims.entry(flood.to).or_default().attackers.insert(action.node);
@@ -55,7 +56,7 @@ impl Monitor for Floods {
         match event {
             Event::Seen(Seen::Arrived { node, introducer, .. }) => {
                 if let Some(victim) = self.victims.get_mut(node) {
-                    victim.open.insert(now.transaction(), *introducer);
+                    victim.unanswered.insert(now.transaction(), *introducer);
                 }
             }
             Event::Seen(Seen::Answered { node, message, answer, .. }) => {
@@ -71,7 +72,8 @@ impl Monitor for Floods {
         let limit = now.limits.most_streams().min(now.plan.config.stream_capacity.into());
         let mut rows = BTreeMap::new();
         for victim in self.victims.values() {
-            let (ns, still_refused) = (victim.longest_refusal_ns, victim.refused_since.len() as u64);
+            let ns = victim.longest_refusal_ns;
+            let still_refused = victim.refused_since.len() as u64;
             let table = LimitUse { most: victim.most, limit };
             let more = [Cell::Longest { ns }, Cell::Count(still_refused), Cell::Limit(table)];
             let row = victim.streams.map(Cell::Count).into_iter().chain(more).collect();
@@ -87,10 +89,10 @@ impl Monitor for Floods {
 
 impl Victim {
     fn answered(&mut self, is_honest: bool, answer: Answer, node: NodeId, now: &Now<'_>) {
-        let introducer = self.open.remove(&now.transaction());
+        let introducer = self.unanswered.remove(&now.transaction());
         if let Some(Told::Refused(refused)) = now.told {
-            let is_below = refused.most < now.limits.floor.into();
-            let column = match (is_honest, is_below) {
+            let is_below_floor = refused.most < now.limits.floor.into();
+            let column = match (is_honest, is_below_floor) {
                 (false, _) => 1,
                 (true, true) => 2,
                 (true, false) => 3,
@@ -101,7 +103,7 @@ impl Victim {
             self.streams[0] += u64::from(!is_honest);
             let charged = now.slots.get(node).map_or(0, |slots| slots.surely().values().sum());
             self.most = self.most.max(charged);
-            if let Some(since) = introducer.and_then(|edge| self.refused_since.remove(&edge)) {
+            if let Some(since) = introducer.and_then(|introducer| self.refused_since.remove(&introducer)) {
                 self.longest_refusal_ns = self.longest_refusal_ns.max(now.at.0 - since.0);
             }
         }

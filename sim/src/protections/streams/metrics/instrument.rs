@@ -100,7 +100,7 @@ impl StreamsInstrument {
         }
     }
 
-    fn seen(&mut self, seen: &Seen, metrics: &mut Metrics) {
+    fn on_observed(&mut self, seen: &Seen, metrics: &mut Metrics) {
         match *seen {
             Seen::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
                 if let Some(latency_ns) = metrics.delivered_in_class(message, MAIL_CLASS) {
@@ -128,7 +128,7 @@ impl StreamsInstrument {
         }
     }
 
-    fn reported(&mut self, node: NodeId, report: &EngineEvent, metrics: &mut Metrics) {
+    fn on_reported(&mut self, node: NodeId, report: &EngineEvent, metrics: &mut Metrics) {
         match *report {
             EngineEvent::Transition {
                 stream,
@@ -138,7 +138,8 @@ impl StreamsInstrument {
             } => {
                 let is_new = self.leases.reserve((node, stream), first.0..=last.0, staged.is_some(), metrics);
                 let streams = self.sender_streams.entry(node).or_default();
-                // A stream whose first record was lost has given its place to another.
+                // The count is capped, because a stream whose first record was lost leaves its table entry to
+                // another.
                 *streams = (*streams + u64::from(is_new)).min(self.config.stream_capacity.into());
                 metrics.set(SENDER_TABLE, node, *streams);
             }
@@ -181,9 +182,9 @@ impl Instrument for StreamsInstrument {
         if let Event::Seen { event } = *event
             && let Some(seen) = (event as &dyn Any).downcast_ref()
         {
-            self.seen(seen, metrics);
+            self.on_observed(seen, metrics);
         } else if let Some((node, report)) = event.reported() {
-            self.reported(node, report, metrics);
+            self.on_reported(node, report, metrics);
         } else if let Event::Died { node, .. } = event {
             self.quotas.remove(node);
         } else if let Event::Ready { node, .. } = event

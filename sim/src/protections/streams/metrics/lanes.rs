@@ -1,8 +1,8 @@
-//! What each lane has in flight, by its frames.
+//! Counts the frames in flight in each lane.
 //!
-//! Promise: a lane is one sender, one receiver and one class. A frame is in flight from being handed to a channel until it
-//! is delivered or lost. Copies made by the transport, and frames of adversaries (which carry no message), are in no lane's
-//! window and are not counted.
+//! A lane is identified by its sender, receiver and class. A frame is in flight from when it is handed to a
+//! channel until it is delivered or lost. Transport duplicates and adversaries' frames, which carry no
+//! message, use no lane's window and are not counted.
 
 use crate::figures::{Figure, LimitUse, Shape};
 use crate::protections::streams::coverage::CoveragePoint;
@@ -20,15 +20,15 @@ struct Lane {
 #[derive(Clone, Debug, Default)]
 pub struct Lanes {
     lanes: IndexMap<(NodeId, NodeId, LaneNumber), Lane, FxBuildHasher>,
-    /// The place of each frame's lane.
+    /// The index in `lanes` of each frame's lane.
     in_flight: FxHashMap<FrameNumber, usize>,
     most: u32,
 }
 
 impl Lanes {
-    fn left(&mut self, frame: FrameNumber) -> Option<&mut Lane> {
-        let place = self.in_flight.remove(&frame)?;
-        let lane = &mut self.lanes[place];
+    fn remove_frame(&mut self, frame: FrameNumber) -> Option<&mut Lane> {
+        let index = self.in_flight.remove(&frame)?;
+        let lane = &mut self.lanes[index];
         lane.in_flight -= 1;
         Some(lane)
     }
@@ -47,12 +47,12 @@ impl Monitor for Lanes {
                 self.most = self.most.max(lane.in_flight);
             }
             Event::World(World::FrameDelivered { frame, duplicate: false, .. }) => {
-                if let Some(lane) = self.left(frame) {
+                if let Some(lane) = self.remove_frame(frame) {
                     found.reached_if(lane.highest_delivered > Some(frame), CoveragePoint::FrameReordered);
                     lane.highest_delivered = lane.highest_delivered.max(Some(frame));
                 }
             }
-            Event::World(World::FrameLost { frame, .. }) => _ = self.left(frame),
+            Event::World(World::FrameLost { frame, .. }) => _ = self.remove_frame(frame),
             _ => {}
         }
     }
@@ -63,8 +63,8 @@ impl Monitor for Lanes {
         let window = now.plan.tuning.lane_window.get();
         let limit = chunks.map_or(window, |_| credit_frames(window).into());
         let used = LimitUse { most: self.most.into(), limit };
-        let under_way = Shape::Limit { used, over_time: Vec::new() };
-        vec![("busiest-lane", Figure::new("busiest lane", "frames", under_way))]
+        let shape = Shape::Limit { used, over_time: Vec::new() };
+        vec![("busiest-lane", Figure::new("busiest lane", "frames", shape))]
     }
 }
 
@@ -87,19 +87,20 @@ mod tests {
         Event::World(World::FrameDelivered { frame, message, to, duplicate })
     }
 
-    /// How often a frame was delivered after one that its lane sent later, and the most that a lane had in flight.
+    /// Returns the number of frames that were overtaken within their lane, and the peak number in flight in
+    /// one lane.
     fn counted(events: &[Event<'_>]) -> (u64, u64) {
         let mut ledger = TestLedger::new(&plan(2, 8, vec![]), vec![], LedgerOptions::default());
         events.iter().for_each(|event| ledger.record(SimTime(1), event, &EMPTY));
         let outcome = ledger.finish(SimTime(2), &EMPTY);
         let Shape::Limit { used, .. } = &outcome.figures["busiest-lane"].shape else {
-            panic!("another shape")
+            panic!("unexpected shape")
         };
         (outcome.coverage.get("frame/reordered-within-class").copied().unwrap_or(0), used.most)
     }
 
     #[test]
-    fn only_a_frame_behind_a_later_one_of_its_own_lane_is_out_of_order() {
+    fn only_a_frame_overtaken_within_its_lane_counts_as_reordered() {
         let frames = [(0, Class::E2e), (1, Class::E2e), (2, Class::Control), (3, Class::E2e)];
         let mut events = frames.map(|(frame, class)| sent(frame, class)).to_vec();
         for (frame, overtaken) in [(2, 0), (1, 0), (0, 1), (3, 1), (0, 1)] {
@@ -116,6 +117,6 @@ mod tests {
         events.extend([Event::World(lost), sent(2, Class::E2e)]);
         assert_eq!(counted(&events).1, 1);
         events.extend([delivered(2, true), sent(3, Class::E2e)]);
-        assert_eq!(counted(&events).1, 2, "a duplicate is not the frame");
+        assert_eq!(counted(&events).1, 2, "delivering a duplicate leaves the original in flight");
     }
 }

@@ -1,25 +1,25 @@
-//! What became of mail, and how long custody refused what was held.
+//! Counts the outcomes of mail, and measures custody stalls.
 //!
-//! Promise: counted from events alone; a stall lasts from the first refusal for a full custody to the next delivery that is
-//! admitted at that node, or to the end.
+//! It uses only events. A stall lasts from the first refusal due to full custody until the node next admits a
+//! mail, or until the end of the run.
 
 use super::*;
 use crate::figures::Span;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 
-/// See the module.
+/// Collects mail outcomes and custody stalls.
 #[derive(Default)]
 pub struct Mail {
     counts: BTreeMap<&'static str, u64>,
-    /// Nodes whose full custody refuses what is held for them: since when, and how often.
+    /// The start of each node's current stall, and the number of deliveries refused in it.
     stalled: BTreeMap<NodeId, (SimTime, u64)>,
     stalls: Vec<Span>,
 }
 
 impl Mail {
-    fn ended(&mut self, until: SimTime, node: NodeId, how: &str) {
+    fn end_stall(&mut self, until: SimTime, node: NodeId, suffix: &str) {
         if let Some((from, refused)) = self.stalled.remove(&node) {
-            let label = format!("{node} refused {refused} deliveries{how}");
+            let label = format!("{node} refused {refused} deliveries{suffix}");
             self.stalls.push(Span { label, from, until });
         }
     }
@@ -31,7 +31,7 @@ impl Monitor for Mail {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
             Event::Seen(Seen::Mail { step, .. }) => {
-                let what = match step {
+                let outcome = match step {
                     MailStep::Held { .. } => "held",
                     MailStep::HoldRefused { .. } => "not held",
                     MailStep::Gone { why } => why.id(),
@@ -40,12 +40,12 @@ impl Monitor for Mail {
                     MailStep::NotTaken { .. } => "not taken",
                     MailStep::Stored => "undelivered at the end",
                 };
-                *self.counts.entry(what).or_default() += 1;
+                *self.counts.entry(outcome).or_default() += 1;
             }
             Event::Seen(Seen::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
                 match answer {
                     Answer::Refused(CUSTODY_FULL) => self.stalled.entry(node).or_insert((now.at, 0)).1 += 1,
-                    Answer::Verdict(verdict) if verdict.admits() => self.ended(now.at, node, ""),
+                    Answer::Verdict(verdict) if verdict.admits() => self.end_stall(now.at, node, ""),
                     _ => {}
                 }
             }
@@ -55,9 +55,10 @@ impl Monitor for Mail {
 
     fn figures(&mut self, now: &Now<'_>) -> Figures {
         while let Some((node, _)) = self.stalled.first_key_value() {
-            self.ended(now.at, *node, ", and still did at the end");
+            self.end_stall(now.at, *node, ", and still did at the end");
         }
-        let (mut counts, mut stalls) = (take(&mut self.counts), take(&mut self.stalls));
+        let mut counts = take(&mut self.counts);
+        let mut stalls = take(&mut self.stalls);
         stalls.sort_by_key(|stall| stall.from);
         if !stalls.is_empty() {
             counts.insert("custody stalls", stalls.len() as u64);

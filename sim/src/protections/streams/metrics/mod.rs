@@ -19,10 +19,10 @@ use lanes::Lanes;
 pub use latencies::NO_LATENCY;
 use std::mem::take;
 
-/// Figures by their names for machines.
+/// Metrics with their ids.
 type Figures = Vec<(&'static str, Figure)>;
 
-/// Whatever counts figures in one run, in the order in which these are shown.
+/// The monitors that collect the metrics of one run, in display order.
 pub(super) fn monitors() -> Vec<Box<dyn Monitor>> {
     vec![
         Box::new(latencies::Latencies::default()),

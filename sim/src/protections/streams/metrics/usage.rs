@@ -1,7 +1,7 @@
-//! How much of each limit of the receiver's tables was in use, and when.
+//! Tracks the use of each limit of the receiver's table over time.
 //!
-//! Promise: what a node told last stands until it tells again or dies; a slice of time shows the most of each limit that
-//! any node had in it.
+//! A node's last report applies until its next report or crash. Each time slice holds the peak use of each
+//! limit over all nodes.
 
 use super::*;
 use groundhog_engine::streams::TableUse;
@@ -18,29 +18,29 @@ const LIMITS: [(&str, &str, &str); 6] = [
     ("mail-in-custody", "mail in custody", "mails"),
 ];
 
-/// The use of all nodes' tables.
+/// Tracks the table use of all nodes.
 #[derive(Default)]
 pub struct Usage {
     slices: Slices,
-    now: BTreeMap<NodeId, Used>,
+    latest: BTreeMap<NodeId, Used>,
     over_time: Vec<Used>,
 }
 
 impl Usage {
-    fn tells(&mut self, node: NodeId, used: TableUse, now: &Now<'_>) {
+    fn record(&mut self, node: NodeId, used: TableUse, now: &Now<'_>) {
         let TableUse { streams, fullest_slot, pool, inbox, own, custody } = used;
         let used = [fullest_slot, pool, inbox, own, streams, custody];
         let slice = self.slice(now);
-        *slice = greater(*slice, used);
-        self.now.insert(node, used);
+        *slice = max_each(*slice, used);
+        self.latest.insert(node, used);
     }
 
-    /// A slice begins with what is in use.
+    /// Returns the current time slice. A new slice starts with the current use.
     fn slice(&mut self, now: &Now<'_>) -> &mut Used {
         let index = self.slices.index(now.at);
         if index >= self.over_time.len() {
-            let now = self.now.values().copied().fold(Used::default(), greater);
-            self.over_time.resize(index + 1, now);
+            let current = self.latest.values().copied().fold(Used::default(), max_each);
+            self.over_time.resize(index + 1, current);
         }
         &mut self.over_time[index]
     }
@@ -56,9 +56,9 @@ impl Monitor for Usage {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
-            Event::World(World::Died { node, .. }) => self.tells(node, TableUse::default(), now),
+            Event::World(World::Died { node, .. }) => self.record(node, TableUse::default(), now),
             Event::Engine { node, event: Report::Own(EngineEvent::TableUse { used }), .. } => {
-                self.tells(node, used, now);
+                self.record(node, used, now);
             }
             _ => {}
         }
@@ -71,8 +71,8 @@ impl Monitor for Usage {
         let [busiest, pool, inbox, own] = [floor + pool, pool, inbox, self_share].map(u64::from);
         let limits = [busiest, pool, inbox, own, table, now.plan.tuning.custody_entries.get() as u64];
         let rows = LIMITS.into_iter().zip(limits).enumerate();
-        rows.map(|(place, ((id, title, unit), limit))| {
-            let over_time: Vec<u64> = self.over_time.iter().map(|used| used[place].into()).collect();
+        rows.map(|(index, ((id, title, unit), limit))| {
+            let over_time: Vec<u64> = self.over_time.iter().map(|used| used[index].into()).collect();
             let used = LimitUse { most: over_time.iter().copied().max().unwrap_or(0), limit };
             (id, Figure::new(title, unit, Shape::Limit { used, over_time }))
         })
@@ -80,7 +80,7 @@ impl Monitor for Usage {
     }
 }
 
-/// The greater of both, limit by limit.
-fn greater(one: Used, other: Used) -> Used {
-    std::array::from_fn(|place| one[place].max(other[place]))
+/// The element-wise maximum.
+fn max_each(one: Used, other: Used) -> Used {
+    std::array::from_fn(|index| one[index].max(other[index]))
 }

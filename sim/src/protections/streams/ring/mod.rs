@@ -8,7 +8,7 @@ mod tests;
 use crate::units::NodeId;
 use groundhog_engine::identity::Did;
 
-/// Bits of a position.
+/// The number of bits in a position.
 const BITS: u32 = 160;
 
 /// A position: a DID read as a number, most significant byte first.
@@ -18,7 +18,7 @@ pub struct Position {
     low: u128,
 }
 
-/// How far it is from one position clockwise to another: 0 to 2^160 - 1.
+/// The clockwise distance between two positions: 0 to 2^160 - 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Distance(Position);
 
@@ -26,7 +26,7 @@ impl Distance {
     /// 2^`exponent`.
     ///
     /// # Panics
-    /// When the exponent is 160 or more.
+    /// If the exponent is 160 or more.
     pub const fn power(exponent: u32) -> Self {
         assert!(exponent < BITS, "a position has 160 bits");
         let (high, low) = if exponent < 128 { (0, 1 << exponent) } else { (1 << (exponent - 128), 0) };
@@ -35,75 +35,75 @@ impl Distance {
 }
 
 impl Position {
-    /// Where an account stands.
+    /// The position of an account.
     pub fn of(did: &Did) -> Self {
         let (high, low) = did.0.split_at(4);
         let high = u32::from_be_bytes(high.try_into().expect("four bytes"));
         Self { high, low: u128::from_be_bytes(low.try_into().expect("sixteen bytes")) }
     }
 
-    /// The way clockwise from here to there.
+    /// The clockwise distance from this position to `there`.
     pub const fn to(self, there: Self) -> Distance {
         let (low, borrow) = there.low.overflowing_sub(self.low);
         Distance(Self { high: there.high.wrapping_sub(self.high).wrapping_sub(borrow as u32), low })
     }
 
-    /// The position so far clockwise from here.
+    /// The position that is `distance` clockwise from this one.
     pub const fn plus(self, distance: Distance) -> Self {
         let (low, carry) = self.low.overflowing_add(distance.0.low);
         Self { high: self.high.wrapping_add(distance.0.high).wrapping_add(carry as u32), low }
     }
 
-    /// Whether it lies in (`predecessor`, `own`]: what a member with that predecessor answers for. A member that is its
-    /// own predecessor is alone and answers for everything.
+    /// Whether it is in (`predecessor`, `own`], the range that the member at `own` is responsible for. A
+    /// member that is its own predecessor is alone, and is responsible for the whole ring.
     pub fn is_answered_by(self, predecessor: Self, own: Self) -> bool {
         predecessor == own || (self != predecessor && predecessor.to(self) <= predecessor.to(own))
     }
 }
 
-/// The nodes of a run in the order of their positions, present or not. Positions never change: an account is where its
-/// key puts it.
+/// All nodes of a run, present or not, sorted by position. A position is derived from the account's key and
+/// never changes.
 #[derive(Clone, Debug, Default)]
 pub struct Order {
     clockwise: Vec<(Position, NodeId)>,
-    /// The place of each node in `clockwise`.
-    places: Vec<usize>,
+    /// The index of each node in `clockwise`.
+    indices: Vec<usize>,
 }
 
 impl Order {
-    /// The order of accounts, the first being node 0's.
+    /// Sorts the nodes by their accounts, which are given in the order of node ids.
     pub fn new(accounts: impl Iterator<Item = Did>) -> Self {
         let mut clockwise: Vec<(Position, NodeId)> =
             accounts.map(|did| Position::of(&did)).zip((0..).map(NodeId)).collect();
         clockwise.sort_unstable();
-        let mut places = vec![0; clockwise.len()];
-        for (place, (_, node)) in clockwise.iter().enumerate() {
-            places[node.index()] = place;
+        let mut indices = vec![0; clockwise.len()];
+        for (index, (_, node)) in clockwise.iter().enumerate() {
+            indices[node.index()] = index;
         }
-        Self { clockwise, places }
+        Self { clockwise, indices }
     }
 
-    /// Where a node stands.
+    /// The position of a node.
     pub fn position(&self, node: NodeId) -> Position {
-        self.clockwise[self.places[node.index()]].0
+        self.clockwise[self.indices[node.index()]].0
     }
 
-    /// Every other node, nearest first clockwise; from the end, nearest first counterclockwise.
+    /// All other nodes, clockwise from `node`. Reverse the iterator to go counterclockwise.
     pub fn after(&self, node: NodeId) -> impl DoubleEndedIterator<Item = NodeId> + '_ {
-        let (until, from) = self.clockwise.split_at(self.places[node.index()]);
+        let (until, from) = self.clockwise.split_at(self.indices[node.index()]);
         from[1..].iter().chain(until).map(|(_, node)| *node)
     }
 
-    /// Every node, the one at the position or first after it first.
+    /// All nodes clockwise, starting with the first one at or after `position`.
     pub fn from(&self, position: Position) -> impl Iterator<Item = NodeId> + '_ {
-        let place = self.clockwise.partition_point(|(at, _)| *at < position);
-        let (until, from) = self.clockwise.split_at(place);
+        let index = self.clockwise.partition_point(|(at, _)| *at < position);
+        let (until, from) = self.clockwise.split_at(index);
         from.iter().chain(until).map(|(_, node)| *node)
     }
 }
 
-/// The greedy next hop from `own` to a position: of the candidates that stand strictly nearer before it (or on it) than
-/// `own`, the nearest.
+/// The greedy next hop from `own` to a position: the candidate at or most closely before it. Returns `None`
+/// unless a candidate is strictly closer than `own`.
 pub fn next_hop(
     order: &Order,
     own: NodeId,
@@ -111,8 +111,8 @@ pub fn next_hop(
     candidates: impl Iterator<Item = NodeId>,
 ) -> Option<NodeId> {
     let here = order.position(own).to(to);
-    let ways = candidates.map(|node| (order.position(node).to(to), node));
-    ways.filter(|(way, _)| *way < here).min().map(|(_, node)| node)
+    let distances = candidates.map(|node| (order.position(node).to(to), node));
+    distances.filter(|(distance, _)| *distance < here).min().map(|(_, node)| node)
 }
 
 /// What one member believes about the ring: its predecessor, its successors and its fingers. Refreshing allocates nothing
@@ -123,7 +123,7 @@ pub struct View {
     successors: Vec<NodeId>,
     /// For each power of two, farthest first, the first member at or after that distance; each member once.
     fingers: Vec<NodeId>,
-    /// All of them in order, each once: the peers that it wants connections to.
+    /// The union of the fields above, sorted: the peers that the member wants connections to.
     peers: Vec<NodeId>,
 }
 
@@ -133,17 +133,17 @@ impl View {
         &self.successors
     }
 
-    /// Every member of it, in order of ids.
+    /// All members in the view, sorted by id.
     pub fn peers(&self) -> &[NodeId] {
         &self.peers
     }
 
-    /// Whether the member is in it.
+    /// Whether the view contains the member.
     pub fn holds(&self, node: NodeId) -> bool {
         self.peers.binary_search(&node).is_ok()
     }
 
-    /// Made anew from the members that `own` can reach.
+    /// Rebuilds the view from the members that `own` can reach.
     pub fn refresh(
         &mut self,
         order: &Order,
@@ -164,20 +164,20 @@ impl View {
                 self.fingers.extend(found.filter(|found| self.fingers.last() != Some(found)));
             }
         }
-        self.collect();
+        self.rebuild_peers();
     }
 
-    /// A member is gone: its connection failed, or it said so.
+    /// Removes a member whose connection failed or that announced its departure.
     pub fn drop_member(&mut self, node: NodeId) {
         if self.holds(node) {
             self.predecessor = self.predecessor.filter(|predecessor| *predecessor != node);
             self.successors.retain(|successor| *successor != node);
             self.fingers.retain(|finger| *finger != node);
-            self.collect();
+            self.rebuild_peers();
         }
     }
 
-    fn collect(&mut self) {
+    fn rebuild_peers(&mut self) {
         let Self { predecessor, successors, fingers, peers } = self;
         peers.clear();
         peers.extend(predecessor.iter().chain(successors.iter()).chain(fingers.iter()));
@@ -185,20 +185,21 @@ impl View {
         peers.dedup();
     }
 
-    /// Whether `own` answers for the position, as far as it knows.
+    /// Whether `own` is responsible for the position, according to this view.
     pub fn answers_for(&self, order: &Order, own: NodeId, position: Position) -> bool {
         let predecessor = self.predecessor.unwrap_or(own);
         position.is_answered_by(order.position(predecessor), order.position(own))
     }
 
-    /// Who answers for the position, as far as `own` knows: the first of its members (and itself) at or after it.
+    /// The member that is responsible for the position according to this view: the first at or after it,
+    /// including `own`.
     pub fn owner_of(&self, order: &Order, own: NodeId, position: Position) -> NodeId {
         let known = self.peers.iter().copied().chain([own]);
         known.min_by_key(|node| position.to(order.position(*node))).unwrap_or(own)
     }
 
-    /// Who is to hold what is meant for the position, as far as `own` knows: the owner, then the members after it, nearest
-    /// first.
+    /// The members that should hold data for the position according to this view: the owner, then its
+    /// successors in order.
     pub fn holders_of(&self, order: &Order, own: NodeId, position: Position) -> impl Iterator<Item = NodeId> {
         let owner = self.owner_of(order, own, position);
         let known = move |member: &NodeId| *member == own || self.holds(*member);

@@ -1,3 +1,5 @@
+//! Tests of ring arithmetic, views and routing.
+
 use super::*;
 use crate::units::NodeId;
 use groundhog_engine::identity::Did;
@@ -16,12 +18,12 @@ fn at(high: u32, low: u128) -> Position {
 }
 
 /// Nodes 0, 1, ... at these multiples of 2^152.
-fn nodes(places: &[u8]) -> Order {
-    Order::new(places.iter().map(|place| did(u32::from(*place) << 24, 0)))
+fn nodes(positions: &[u8]) -> Order {
+    Order::new(positions.iter().map(|position| did(u32::from(*position) << 24, 0)))
 }
 
 #[test]
-fn distances_are_exact_over_the_carry_and_over_zero() {
+fn distances_are_exact_across_a_carry_and_a_wraparound() {
     let (last, most) = (at(u32::MAX, u128::MAX), at(0, u128::MAX));
     for (from, distance, to) in [
         (at(0, 0), Distance(at(0, 0)), at(0, 0)),
@@ -39,7 +41,7 @@ fn distances_are_exact_over_the_carry_and_over_zero() {
 }
 
 #[test]
-fn a_member_answers_for_what_lies_after_its_predecessor_up_to_itself() {
+fn a_member_owns_the_positions_after_its_predecessor_up_to_its_own() {
     for (predecessor, own, position, answers) in [
         (10, 20, 10, false),
         (10, 20, 11, true),
@@ -65,7 +67,7 @@ fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
     view.refresh(&order, NodeId(0), 3, |_| true);
     assert_eq!(view.predecessor, Some(NodeId(6)));
     assert_eq!(view.successors(), [1, 2, 3].map(NodeId));
-    assert_eq!(view.fingers, [4, 3, 2].map(NodeId), "at halves, from the farthest on");
+    assert_eq!(view.fingers, [4, 3, 2].map(NodeId), "fingers are at halving distances, farthest first");
     assert_eq!(view.peers(), [1, 2, 3, 4, 6].map(NodeId));
 
     view.refresh(&order, NodeId(0), 3, |node| ![1, 3, 6].map(NodeId).contains(&node));
@@ -83,12 +85,15 @@ fn a_view_has_the_nearest_on_either_side_and_a_finger_for_each_power_of_two() {
     assert!(!view.holds(NodeId(4)));
 
     view.refresh(&order, NodeId(0), 3, |_| false);
-    assert_eq!(view, View::default(), "nobody is reached");
-    assert!(view.answers_for(&order, NodeId(0), order.position(NodeId(3))), "who is alone answers for all");
+    assert_eq!(view, View::default(), "no member is reachable");
+    assert!(
+        view.answers_for(&order, NodeId(0), order.position(NodeId(3))),
+        "a lone member owns every position"
+    );
 }
 
 #[test]
-fn a_message_hops_to_the_nearest_before_its_destination() {
+fn the_next_hop_is_the_closest_predecessor_of_the_destination() {
     let order = nodes(&[0, 16, 32, 64, 128, 200, 250]);
     let hop = |own: u16, to: u16, known: &[u16]| {
         next_hop(&order, NodeId(own), order.position(NodeId(to)), known.iter().copied().map(NodeId))
@@ -96,7 +101,7 @@ fn a_message_hops_to_the_nearest_before_its_destination() {
     assert_eq!(hop(0, 5, &[1, 2, 4]), Some(NodeId(4)));
     assert_eq!(hop(0, 5, &[1, 5, 4]), Some(NodeId(5)));
     assert_eq!(hop(4, 1, &[5, 3, 6]), Some(NodeId(6)), "over zero");
-    assert_eq!(hop(0, 2, &[3, 4, 6]), None, "all of them lie beyond");
+    assert_eq!(hop(0, 2, &[3, 4, 6]), None, "all candidates are past the destination");
     assert_eq!(hop(0, 2, &[]), None);
 }
 
@@ -114,7 +119,7 @@ fn rings() -> impl Strategy<Value = (Order, Vec<Vec<bool>>)> {
 
 proptest! {
     #[test]
-    fn settled_views_lead_every_message_to_its_destination((order, members) in rings()) {
+    fn converged_views_route_every_message_to_its_destination((order, members) in rings()) {
         let present: Vec<NodeId> = (0..).map(NodeId).zip(&members[0]).filter(|(_, is)| **is).map(|(node, _)| node).collect();
         let mut views = vec![View::default(); members[0].len()];
         for node in &present {
@@ -124,7 +129,7 @@ proptest! {
             let (mut here, mut hops) = (from, 0_usize);
             while here != to {
                 let peers = views[here.index()].peers().iter().copied();
-                here = next_hop(&order, here, order.position(to), peers).expect("a settled view knows a way");
+                here = next_hop(&order, here, order.position(to), peers).expect("a converged view has a next hop");
                 hops += 1;
             }
             prop_assert!(hops <= present.len(), "{hops} hops among {}", present.len());
@@ -132,7 +137,7 @@ proptest! {
         for target in (0..).map(NodeId).take(members[0].len()) {
             let position = order.position(target);
             let answering: Vec<&NodeId> = present.iter().filter(|own| views[own.index()].answers_for(&order, **own, position)).collect();
-            prop_assert_eq!(answering.len(), usize::from(!present.is_empty()), "one member answers for each position");
+            prop_assert_eq!(answering.len(), usize::from(!present.is_empty()), "one member owns each position");
             for own in &answering {
                 prop_assert_eq!(views[own.index()].owner_of(&order, **own, position), **own);
             }
@@ -140,7 +145,7 @@ proptest! {
     }
 
     #[test]
-    fn views_that_differ_lead_no_message_in_a_circle((order, members) in rings(), to in any::<prop::sample::Index>()) {
+    fn inconsistent_views_cause_no_routing_loop((order, members) in rings(), to in any::<prop::sample::Index>()) {
         let to = NodeId(to.index(members[0].len()) as u16);
         for start in (0..).map(NodeId).take(members[0].len()) {
             let mut seen = BTreeSet::from([start]);
