@@ -33,7 +33,7 @@ impl World {
 
     /// The node's disk, to modify it as an operator would. Changes take no simulated time and record no events.
     pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
-        self.disk_changed_unasked();
+        self.invalidate_probe_cache();
         &mut self.disks[node.index()]
     }
 

@@ -6,7 +6,7 @@
 use super::slab::Slab;
 use std::task::Waker;
 
-/// One slot, and which use of it.
+/// Identifies one use of a slot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SlotKey {
     index: u32,
@@ -35,7 +35,7 @@ impl<M, T> Default for Slots<M, T> {
 }
 
 impl<M, T> Slots<M, T> {
-    /// A new waiting slot.
+    /// Opens an empty slot.
     pub fn open(&mut self, meta: M) -> SlotKey {
         self.last_generation = self.last_generation.wrapping_add(1);
         let generation = self.last_generation;
@@ -57,12 +57,12 @@ impl<M, T> Slots<M, T> {
         self.slots.get_mut(key.index).filter(|slot| slot.generation == key.generation)
     }
 
-    /// What an open slot carries; `None` once it is freed.
+    /// The slot's metadata, or `None` if it has been freed.
     pub fn meta(&mut self, key: SlotKey) -> Option<&mut M> {
         self.get(key).map(|slot| &mut slot.meta)
     }
 
-    /// What an open slot carries; `None` once it is filled or freed.
+    /// The slot's metadata, or `None` if it has been filled or freed.
     pub fn waiting(&mut self, key: SlotKey) -> Option<&mut M> {
         self.get(key).filter(|slot| slot.value.is_none()).map(|slot| &mut slot.meta)
     }
@@ -72,7 +72,7 @@ impl<M, T> Slots<M, T> {
         self.waiting(key).is_some()
     }
 
-    /// Fills a slot and wakes whoever waits. Does nothing when it is freed.
+    /// Fills a slot and wakes its task. Does nothing if the slot has been freed.
     pub fn fill(&mut self, key: SlotKey, value: T) {
         if let Some(slot) = self.get(key) {
             assert!(slot.value.is_none(), "a slot is filled once");
@@ -83,8 +83,8 @@ impl<M, T> Slots<M, T> {
         }
     }
 
-    /// Takes the value of a filled slot and frees it, or remembers who waits. `None` also for a freed slot, which never
-    /// completes.
+    /// Takes the value of a filled slot and frees it. Otherwise registers `waker` and returns `None`. A freed
+    /// slot never completes.
     pub fn take_or_wait(&mut self, key: SlotKey, waker: &Waker) -> Option<T> {
         let slot = self.get(key)?;
         if let Some(value) = slot.value.take() {
@@ -98,18 +98,18 @@ impl<M, T> Slots<M, T> {
         None
     }
 
-    /// Frees a slot; does nothing when it is free already.
+    /// Frees a slot and returns its metadata, or `None` if it was already free.
     pub fn free(&mut self, key: SlotKey) -> Option<M> {
         self.get(key)?;
         Some(self.slots.remove(key.index).meta)
     }
 
-    /// The keys of the open slots that carry such a thing, in order of index.
-    pub fn keys(&self, is: impl Fn(&M) -> bool) -> Vec<SlotKey> {
-        self.open_slots().filter(|(_, meta)| is(meta)).map(|(key, _)| key).collect()
+    /// The keys of the open slots whose metadata matches `predicate`, in index order.
+    pub fn keys(&self, predicate: impl Fn(&M) -> bool) -> Vec<SlotKey> {
+        self.open_slots().filter(|(_, meta)| predicate(meta)).map(|(key, _)| key).collect()
     }
 
-    /// Every open slot's key and what it carries, in order of index.
+    /// The key and metadata of every open slot, in index order.
     pub fn open_slots(&self) -> impl Iterator<Item = (SlotKey, &M)> {
         let key = |index, slot: &Slot<M, T>| SlotKey { index, generation: slot.generation };
         self.slots.iter().map(move |(index, slot)| (key(index, slot), &slot.meta))
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_freed_slot_is_not_its_successor() {
+    fn a_stale_key_does_not_fill_a_reused_slot() {
         let mut slots: Slots<u8, u8> = Slots::default();
         let first = slots.open(1);
         slots.free(first);

@@ -86,7 +86,7 @@ impl WaitingCrashes {
 }
 
 impl World {
-    /// The start time, the trigger or the deadline of a crash has come.
+    /// Handles a crash whose start time, trigger or deadline has been reached.
     pub(super) fn begin_crash(&mut self, index: usize, node: NodeId) {
         let fault = &self.plan.faults[index];
         let crashes = &mut self.faults.crashes;
@@ -124,7 +124,7 @@ impl World {
         self.crash(index, survival);
     }
 
-    /// A node has become ready, and its protection has been notified.
+    /// Resumes the crashes that waited for a node to become ready. Call this after notifying the protection.
     pub(super) fn resume_crashes(&mut self, node: NodeId) {
         let crashes = &mut self.faults.crashes;
         crashes.recovering.remove(&node);

@@ -1,8 +1,8 @@
-//! Disk operations between an engine and its node's disk: numbered, timed, faulted, and struck by death.
+//! Tracks the disk operations of nodes from submission to completion, and applies faults and crashes to them.
 //!
-//! Promise: an operation takes effect when it is answered, once; those under way when a life ends each happen before,
-//! partly or whole. What a death leaves to chance the plan answers where it says, and keyed draws where it does not: each answer
-//! depends on the name of what is asked, or on its place in the plan's list, and never on what the schedule did in between.
+//! An operation takes effect once, when it completes. One that is in flight at a crash takes effect fully,
+//! partly or not at all. The plan's list of survivors decides that if there is one, and otherwise random
+//! values keyed by identity do. Neither depends on the task schedule.
 
 use super::World;
 use super::completions::SlotKey;
@@ -16,7 +16,7 @@ use crate::ledger::narrator::Annotation;
 use crate::plan::{DiskFault, DiskOperation, Phase};
 use crate::units::{FaultId, Life, NodeId};
 
-/// One operation under way.
+/// A disk operation in flight.
 #[derive(Debug)]
 pub struct DiskCallMeta {
     pub(super) node: NodeId,
@@ -25,7 +25,7 @@ pub struct DiskCallMeta {
     pub(super) request: Request,
     /// It writes through an `O_DSYNC` handle.
     pub(super) dsync: bool,
-    /// The engine no longer waits; the operation happens all the same.
+    /// The caller has dropped its future. The operation still executes.
     abandoned: bool,
     /// It waits in a queue, so its completion is not scheduled yet.
     pub(super) queued: bool,
@@ -33,19 +33,19 @@ pub struct DiskCallMeta {
     pub(super) effect: DiskEffect,
     /// The disk fault that has struck it. One that decides its result takes precedence over one that delays it.
     pub(super) struck_by: Option<FaultId>,
-    /// A death of the plan that strikes at this operation.
+    /// The plan index of a crash that strikes at this operation, and the phase at which it does.
     pub(super) strike: Option<(usize, Phase)>,
 }
 
 impl DiskCallMeta {
-    /// Whom its draws are for.
+    /// The key for its random values.
     pub(super) fn identity(&self, seed: u64) -> Identity {
         Draws::new(seed).identity([self.node.0.into(), self.life.0.into(), self.number])
     }
 }
 
 impl World {
-    /// Begins an operation; `None` when the life is over.
+    /// Starts an operation. Returns `None` if the incarnation has ended.
     pub(super) fn submit_disk(&mut self, node: NodeId, life: Life, request: Request) -> Option<SlotKey> {
         if !self.is_alive(node, life) {
             return None;
@@ -66,7 +66,7 @@ impl World {
             strike: None,
         };
         call.strike = self.strike_at_operation(&call);
-        // Somebody may have stopped the node at this very operation.
+        // A fault that this operation triggered may have stopped the node.
         if !self.is_alive(node, life) {
             return None;
         }
@@ -74,9 +74,10 @@ impl World {
         if call.struck_by.is_some() {
             self.node(node).record.delays.start_operation();
         }
-        let (strike, is_stuck) = (call.strike, call.effect.stuck.is_some());
+        let strike = call.strike;
+        let is_stuck = call.effect.stuck.is_some();
         let key = self.disk_answers.open(call);
-        if self.is_struck(key, strike, Phase::Before) {
+        if self.crash_at_phase(key, strike, Phase::Before) {
             return None;
         }
         if !is_stuck {
@@ -85,15 +86,16 @@ impl World {
         Some(key)
     }
 
-    /// An operation is at one of its phases. Whether a death of the plan strikes it there.
+    /// Called at each phase of an operation. If a planned crash is aimed at this phase, frees the slot,
+    /// crashes the node and returns `true`.
     #[inline]
-    fn is_struck(&mut self, key: SlotKey, strike: Option<(usize, Phase)>, phase: Phase) -> bool {
-        self.look_at_operation(key, phase);
+    fn crash_at_phase(&mut self, key: SlotKey, strike: Option<(usize, Phase)>, phase: Phase) -> bool {
+        self.probe_operation(key, phase);
         let Some((index, _)) = strike.filter(|(_, at)| *at == phase) else { return false };
         let DiskCallMeta { node, life, request, .. } = self.disk_answers.free(key).expect("the slot is open");
         let mut survival = self.survival(index, node);
         if phase == Phase::Partly {
-            survival.cut_short(&mut self.disks[node.index()], &request);
+            survival.interrupt(&mut self.disks[node.index()], &request);
         }
         if self.is_alive(node, life) && !self.quiesced && !self.faults.on[index] {
             self.strike_crash(index, survival);
@@ -101,7 +103,7 @@ impl World {
         true
     }
 
-    /// The engine dropped its wait.
+    /// Called when the caller drops the operation's future.
     pub(super) fn abandon_disk(&mut self, key: SlotKey) {
         match self.disk_answers.waiting(key) {
             Some(call) => call.abandoned = true,
@@ -109,25 +111,26 @@ impl World {
         }
     }
 
-    /// An operation's time has come.
+    /// Executes an operation that is due, and delivers its result.
     pub(super) fn complete_disk(&mut self, key: SlotKey) {
         let Some(call) = self.disk_answers.waiting(key) else { return };
         let DiskCallMeta { node, strike, .. } = *call;
         let operation = call.request.operation();
         let queued_as = call.queued_as();
         self.advance_disk_queue(node, queued_as, key);
-        if self.is_struck(key, strike, Phase::Partly) {
+        if self.crash_at_phase(key, strike, Phase::Partly) {
             return;
         }
         let answer = self.execute_recorded(key);
         let meta = self.disk_answers.meta(key).expect("the slot is open");
         let (life, number, fault) = (meta.life, meta.number, meta.effect.fault.as_ref());
-        let (abandoned, injected) = (meta.abandoned, fault.is_some());
+        let abandoned = meta.abandoned;
+        let injected = fault.is_some();
         let bytes = meta.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
         let error = answer.as_ref().err().map(|error| error.kind);
         self.ledger.annotate(|| Annotation::Files(self.disks[node.index()].files_of(&meta.request)));
-        if self.is_struck(key, strike, Phase::After) {
+        if self.crash_at_phase(key, strike, Phase::After) {
             return;
         }
         self.record(&Event::DiskAnswered { node, life, number, operation, bytes, error, injected });
@@ -138,34 +141,34 @@ impl World {
         }
     }
 
-    /// What was under way when a life ended happens before, partly or whole, in the order of its numbers.
+    /// Applies none, part or all of each operation that is in flight at a crash, in submission order.
     pub(super) fn end_disk_calls(&mut self, node: NodeId, life: Life, survival: &mut Survival) {
         self.disk_queues.remove(&node);
-        for (_, key) in self.disk_calls_under_way(node, life) {
+        for (_, key) in self.outstanding_disk_calls(node, life) {
             let waiting = self.disk_answers.waits(key);
             let call = self.disk_answers.free(key).expect("the slot is open");
             if waiting {
-                survival.under_way(&mut self.disks[node.index()], &call);
+                survival.resolve_in_flight(&mut self.disks[node.index()], &call);
             }
         }
     }
 
-    /// The operations of one life that are not done with, by their numbers.
-    pub(super) fn disk_calls_under_way(&self, node: NodeId, life: Life) -> Vec<(u64, SlotKey)> {
+    /// The numbers and slots of an incarnation's outstanding operations, in submission order.
+    pub(super) fn outstanding_disk_calls(&self, node: NodeId, life: Life) -> Vec<(u64, SlotKey)> {
         let calls = self.disk_answers.open_slots();
         let calls = calls.filter(|(_, meta)| meta.node == node && meta.life == life);
-        let mut under_way: Vec<_> = calls.map(|(key, meta)| (meta.number, key)).collect();
-        under_way.sort_unstable();
-        under_way
+        let mut outstanding: Vec<_> = calls.map(|(key, meta)| (meta.number, key)).collect();
+        outstanding.sort_unstable();
+        outstanding
     }
 
-    /// Operations that `fault` held are answered now, with success or an error.
+    /// Completes the operations that the fault at index `fault` held, with an error if `fails`.
     pub(super) fn release_stuck(&mut self, fault: usize, fails: bool) {
         let held = self.disk_answers.open_slots().filter(|(_, meta)| meta.effect.stuck == Some(fault));
         let mut held: Vec<_> = held.map(|(key, meta)| (meta.node, meta.number, key)).collect();
         held.sort_unstable();
         for (node, _, key) in held {
-            // Whoever dies of one answer lets go of the others.
+            // An earlier completion may have crashed the node, which frees its other operations.
             let Some(meta) = self.disk_answers.meta(key) else { continue };
             meta.effect.stuck = None;
             if fails {
@@ -179,15 +182,16 @@ impl World {
             if self.node(node).clock.is_paused() {
                 self.timeline.at(self.now(), Due::Disk(key));
             } else {
-                // Not at the next turn: at quiescence this failure is the last thing that the fault does.
+                // Complete it immediately, so that at quiescence the failure comes before the end of the
+                // fault.
                 self.complete_disk(key);
             }
         }
     }
 
-    /// No fault strikes what is still under way: it succeeds, and nobody dies of it; what was slowed takes no longer than
-    /// if it began now.
-    pub(super) fn spare_disk_calls(&mut self) {
+    /// Removes injected errors and planned crashes from the operations in flight, at quiescence. A slowed
+    /// operation takes no longer than if it started now.
+    pub(super) fn clear_disk_call_faults(&mut self) {
         for key in self.disk_answers.keys(|_| true) {
             let call = self.disk_answers.meta(key).expect("the slot is open");
             call.effect.fault = None;
@@ -195,7 +199,7 @@ impl World {
             if call.queued {
                 call.effect.slow_factor = 1;
             } else if call.effect.slow_factor > 1 && call.effect.stuck.is_none() {
-                // Whichever of the two times is earlier counts.
+                // The operation is now scheduled twice, and completes at the earlier time.
                 let latency_ns = call.latency_ns(&self.plan, &self.disks[call.node.index()]);
                 self.timeline.at(self.timeline.now().plus_ns(latency_ns), Due::Disk(key));
             }

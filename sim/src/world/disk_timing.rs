@@ -20,7 +20,7 @@ use std::collections::VecDeque;
 pub(super) struct DiskQueues {
     flushes: Queue,
     others: Queue,
-    /// What the names changed since the last directory flush add to the next one.
+    /// The time that the name changes since the last directory flush add to the next one.
     unflushed_names_ns: u64,
 }
 

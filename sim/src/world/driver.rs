@@ -27,10 +27,11 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
     let mut last_polled_at = SimTime(0);
     ready.time_moved();
     loop {
-        // What wakes no task needs neither the executor nor the world let go of.
+        // Handle entries that wake no task in one go, without unlocking the world or yielding to the
+        // executor.
         let (now, ended) = shared.with(|world| {
             while !world.ended && !ready.any() && handled < BATCH_EVENTS {
-                handled += world.instant();
+                handled += world.process_instant();
             }
             (world.now(), world.ended)
         });
@@ -62,34 +63,34 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
     }
 }
 
-/// Kills every node and lets the executor drop what they left, so that nothing of the run outlives it.
+/// Kills every node and waits for the executor to drop their tasks, so that nothing outlives the run.
 pub async fn bury(shared: &Shared) {
     shared.with(World::kill_all);
     executor::drop_killed_tasks().await;
 }
 
 impl World {
-    /// Lets all that is due at the next instant happen before any task runs: the executor picks among all that it woke.
-    /// Gives how much that was.
-    fn instant(&mut self) -> u64 {
-        let mut happened = 0;
-        while happened == 0 || !self.ended && self.timeline.is_due() {
+    /// Handles all entries of the next instant before any task runs, so that the executor chooses among all
+    /// the tasks that they wake. Returns the number of entries.
+    fn process_instant(&mut self) -> u64 {
+        let mut processed = 0;
+        while processed == 0 || !self.ended && self.timeline.is_due() {
             let due = self.timeline.pop().expect("the end is always due");
-            self.happen(due);
-            happened += 1;
+            self.process_entry(due);
+            processed += 1;
         }
-        happened
+        processed
     }
 
-    /// Lets one due thing happen.
-    fn happen(&mut self, due: Due) {
-        if self.ready.asks_who {
+    /// Handles one entry of the queue.
+    fn process_entry(&mut self, due: Due) {
+        if self.ready.tracks_task {
             self.doer = Doer::World(due.word());
         }
         if let Some(node) = self.node_of(due)
             && self.node(node).clock.is_paused()
         {
-            // A paused machine does nothing: what is due there waits until it goes on.
+            // Entries for a paused machine wait until it resumes.
             return self.node(node).held.push(due);
         }
         match due {

@@ -18,51 +18,51 @@ use groundhog_engine::host::observe::{Roles, Step};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A disk fault that is on.
+/// An active disk fault.
 #[derive(Debug)]
-struct DiskFaultOn {
+struct ActiveDiskFault {
     index: usize,
     skip: u32,
-    /// `None` for all until it ends.
-    left: Option<u32>,
+    /// The number of operations still to affect. `None` affects all until the fault ends.
+    remaining: Option<u32>,
 }
 
-/// A place in a life that faults may wait for.
+/// A point in an incarnation that can trigger a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Place {
+enum TriggerPoint {
     Operation(u64),
     Step(Step),
     Poll(u64),
 }
 
-/// A fault that waits for a place in a life.
+/// A fault that waits for a [`TriggerPoint`].
 #[derive(Debug)]
 struct Waiting {
     index: usize,
     /// Only steps that touch this table count.
     table: Option<Table>,
-    /// How often the life is still to come there.
-    left: u32,
+    /// How many more times the point must be reached.
+    remaining: u32,
 }
 
-/// What the faults of a disk do to one operation.
+/// The combined effect of disk faults on one operation.
 #[derive(Debug)]
 pub struct DiskEffect {
-    /// What happens to it.
+    /// The error or damage to inject.
     pub fault: Option<OpFault>,
-    /// How many times longer it takes.
+    /// The factor by which its latency is multiplied.
     pub slow_factor: u64,
-    /// It is not answered before the fault at this place of the plan ends.
+    /// The plan index of a fault that holds the operation until the fault ends.
     pub stuck: Option<usize>,
 }
 
-/// The faults of a run.
+/// The state of a run's faults.
 #[derive(Debug, Default)]
 pub struct ActiveFaults {
-    /// By their places, so that a life that comes to one pays nothing for those that wait elsewhere.
-    waiting: BTreeMap<(NodeId, Life, Place), Vec<Waiting>>,
-    disks: Vec<Vec<DiskFaultOn>>,
-    /// Which of the plan's faults are on.
+    /// Indexed by trigger point, so that reaching a point costs nothing for faults that wait elsewhere.
+    waiting: BTreeMap<(NodeId, Life, TriggerPoint), Vec<Waiting>>,
+    disks: Vec<Vec<ActiveDiskFault>>,
+    /// Whether each fault is active, by index in the plan.
     pub(super) on: Vec<bool>,
     /// Disk faults that were armed but have not struck any operation.
     pub(super) idle: BTreeSet<FaultId>,
@@ -70,68 +70,75 @@ pub struct ActiveFaults {
 }
 
 impl ActiveFaults {
-    /// None is on; those with a place instead of a time wait for it.
+    /// Starts with no active fault, and registers those that wait for a trigger point instead of a time.
     pub fn new(plan: &Plan) -> Self {
         let disks = plan.nodes.iter().map(|_| Vec::new()).collect();
         let mut faults = Self { disks, on: vec![false; plan.faults.len()], ..Self::default() };
         for (index, fault) in plan.faults.iter().enumerate() {
             let Some((node, life)) = fault.at.life() else { continue };
-            let (place, table, left) = match fault.at {
+            let (point, table, remaining) = match fault.at {
                 When::Time { .. } => continue,
-                When::Operation { operation, .. } => (Place::Operation(operation), None, 1),
-                When::Step { step, table, count, .. } => (Place::Step(step), table, count),
-                When::Poll { poll, .. } => (Place::Poll(poll), None, 1),
+                When::Operation { operation, .. } => (TriggerPoint::Operation(operation), None, 1),
+                When::Step { step, table, count, .. } => (TriggerPoint::Step(step), table, count),
+                When::Poll { poll, .. } => (TriggerPoint::Poll(poll), None, 1),
             };
-            faults.waiting.entry((node, life, place)).or_default().push(Waiting { index, table, left });
+            faults.waiting.entry((node, life, point)).or_default().push(Waiting { index, table, remaining });
         }
         faults
     }
 
-    /// The next poll of this life that a fault names, from this one on; `u64::MAX` for none.
+    /// The first poll from `from` on that triggers a fault in this incarnation, or `u64::MAX` if there is
+    /// none.
     pub fn next_poll(&self, node: NodeId, life: Life, from: u64) -> u64 {
-        match self.waiting.range((node, life, Place::Poll(from))..).next() {
-            Some(((whose, which, Place::Poll(poll)), _)) if (*whose, *which) == (node, life) => *poll,
+        match self.waiting.range((node, life, TriggerPoint::Poll(from))..).next() {
+            Some(((waiting_node, waiting_life, TriggerPoint::Poll(poll)), _))
+                if (*waiting_node, *waiting_life) == (node, life) =>
+            {
+                *poll
+            }
             _ => u64::MAX,
         }
     }
 
-    /// A life comes to a place: the faults that this sets off, each as if it were alone.
-    fn come_to(&mut self, place: (NodeId, Life, Place), touches: impl Fn(Table) -> bool) -> Vec<usize> {
-        let Some(waiting) = self.waiting.get_mut(&place) else { return Vec::new() };
+    /// Counts one arrival at a point for each fault that waits there, and returns the indices of those that
+    /// are now due.
+    fn reach(&mut self, point: (NodeId, Life, TriggerPoint), touches: impl Fn(Table) -> bool) -> Vec<usize> {
+        let Some(waiting) = self.waiting.get_mut(&point) else { return Vec::new() };
         let due = waiting.extract_if(.., |waiting| {
-            waiting.left -= u32::from(waiting.table.is_none_or(&touches));
-            waiting.left == 0
+            waiting.remaining -= u32::from(waiting.table.is_none_or(&touches));
+            waiting.remaining == 0
         });
         due.map(|waiting| waiting.index).collect()
     }
 }
 
 impl World {
-    /// A death, or another fault, that strikes at this operation: deaths are returned, others begin now.
+    /// Starts the faults that this operation triggers. A crash is not started but returned, with its phase.
     pub(super) fn strike_at_operation(&mut self, call: &DiskCallMeta) -> Option<(usize, Phase)> {
-        let mut death = None;
-        let place = (call.node, call.life, Place::Operation(call.number));
-        for index in self.faults.come_to(place, |_| true) {
+        let mut crash = None;
+        let point = (call.node, call.life, TriggerPoint::Operation(call.number));
+        for index in self.faults.reach(point, |_| true) {
             let Fault { at, kind, .. } = &self.plan.faults[index];
             match (at, kind) {
                 (When::Operation { phase, .. }, FaultKind::Crash { .. }) => {
-                    death.get_or_insert((index, *phase));
+                    crash.get_or_insert((index, *phase));
                 }
                 _ => self.begin_fault(index),
             }
         }
-        death.or(self.faults.crashes.at_operation(call))
+        crash.or(self.faults.crashes.at_operation(call))
     }
 
-    /// The disk's faults strike one operation; those that it uses up end.
+    /// Applies the active disk faults to an operation, and ends those that have used up their count.
     pub(super) fn strike_disk_call(&mut self, call: &mut DiskCallMeta) {
         let DiskCallMeta { node, life, dsync, .. } = *call;
-        let (mut writes_back, mut spent) = (false, Vec::new());
+        let mut writes_back = false;
+        let mut spent = Vec::new();
         for on in &mut self.faults.disks[node.index()] {
             let FaultKind::Disk { fault, operations, .. } = &self.plan.faults[on.index].kind else {
-                unreachable!("only a fault of a disk is on there");
+                unreachable!("the list holds only disk faults");
             };
-            if !call.request.is_affected_by(*fault, operations, dsync) || on.left == Some(0) {
+            if !call.request.is_affected_by(*fault, operations, dsync) || on.remaining == Some(0) {
                 continue;
             }
             if on.skip > 0 {
@@ -148,7 +155,7 @@ impl World {
                 }
                 DiskFault::Stuck { .. } => call.effect.stuck = call.effect.stuck.or(Some(on.index)),
                 DiskFault::WriteBack => writes_back = true,
-                // Two different errors do not strike one operation.
+                // An operation gets at most one error.
                 _ if call.effect.fault.is_some() => continue,
                 kind => {
                     let identity = call.identity(self.plan.seed);
@@ -159,10 +166,11 @@ impl World {
                 }
             }
             self.faults.idle.remove(&id);
-            if let Some(left) = &mut on.left {
-                *left -= 1;
-                // A stuck disk answers what it holds when its time is over, and never before.
-                if *left == 0 && !matches!(fault, DiskFault::Stuck { .. }) {
+            if let Some(remaining) = &mut on.remaining {
+                *remaining -= 1;
+                // A stuck disk holds its operations until the fault's end time, even after its count is used
+                // up.
+                if *remaining == 0 && !matches!(fault, DiskFault::Stuck { .. }) {
                     spent.push(on.index);
                 }
             }
@@ -171,45 +179,45 @@ impl World {
             let seed = self.plan.seed;
             self.disks[node.index()]
                 .write_back(&mut |choice| survives(seed, Purpose::DiskWriteBack, node, life, choice));
-            self.disk_changed_unasked();
+            self.invalidate_probe_cache();
         }
         spent.into_iter().for_each(|index| self.end_fault(index));
     }
 
-    /// An engine reported a step.
+    /// Starts the first fault that this step of the engine triggers, if any.
     pub(super) fn strike_at_step(&mut self, node: NodeId, life: Life, step: Step, roles: Roles) {
         let touches = |table| match table {
             Table::Sender => roles.leases > 0,
             Table::Receiver => roles.windows > 0,
         };
-        let mut due = self.faults.come_to((node, life, Place::Step(step)), touches);
+        let mut due = self.faults.reach((node, life, TriggerPoint::Step(step)), touches);
         due.extend(self.faults.crashes.at_step(node, step, touches));
-        self.look_at_step(node, life, step, &due);
+        self.probe_step(node, life, step, &due);
         if let Some(index) = due.first() {
             self.begin_fault(*index);
         }
     }
 
-    /// A life reached the poll that a fault names.
+    /// Starts the faults that wait for this poll.
     pub(super) fn struck_at_poll(&mut self, node: NodeId, life: Life, poll: u64) {
-        for index in self.faults.come_to((node, life, Place::Poll(poll)), |_| true) {
+        for index in self.faults.reach((node, life, TriggerPoint::Poll(poll)), |_| true) {
             self.begin_fault(index);
         }
         let next = self.faults.next_poll(node, life, poll + 1);
         self.node(node).state.strike_at(next);
     }
 
-    /// Has a fault begin at the `count`-th poll from now, unless the node crashes first.
+    /// Makes a fault begin at the `count`-th poll from now, unless the node crashes first.
     pub(super) fn wait_for_polls(&mut self, node: NodeId, index: usize, count: u32) {
         let life = self.node(node).life;
         let now = self.node(node).state.polls();
-        let place = (node, life, Place::Poll(now + u64::from(count) - 1));
-        self.faults.waiting.entry(place).or_default().push(Waiting { index, table: None, left: 1 });
+        let point = (node, life, TriggerPoint::Poll(now + u64::from(count) - 1));
+        self.faults.waiting.entry(point).or_default().push(Waiting { index, table: None, remaining: 1 });
         let next = self.faults.next_poll(node, life, now);
         self.node(node).state.strike_at(next);
     }
 
-    /// A fault takes effect.
+    /// Starts the fault at `index` in the plan, unless it is active or the run has quiesced.
     pub(super) fn begin_fault(&mut self, index: usize) {
         if self.quiesced || self.faults.on[index] {
             return;
@@ -230,9 +238,9 @@ impl World {
         match &fault.kind {
             FaultKind::Crash { .. } | FaultKind::Own(_) => {}
             FaultKind::Disk { node, skip, count, .. } => {
-                let left = (*count > 0).then_some(*count);
+                let remaining = (*count > 0).then_some(*count);
                 self.faults.idle.insert(fault.id);
-                self.faults.disks[node.index()].push(DiskFaultOn { index, skip: *skip, left });
+                self.faults.disks[node.index()].push(ActiveDiskFault { index, skip: *skip, remaining });
             }
             FaultKind::Link { .. } => self.begin_link_fault(fault),
             FaultKind::Clock { node, fault: clock } => {
@@ -270,15 +278,15 @@ impl World {
         self.record(&Event::FaultEnded { fault: fault.id });
     }
 
-    /// Changes a node's clocks, which happens seldom.
+    /// Applies a change to a node's clocks and handles its consequences.
     #[cold]
     pub(super) fn change_clock(&mut self, node: NodeId, by: impl FnOnce(&mut Clock, SimTime) -> ClockChange) {
         let change = by(&mut self.nodes[node.index()].clock, self.timeline.now());
         self.clock_changed(node, change);
     }
 
-    /// A node's clocks were changed: the wall clock may have stepped, sleeps may end at another time, a paused machine
-    /// may go on.
+    /// Records a clock change, schedules any correction, reschedules sleeps, and releases the held entries of
+    /// a machine that is no longer paused.
     pub(super) fn clock_changed(&mut self, node: NodeId, change: ClockChange) {
         self.clock_changes += 1;
         let state = &mut self.nodes[node.index()];
@@ -299,20 +307,20 @@ impl World {
         }
     }
 
-    /// Every fault ends; none begins any more.
+    /// Ends all faults and prevents new ones.
     pub(super) fn quiesce(&mut self) {
         self.faults.waiting.clear();
         self.faults.crashes = WaitingCrashes::default();
-        self.spare_disk_calls();
+        self.clear_disk_call_faults();
         let cannot_open = self.opening_and_stuck();
         let plan = Arc::clone(&self.plan);
         let of_clock = |index: &usize| matches!(plan.faults[*index].kind, FaultKind::Clock { .. });
-        // Clocks first: a machine that is still paused could not be told what its stuck disk answers.
+        // End clock faults first, because a paused machine could not receive the results of its stuck disk.
         let (clocks, others): (Vec<_>, Vec<_>) = (0..plan.faults.len()).partition(of_clock);
         for index in clocks.into_iter().chain(others) {
             self.end_fault(index);
         }
-        assert!(self.network.is_healed(), "quiescence leaves no fault on");
+        assert!(self.network.is_healed(), "no fault is active after quiescence");
         self.connect_ready();
         for node in cannot_open {
             if self.is_up(node) {
@@ -327,8 +335,8 @@ impl World {
         self.record(&Event::Quiesced);
     }
 
-    /// Nodes whose engines cannot open because of what the disk is about to answer: they would say so, and die, when every
-    /// fault has ended.
+    /// The starting nodes that wait for a stuck disk operation that will fail. Unless they are restarted now,
+    /// they would fail to open after all faults have ended.
     fn opening_and_stuck(&self) -> Vec<NodeId> {
         let faults = &self.plan.faults;
         let fails = |index: usize| {
@@ -339,7 +347,7 @@ impl World {
         stuck.into_iter().filter(|node| self.nodes[node.index()].status == Status::Opening).collect()
     }
 
-    /// Everything that was wrong about the node itself is over: it runs, and its clock is on its way to true time.
+    /// Ends the faults of a node's clock, processor and disk, and boots it if it is down.
     fn heal_node(&mut self, node: NodeId) {
         self.change_clock(node, Clock::quiesce);
         let mut sooner = self.nodes[node.index()].processor.heal_all(self.timeline.now());

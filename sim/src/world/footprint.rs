@@ -1,4 +1,4 @@
-//! The disk space and memory that the fullest store needs.
+//! Reports the disk space and memory that the fullest store needs.
 
 use crate::figures::Figure;
 use crate::metrics::maxima;

@@ -24,24 +24,24 @@ use groundhog_engine::host::observe::{CommitEvent, Step};
 use std::any::Any;
 use std::sync::Arc;
 
-/// How soon a node whose engines did not open is started again.
+/// The delay before a node restarts after it failed to open or panicked.
 const REOPEN_AFTER_US: u64 = 50_000;
 
-/// Where a node is in its life.
+/// The stage of a node's lifecycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
     /// It is not running.
     Down,
     /// Its engines are opening.
     Opening,
-    /// It works.
+    /// It has finished starting.
     Ready,
 }
 
-/// Says what a node's protection says of itself when it is asked; `None` while it cannot.
+/// A callback that returns the state that a node publishes to invariants, or `None` while it is unavailable.
 pub type Asked = Box<dyn Fn() -> Option<Box<dyn Any>> + Send>;
 
-/// One life of one node, as the program sees it that its protection runs there. Cheap to clone, for each task of the life.
+/// The handle through which a protection's code uses one incarnation of a node. Cheap to clone for each task.
 #[derive(Clone)]
 pub struct Node {
     host: Host,
@@ -49,17 +49,17 @@ pub struct Node {
 }
 
 impl Node {
-    /// Which node.
+    /// The node's id.
     pub const fn id(&self) -> NodeId {
         self.machine.node
     }
 
-    /// Which of its lives.
+    /// The incarnation.
     pub const fn life(&self) -> Life {
         self.machine.life
     }
 
-    /// Its clocks, its disk and its processor: what an engine opens on.
+    /// The host on which an engine opens: the node's clocks, disk and processor.
     pub const fn host(&self) -> &Host {
         &self.host
     }
@@ -73,17 +73,18 @@ impl Node {
         })
     }
 
-    /// The world that it lives in.
+    /// The world that the node belongs to.
     pub const fn shared(&self) -> &Shared {
         &self.machine.shared
     }
 
-    /// Runs a task beside this one, until the life ends.
+    /// Spawns a task, which runs until it finishes or the node crashes.
     pub fn start(&self, task: Task, run: BoxFuture<'static, ()>) {
         self.machine.start(task, run);
     }
 
-    /// Its engines are open: it is connected, and its work begins. `asked` answers who asks them.
+    /// Marks the node as ready, connects it and starts its workload. `asked` publishes its state to
+    /// invariants.
     pub fn ready(&self, asked: Option<Asked>) {
         let (node, life) = (self.id(), self.life());
         self.alive(|world| {
@@ -101,7 +102,8 @@ impl Node {
         });
     }
 
-    /// Its engines did not open, for a reason in kebab case: the process ends, and is started again a little later.
+    /// Reports that the engines failed to open. The process exits and restarts a little later. `reason` is in
+    /// kebab case.
     pub fn open_failed(&self, reason: &'static str) {
         let (node, life) = (self.id(), self.life());
         self.alive(|world| {
@@ -110,13 +112,13 @@ impl Node {
         });
     }
 
-    /// Does something with the world if this life goes on.
+    /// Calls `act` with the world, unless this incarnation has ended.
     pub fn alive<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
         self.machine.alive(act)
     }
 }
 
-/// One node.
+/// The world's state for one node.
 pub struct NodeState {
     pub(crate) life: Life,
     pub(crate) status: Status,
@@ -124,21 +126,22 @@ pub struct NodeState {
     pub(crate) executor: executor::NodeId,
     pub(crate) clock: Clock,
     pub(crate) processor: Processor,
-    /// What is due at a paused machine; kept over a death, since what was to happen to the next life is among it.
+    /// Queue entries that came due while the machine was paused. They are kept across a crash, because some
+    /// may concern the next incarnation.
     pub(crate) held: Vec<Due>,
-    /// How the last life ended.
+    /// How the previous incarnation ended.
     last_death: Option<Death>,
     /// The first incarnation to see the most recently restored backup.
     pub(super) restored_for: Option<Life>,
-    /// The number of the life's next disk operation.
+    /// The number of this incarnation's next disk operation.
     pub(super) next_operation: u64,
-    /// The last step of this life's engine, while a batch is being written or the store is being opened.
+    /// The engine's latest step, while a batch is being written or the store is being opened.
     pub(crate) during: Option<LastStep>,
-    /// Whether transitions have gathered in a batch that nobody has begun to write.
+    /// Whether a batch has collected transitions and is not being written yet.
     pub(crate) gathering: bool,
-    /// The crash of the plan that the node is down for, by its place.
+    /// The plan index of the fault that ends when the node next boots.
     pub(crate) down_for: Option<usize>,
-    /// Answers who asks this life's protection; `None` until it is open.
+    /// Returns the state that this incarnation publishes. `None` until it is ready.
     pub(crate) asked: Option<Asked>,
     /// The engine's tasks when the node became ready, and those that the application has since blocked for good.
     pub(super) lasting_engine_tasks: u64,
@@ -175,28 +178,30 @@ impl NodeState {
 }
 
 impl World {
-    /// Whether this life of the node goes on.
+    /// Whether this incarnation of the node is running.
     pub fn is_alive(&self, node: NodeId, life: Life) -> bool {
         let state = &self.nodes[node.index()];
         state.life == life && state.status != Status::Down
     }
 
-    /// Whether some life of the node goes on.
+    /// Whether any incarnation of the node is running.
     pub fn is_up(&self, node: NodeId) -> bool {
         self.nodes[node.index()].status != Status::Down
     }
 
-    /// Whether the node works.
+    /// Whether the node is running and has finished starting.
     pub fn is_ready(&self, node: NodeId) -> bool {
         self.nodes[node.index()].status == Status::Ready
     }
 
-    /// A node boots.
+    /// Boots a node, unless it is already up or the protection keeps it down.
     pub(super) fn boot(&mut self, node: NodeId) {
         if self.nodes[node.index()].status != Status::Down || !self.protection().boots(self, node) {
             return;
         }
-        let (now, shared, ready) = (self.now(), self.shared(), Arc::clone(&self.ready));
+        let now = self.now();
+        let shared = self.shared();
+        let ready = Arc::clone(&self.ready);
         let state = &mut self.nodes[node.index()];
         let executor = executor::restart(&self.executor, state.executor);
         let life = state.life;
@@ -217,11 +222,11 @@ impl World {
         machine.start(Task::Open, self.protection().live(Node { host, machine: machine.clone() }));
     }
 
-    /// A crash of the plan takes effect.
+    /// Executes the crash at `index` in the plan, unless its node is down.
     pub(super) fn crash(&mut self, index: usize, survival: Survival) {
         let Fault { id, ref kind, .. } = self.plan.faults[index];
         let FaultKind::Crash { node, death, down_us, .. } = *kind else {
-            unreachable!("only a crash ends a life");
+            unreachable!("the fault is a crash");
         };
         if self.nodes[node.index()].status == Status::Down {
             return;
@@ -233,13 +238,14 @@ impl World {
         self.end_life(death, down_us, survival);
     }
 
-    /// The life ends, by nothing that the plan names.
+    /// Crashes a node for a reason other than a fault in the plan. It reboots after `down_us`.
     pub fn die(&mut self, node: NodeId, death: Death, down_us: u64) {
-        self.end_life(death, down_us, Survival::drawn(&self.plan, node, self.nodes[node.index()].life));
+        self.end_life(death, down_us, Survival::seeded(&self.plan, node, self.nodes[node.index()].life));
     }
 
-    /// The disk of a node becomes what it was when this copy was taken, whole: what a reader saw then. The life that is running
-    /// ends first, and the next one opens the copy. A node that is down stays so until its own boot.
+    /// Replaces a node's disk with a copy taken earlier, including all data that was visible then. A running
+    /// node crashes first, and its next incarnation opens the copy. A node that is down stays down until its
+    /// scheduled boot.
     pub fn restore_disk(&mut self, node: NodeId, mut copy: Disk, down_us: u64) {
         if self.is_up(node) {
             self.die(node, Death::Process, down_us);
@@ -248,16 +254,17 @@ impl World {
         self.with_effects(node, self.stamp(node, None), |disk| disk.restore(copy));
         let state = self.node(node);
         state.restored_for = Some(state.life);
-        self.disk_changed_unasked();
+        self.invalidate_probe_cache();
     }
 
-    /// The life ends; `survival` says what is left of it.
+    /// Ends an incarnation and schedules the next boot. `survival` decides which disk changes survive.
     pub(super) fn end_life(&mut self, death: Death, down_us: u64, mut survival: Survival) {
         let (node, life, fault) = (survival.node, survival.life, survival.fault);
         let stamp = self.stamp(node, fault);
         let state = self.node(node);
-        assert!(state.status != Status::Down && state.life == life, "only a life can end");
-        let (during, gathering) = (state.during.take(), std::mem::take(&mut state.gathering));
+        assert!(state.status != Status::Down && state.life == life, "only a running incarnation can crash");
+        let during = state.during.take();
+        let gathering = std::mem::take(&mut state.gathering);
         state.status = Status::Down;
         state.last_death = Some(death);
         state.state.end();
@@ -275,7 +282,7 @@ impl World {
             let report = self.with_effects(node, stamp, fail);
             self.record(&Event::PowerLost { node, kept: report.kept, lost: report.lost });
         }
-        self.look_at_death(&survival);
+        self.probe_crash(&survival);
         let state = &mut self.nodes[node.index()];
         state.processor.restart();
         state.life = Life(life.0 + 1);
@@ -283,7 +290,7 @@ impl World {
         self.boot_at(self.now().plus_ns(down_us.saturating_mul(1_000)), node);
     }
 
-    /// A task of the node panicked, which `engine/no-panic` forbids: the life is over.
+    /// Records a task's panic, which violates `engine/no-panic` or `engine/no-thread`, and crashes the node.
     pub(super) fn panicked(&mut self, node: NodeId, life: Life, task: Task, panic: &Panic) {
         if !self.is_alive(node, life) {
             return;
@@ -295,8 +302,8 @@ impl World {
         self.die(node, Death::Process, REOPEN_AFTER_US);
     }
 
-    /// The store or the group commit of a life that goes on reports.
-    pub(super) fn commit_reports(&mut self, node: NodeId, life: Life, event: CommitEvent<'_>) {
+    /// Records an event from a running node's store or group commit, and starts any fault that it triggers.
+    pub(super) fn record_commit_event(&mut self, node: NodeId, life: Life, event: CommitEvent<'_>) {
         self.record(&Event::Commit { node, life, event });
         let state = self.node(node);
         match event {

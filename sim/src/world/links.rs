@@ -12,7 +12,7 @@ use crate::ledger::loss::LossCause;
 use crate::plan::{Fault, FaultKind, LinkFault};
 use crate::units::{FaultId, NodeId, SimTime};
 
-/// A direction of a link: who sends, to whom.
+/// One direction of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Direction {
     /// The sender.
@@ -22,14 +22,14 @@ pub struct Direction {
 }
 
 impl World {
-    /// Whoever may be connected again, is.
+    /// Opens every connection that has become possible.
     pub(super) fn connect_ready(&mut self) {
         for (node, connection) in self.network.connect_ready() {
             self.connected(node, connection);
         }
     }
 
-    /// Both ends have a connection from now on; `node` is one of them.
+    /// Notifies the protection at both ends of a new connection. `node` is one of them.
     pub(super) fn connected(&mut self, node: NodeId, connection: Connection) {
         let protection = self.protection();
         protection.connected(self, node, connection);
@@ -44,35 +44,36 @@ impl World {
         Some(connection)
     }
 
-    /// The connection between two nodes, as `from` sees it; the first where several stand.
+    /// The first open connection between two nodes, as `from` sees it.
     pub fn connection(&self, from: NodeId, to: NodeId) -> Option<Connection> {
         self.network.connections(from, to).next()
     }
 
-    /// A node closes a connection of its, if it stands.
+    /// Closes one of a node's connections, if it is open.
     pub fn close(&mut self, node: NodeId, connection: Connection) {
         let Some(lost) = self.network.disconnect(node, &connection) else { return };
-        let mut under_way = [0; 2];
+        let mut in_flight = [0; 2];
         for (frame, cause) in lost {
-            under_way[usize::from(frame.sent.from != node)] += 1;
+            in_flight[usize::from(frame.sent.from != node)] += 1;
             self.record_loss(&frame, cause);
         }
-        self.protection().disconnected(self, node, connection, under_way);
+        self.protection().disconnected(self, node, connection, in_flight);
     }
 
-    /// The other end of a connection that `node` closed, or died with, will notice.
+    /// Makes the peer notice, now or later, that `node` has closed a connection or crashed.
     pub fn other_end_notices(&mut self, node: NodeId, connection: Connection) {
         let (node, connection) = connection.other_end(node);
-        let (life, closed_at) = (self.nodes[node.index()].life, self.now());
+        let life = self.nodes[node.index()].life;
+        let closed_at = self.now();
         self.notice(Unnoticed { node, life, connection, closed_at });
     }
 
     pub(super) fn notice_now(&mut self, key: SlotKey) {
-        let unnoticed = self.unnoticed.free(key).expect("each is due once");
+        let unnoticed = self.unnoticed.free(key).expect("each notice is scheduled once");
         self.notice(unnoticed);
     }
 
-    /// A node notices that a connection of its has closed, or will later.
+    /// Notifies a node that a connection has closed, or schedules another check if it cannot know yet.
     fn notice(&mut self, unnoticed: Unnoticed) {
         let Unnoticed { node, life, connection, .. } = unnoticed;
         if !self.is_alive(node, life) {
@@ -88,7 +89,8 @@ impl World {
         }
     }
 
-    /// Hands a frame to the network. Where it is lost at once, gives the time at which its transport gives it up.
+    /// Sends a frame. If it is lost immediately, returns the time at which the sender's transport gives up on
+    /// it.
     pub fn send(&mut self, outgoing: Outgoing) -> Option<SimTime> {
         let Outgoing { from, to, lane, channel, message, copy, .. } = outgoing;
         let bytes = u32::try_from(outgoing.bytes.len()).expect("a frame is below 4 GiB");
@@ -114,7 +116,7 @@ impl World {
         }
     }
 
-    /// A delivery is due.
+    /// Handles a frame whose delivery is due.
     pub(super) fn deliver(&mut self, handle: FrameHandle) {
         match self.network.deliver(self.timeline.now(), handle) {
             Delivery::Delivered { frame, duplicate, again } => {
@@ -142,7 +144,7 @@ impl World {
         self.record(&Event::FrameLost { frame: frame.number, message: frame.sent.message, cause });
     }
 
-    /// Hands a frame on to its receiver, unless that is stalled behind its transport.
+    /// Passes a frame from the transport to its receiver, or holds it back while the receiver is stalled.
     pub fn hand_on(&mut self, frame: Frame, duplicate: bool) {
         if self.network.is_receiver_stalled(&frame) {
             let direction = Direction { from: frame.sent.from, to: frame.sent.to };
@@ -152,7 +154,7 @@ impl World {
         }
     }
 
-    /// What a dead life's connections held is lost.
+    /// Closes a crashed node's connections and records their frames as lost.
     pub(super) fn end_traffic(&mut self, node: NodeId) {
         let closed = self.network.die(node);
         for (frame, cause) in closed.lost {
@@ -168,10 +170,10 @@ impl World {
         }
     }
 
-    /// A fault of a link begins.
+    /// Starts a link fault, first creating the link if it exists only on demand.
     pub(super) fn begin_link_fault(&mut self, fault: &Fault) {
         let FaultKind::Link { from, to, number, one_way, fault: kind } = fault.kind else {
-            unreachable!("only a fault of a link begins there");
+            unreachable!("the fault is a link fault");
         };
         if !self.network.are_linked(from, to)
             && let Some(link) = self.protection().link(&self.plan, from, to)
@@ -180,8 +182,8 @@ impl World {
         }
         self.network.begin_fault(fault.id, (from, to), number, one_way, kind);
         if kind == LinkFault::DropConnection {
-            let standing = self.network.connections(from, to);
-            let named = standing.filter(|connection| number.is_none_or(|number| number == connection.number));
+            let open = self.network.connections(from, to);
+            let named = open.filter(|connection| number.is_none_or(|number| number == connection.number));
             for connection in named.collect::<Vec<_>>() {
                 self.close(from, connection);
             }
@@ -191,10 +193,10 @@ impl World {
         }
     }
 
-    /// A fault of a link ends.
+    /// Ends a link fault, reschedules the frames that it delayed, and reconnects nodes.
     pub(super) fn end_link_fault(&mut self, fault: FaultId) {
         let scheduled = self.network.end_fault(self.timeline.now(), fault);
-        // Receivers that nothing stalls any more hand on what they hold, in order.
+        // Receivers that are no longer stalled get their held frames, in order.
         for (frame, duplicate) in std::mem::take(&mut self.held_back).into_values().flatten() {
             self.hand_on(frame, duplicate);
         }

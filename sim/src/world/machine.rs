@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-/// One life's machine.
+/// The machine of one incarnation.
 #[derive(Clone)]
 pub struct SimMachine {
     pub(super) shared: Shared,
@@ -34,19 +34,19 @@ pub struct SimMachine {
 }
 
 impl SimMachine {
-    /// Runs a task on this machine, whatever the engine's view of it.
+    /// Spawns a task of any kind, not only one of the engine.
     pub fn start(&self, task: Task, run: BoxFuture<'static, ()>) {
         executor::spawn(&self.executor, Polled::new(self, task, run));
     }
 
-    /// Does something with the world if this life goes on.
+    /// Calls `act` with the world, unless this incarnation has ended.
     pub(super) fn alive<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
         self.shared.try_with(|world| world.is_alive(self.node, self.life).then(|| act(world))).flatten()
     }
 
     fn submit(&self, request: Request) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         let (node, life) = (self.node, self.life);
-        // Once begun, the operation happens whether or not anybody waits for it.
+        // Once submitted, the operation executes even if this future is dropped.
         Box::pin(Wait {
             shared: self.shared.clone(),
             begin: Some(move |world: &mut World| world.submit_disk(node, life, request)),
@@ -103,7 +103,7 @@ impl Machine for SimMachine {
     }
 
     fn observe(&self, event: CommitEvent<'_>) {
-        self.alive(|world| world.commit_reports(self.node, self.life, event));
+        self.alive(|world| world.record_commit_event(self.node, self.life, event));
     }
 
     fn report(&self, event: &dyn Reported) {
@@ -111,7 +111,7 @@ impl Machine for SimMachine {
     }
 }
 
-/// A wait for something of the world: begins at its first poll.
+/// A future that waits for a slot in the world to be filled. It opens the slot when it is first polled.
 pub struct Wait<F, T = ()> {
     shared: Shared,
     begin: Option<F>,
@@ -121,7 +121,8 @@ pub struct Wait<F, T = ()> {
 }
 
 impl<F: FnOnce(&mut World) -> Option<SlotKey> + Unpin> Wait<F> {
-    /// Waits for the timer that `begin` opens; without end where it opens none, since the life is over.
+    /// Waits for the timer that `begin` opens. Never completes if `begin` returns `None`, which means that
+    /// the incarnation has ended.
     pub fn new(shared: Shared, begin: F) -> Self {
         Self {
             shared,

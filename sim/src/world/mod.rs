@@ -80,15 +80,16 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-/// The directory that exists on a node's disk before its first boot; what runs there makes its own below it.
+/// The directory that exists on a node's disk before its first boot. Programs create their files below it.
 pub const DATA_DIRECTORY: &str = "data";
 
-/// The world, shared by the driver and the machines of every life. One thread only: the lock is never contended.
+/// A handle to the world, shared by the driver and all machines. A run has one thread, so the lock is never
+/// contended.
 #[derive(Clone)]
 pub struct Shared(Arc<Mutex<Option<Box<World>>>>);
 
 impl Shared {
-    /// Does something with the world. Never nested: whatever runs inside must not call back into a machine.
+    /// Calls `act` with the world. The lock is not reentrant, so `act` must not call back into a machine.
     ///
     /// # Panics
     /// If the run is over and the world has been released.
@@ -98,7 +99,7 @@ impl Shared {
 
     /// Like [`Shared::with`], for code that a destructor can reach after the world has been released.
     fn try_with<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
-        // A panic inside the world is a defect of the simulator, told as such by the driver; destructors still run.
+        // Ignore poisoning so that destructors still run. The driver reports the panic as a simulator defect.
         self.0.lock().unwrap_or_else(PoisonError::into_inner).as_deref_mut().map(act)
     }
 
@@ -113,7 +114,7 @@ impl Shared {
         drop(world);
     }
 
-    /// Whether the simulator itself has panicked: what the world holds is not to be believed.
+    /// Whether the simulator itself has panicked, so that the world's state cannot be trusted.
     pub fn is_broken(&self) -> bool {
         self.0.is_poisoned()
     }
@@ -122,7 +123,7 @@ impl Shared {
 /// Everything that exists in one run.
 pub struct World {
     pub(crate) plan: Arc<Plan>,
-    /// What it keeps for the protection.
+    /// The protection's own state for this run.
     kept: Box<dyn Any + Send>,
     shared: Weak<Mutex<Option<Box<World>>>>,
     ready: Arc<ReadyTasks>,
@@ -131,7 +132,7 @@ pub struct World {
     nodes: Vec<NodeState>,
     disks: Vec<Disk>,
     network: Network,
-    /// What receivers hold that are stalled behind their transport, by channel; whether each is a duplicate.
+    /// Frames held for stalled receivers, by direction and channel, each with whether it is a duplicate.
     held_back: BTreeMap<(Direction, u8), Vec<(Frame, bool)>>,
     faults: ActiveFaults,
     ledger: Ledger,
@@ -155,20 +156,21 @@ pub struct World {
     /// The latest arrival time of any frame sent so far.
     last_arrival_due: SimTime,
     ended: bool,
-    /// The task that is being polled, or else what was due last; kept only where somebody looks on who asks for it.
+    /// The task being polled, or else the latest queue entry. Tracked only if the ledger has a sink.
     doer: Doer,
     planted: Option<Arc<Planted>>,
     store_root: DiskPath,
-    /// What the simulator said when it panicked.
+    /// Why the run was aborted, such as the message of a panic in the simulator.
     pub(crate) failure: Option<String>,
     prober: Option<Box<Prober>>,
 }
 
 impl World {
-    /// The world at time zero: every node is about to boot. Beside the run `probe` is looked at.
+    /// Creates the world at time zero, with every node about to boot. `probe` selects crash points to
+    /// inspect.
     ///
     /// # Errors
-    /// [`PlanError`] when the plan cannot be.
+    /// [`PlanError`] if the plan is invalid.
     pub fn begin(
         plan: Arc<Plan>,
         executor: executor::Handle,
@@ -229,7 +231,7 @@ impl World {
         Ok(shared)
     }
 
-    /// Everything that the plan says is due.
+    /// Schedules the first boots, the plan's timed faults and actions, quiescence and the end.
     fn schedule(&mut self) {
         for node in (0..).map(NodeId).take(self.nodes.len()) {
             self.timeline.at(SimTime(0), Due::Boot(node));
@@ -252,7 +254,7 @@ impl World {
         self.timeline.at(SimTime::from_us(self.plan.end_us), Due::End);
     }
 
-    /// Has a node boot that is down then.
+    /// Schedules a boot, which has no effect if the node is up at that time.
     pub fn boot_at(&mut self, at: SimTime, node: NodeId) {
         self.timeline.at(at, Due::Boot(node));
     }
@@ -265,8 +267,8 @@ impl World {
         }
     }
 
-    /// Has [`Protection::due`](crate::protection::Protection::due) called then, with this number. Where the machine of a node
-    /// does it, it waits while that is paused.
+    /// Schedules a call to [`Protection::due`](crate::protection::Protection::due) with `number`. If `node`
+    /// is given, the call waits while that node's machine is paused.
     pub fn due_at(&mut self, at: SimTime, node: Option<NodeId>, number: u32) {
         self.timeline.at(at, Due::Own { node, number });
     }
@@ -276,25 +278,25 @@ impl World {
         self.plan.protection
     }
 
-    /// What the world keeps for the protection.
+    /// The protection's own state for this run.
     ///
     /// # Panics
-    /// When it is of another type.
+    /// If the state is not a `T`.
     #[inline]
     pub fn kept<T: Any>(&self) -> &T {
         self.kept.downcast_ref().expect("a run has one protection")
     }
 
-    /// The same, to change it.
+    /// Like [`World::kept`], but mutable.
     ///
     /// # Panics
-    /// When it is of another type.
+    /// If the state is not a `T`.
     #[inline]
     pub fn kept_mut<T: Any>(&mut self) -> &mut T {
         self.kept.downcast_mut().expect("a run has one protection")
     }
 
-    /// Writes an event down. What is dropped while the run is taken apart after its end is no part of it.
+    /// Records an event. Events after the end of the run, such as those from destructors, are ignored.
     pub fn record(&mut self, event: &Event<'_>) {
         if self.ended {
             return;
@@ -323,7 +325,7 @@ impl World {
         }
     }
 
-    /// What is seen of a node and its protection.
+    /// Records a protection-specific observation.
     pub fn see(&mut self, event: &dyn Seen) {
         self.record(&Event::Seen { event });
     }
@@ -337,7 +339,8 @@ impl World {
         }
     }
 
-    /// What the run gave.
+    /// Finishes the checks and metrics, and returns the run's outcome. `cut` is why it ended early, if it
+    /// did.
     pub fn outcome(&mut self, cut: Option<Cut>) -> Outcome {
         self.ended = false;
         self.protection().over(self);
@@ -379,7 +382,7 @@ impl World {
             .collect()
     }
 
-    /// Ends every life without an event: the run is over.
+    /// Stops every node at the end of the run, without recording events.
     fn kill_all(&mut self) {
         for state in &mut self.nodes {
             state.status = Status::Down;

@@ -16,7 +16,7 @@ pub(crate) enum Panic {
     Other(String),
 }
 
-/// The name of the threads that runs run on.
+/// The name of the threads that execute runs.
 pub(crate) const THREAD_NAME: &str = "groundhog-run";
 
 /// The last panic on this thread.
@@ -28,24 +28,24 @@ pub(crate) fn caught() -> Panic {
 pub(crate) fn keep_panics_of_runs() {
     static ONCE: std::sync::Once = std::sync::Once::new();
     ONCE.call_once(|| {
-        let others = std::panic::take_hook();
+        let previous_hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
             if std::thread::current().name() != Some(THREAD_NAME) {
-                others(panic);
-            } else if std::env::var_os("RUST_BACKTRACE").is_some_and(|asked| asked == "full") {
+                previous_hook(panic);
+            } else if std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value == "full") {
                 eprintln!("in a run: {panic}\n{}", std::backtrace::Backtrace::force_capture());
             }
-            if let Some(place) = panic.location() {
-                let path = place.file();
-                // Where the standard library asks the system for threads: madsim lets that fail, and a failure there is
-                // asserted to be impossible.
+            if let Some(location) = panic.location() {
+                let path = location.file();
+                // madsim makes thread creation fail, and the standard library then panics in its platform
+                // code.
                 let starting_a_thread = path.contains("library/std/src/sys/") && path.contains("thread");
-                // The file's name alone: where the sources lie differs from machine to machine.
+                // Keep only the file name, because the source directory differs between machines.
                 let file = path.rsplit('/').next().unwrap_or_default();
                 let text = panic.payload_as_str().unwrap_or("no message");
                 PANICKED.set(match starting_a_thread {
                     true => Panic::Thread,
-                    false => Panic::Other(format!("{text} ({file}:{})", place.line())),
+                    false => Panic::Other(format!("{text} ({file}:{})", location.line())),
                 });
             }
         }));

@@ -14,14 +14,14 @@ use std::time::{Instant, SystemTime};
 
 macro_rules! plants {
     ($($variant:ident, $id:literal, $says:literal;)*) => {
-        /// Something that is planted.
+        /// A kind of nondeterminism to inject.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Plant {
             $(#[doc = $says] $variant,)*
         }
 
         impl Plant {
-            /// Every one.
+            /// All kinds.
             pub const ALL: &'static [Plant] = &[$(Plant::$variant,)*];
 
             /// Its id.
@@ -31,7 +31,7 @@ macro_rules! plants {
                 }
             }
 
-            /// What it does, and what is to come of it.
+            /// A description of what it does and of the expected result.
             pub const fn says(self) -> &'static str {
                 match self {
                     $(Self::$variant => $says,)*
@@ -63,51 +63,51 @@ plants! {
 }
 
 impl Plant {
-    /// The plant of this id.
+    /// Looks up a kind by its id.
     pub fn from_id(id: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|plant| plant.id() == id)
     }
 }
 
-/// How many keys the map has: for no two processes all pairs of them come in the same order.
+/// The number of keys in the map: enough that no two processes order all pairs in the same way.
 const KEYS: u64 = 4_096;
 
-/// Sizes that a message may have because of a plant.
+/// The number of distinct message sizes that can be injected.
 const SIZES: u64 = 1_000;
 
-/// A plant in one run.
+/// The state of the injected nondeterminism in one run.
 #[derive(Debug)]
 pub struct Planted {
     plant: Plant,
-    /// The keys in the order of the map, once that is made.
+    /// The map's iteration order, once the map has been built.
     order: OnceLock<Vec<u64>>,
-    /// What a thread keeps increasing until this is dropped.
+    /// A counter that a background thread increments until this is dropped.
     counter: Option<Arc<AtomicU64>>,
     struck: AtomicBool,
 }
 
 impl Planted {
-    /// Plants it. Is called before the run begins, on a thread that is none of its own.
+    /// Prepares the injection. Call this before the run begins, and not on the run's thread.
     pub fn before_the_run(plant: Plant) -> Self {
         let order = if plant == Plant::MapBefore { order_of_a_map().into() } else { OnceLock::new() };
         let counter = (plant == Plant::CounterBefore).then(start_counting);
         Self { plant, order, counter, struck: AtomicBool::new(false) }
     }
 
-    /// Whether messages that wait for each other leave in the order of a map.
+    /// Whether a map's iteration order decides the order in which pairs of messages are sent.
     pub fn reorders(&self) -> bool {
         matches!(self.plant, Plant::MapBefore | Plant::MapInside)
     }
 
-    /// Whether the map turns this pair of messages round.
+    /// Whether the map's order swaps this pair of messages.
     pub fn swaps(&self, pair: u64) -> bool {
         let order = self.order.get_or_init(order_of_a_map);
-        let place = |key: u64| order.iter().position(|other| *other == key);
+        let position = |key: u64| order.iter().position(|other| *other == key);
         let first = 2 * (pair % (KEYS / 2));
-        place(first) > place(first + 1)
+        position(first) > position(first + 1)
     }
 
-    /// How many bytes a message has because of the plant.
+    /// The size of the next message, if this kind of injection controls it.
     pub fn bytes(&self) -> Option<u32> {
         let drawn = match self.plant {
             Plant::CounterBefore => self.counter.as_deref().map_or(0, next_count),
@@ -118,7 +118,7 @@ impl Planted {
         Some(1 + u32::try_from(drawn % SIZES).expect("below a thousand"))
     }
 
-    /// A sending task is about to sign.
+    /// Called by a sending task before it signs. Starts a thread or hangs, if that is the injection.
     pub async fn before_signing(&self) {
         match self.plant {
             Plant::ThreadInside if !self.struck.swap(true, Ordering::Relaxed) => start_a_thread(),
@@ -136,7 +136,7 @@ impl Planted {
         }
     }
 
-    /// The run is over.
+    /// Makes a metric depend on the process id, if that is the injection.
     pub(super) fn at_the_end(&self, outcome: &mut Outcome) {
         if self.plant == Plant::FigureOfProcess {
             outcome.intended += u64::from(std::process::id());
@@ -144,7 +144,7 @@ impl Planted {
     }
 }
 
-/// The keys of a map whose hasher is the standard library's, in its order.
+/// The keys of a new standard `HashMap`, in iteration order.
 #[expect(clippy::disallowed_types, reason = "its order is what is planted")]
 fn order_of_a_map() -> Vec<u64> {
     let map: std::collections::HashMap<u64, ()> = (0..KEYS).map(|key| (key, ())).collect();
@@ -163,7 +163,8 @@ fn entropy() -> u64 {
     u64::from_le_bytes(bytes)
 }
 
-/// Real time would differ in every call: that of day, and how long some work takes.
+/// A value derived from the time of day and the duration of some work. With real clocks it would differ in
+/// every call.
 fn time() -> u64 {
     let begun = Instant::now();
     let of_day = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |time| time.as_nanos());
@@ -172,7 +173,7 @@ fn time() -> u64 {
     u64::try_from((of_day + begun.elapsed().as_nanos()) % u128::from(u64::MAX)).expect("below 2^64")
 }
 
-/// A count that a thread keeps increasing until it is dropped.
+/// Starts a thread that increments the returned counter until the counter is dropped.
 #[expect(clippy::disallowed_methods, reason = "a thread beside the run is what is planted")]
 fn start_counting() -> Arc<AtomicU64> {
     let count = Arc::new(AtomicU64::new(0));
@@ -185,7 +186,7 @@ fn start_counting() -> Arc<AtomicU64> {
     count
 }
 
-/// A count that was not seen before: one to which it has moved whatever the system runs beside it.
+/// Waits for the counter to change, so that the result is new however threads are scheduled.
 fn next_count(counter: &AtomicU64) -> u64 {
     let before = counter.load(Ordering::Relaxed);
     loop {

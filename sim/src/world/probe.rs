@@ -17,52 +17,53 @@ use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// What is looked at beside a run. The deaths that the plan decides always are.
+/// Selects extra crash points to inspect during a run. Crashes whose survivors the plan lists are always
+/// inspected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Probe {
-    /// The life whose points are looked at.
+    /// The incarnation whose crash points are listed.
     pub life: Option<ProbedLife>,
 }
 
-/// A life whose points are looked at.
+/// An incarnation whose crash points are listed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProbedLife {
-    /// Whose.
+    /// The node.
     pub node: NodeId,
-    /// Which.
+    /// The incarnation.
     pub life: Life,
-    /// Until its engines are open; else as long as faults may begin.
+    /// Whether to stop once its engines are open. Otherwise probing continues until quiescence.
     pub opening: bool,
-    /// The points, by number, of which it is asked what would be left.
+    /// The indices of the points at which to compute the possible disk states.
     pub images_of: Range<u64>,
-    /// Each state is given once, at the first point that leaves it.
+    /// Whether to report each state only at the first point that can leave it.
     pub once: bool,
-    /// States of one death that are looked at most.
+    /// The maximum number of states to enumerate for one crash.
     pub most_images: usize,
 }
 
-/// What was seen.
+/// The results of a probe.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Probed {
-    /// The points, in their order; their places are their numbers.
+    /// The crash points, in order of occurrence.
     pub points: Vec<Point>,
-    /// The deaths that the plan decides, in their order.
+    /// The crashes whose survivors the plan lists, in order of occurrence.
     pub deaths: Vec<DeathSeen>,
-    /// The life was to be looked at until its engines were open, and quiescence came first: what it did from then on no
-    /// fault may strike.
+    /// Whether quiescence came before the engines were open, with [`ProbedLife::opening`] set. The rest of
+    /// the startup then has no crash points, because no fault may follow quiescence.
     pub late: bool,
 }
 
-/// A point at which the life could be ended.
+/// A point at which the incarnation could crash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Point {
-    /// Where it is.
+    /// The trigger that makes a crash strike here.
     pub at: When,
     /// True simulated time.
     pub time: SimTime,
-    /// Names what the life has given out so far: 0 while that is nothing.
+    /// A digest of the incarnation's externally visible events so far, or 0 if there were none.
     pub given_out: u128,
-    /// Deaths of the plan itself that strike at the very place.
+    /// The plan's own crashes that strike at this point.
     pub own: Vec<FaultId>,
     /// What a process crash would leave.
     pub process: Left,
@@ -70,45 +71,45 @@ pub struct Point {
     pub power: Left,
 }
 
-/// What one death would leave.
+/// The disk states that one crash could leave.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Left {
-    /// Distinct states.
+    /// The number of distinct states.
     pub seen: u64,
-    /// These, or those not seen at an earlier point.
+    /// The states. With [`ProbedLife::once`], only those that no earlier point could leave.
     pub images: BTreeMap<State, Survivors>,
-    /// The bound was hit: there are more.
+    /// Whether states were omitted because of a limit.
     pub more: bool,
 }
 
-/// A death that the plan decides, as it came.
+/// The result of a crash whose survivors the plan lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeathSeen {
-    /// Which.
+    /// The crash's id.
     pub fault: FaultId,
-    /// How many changes it decided.
+    /// The number of changes that it decided.
     pub of: u32,
-    /// What it left.
+    /// The disk state that it left.
     pub state: State,
 }
 
-/// The operations that a death would cut short and that it asks about, by number; the struck one first.
-type Cut = Vec<u64>;
+/// The numbers of the operations that a crash would interrupt, starting with the one that it strikes.
+type InterruptedOperations = Vec<u64>;
 
 /// The probe of one run.
 #[derive(Debug, Default)]
 pub(super) struct Prober {
     life: Option<ProbedLife>,
-    /// What a life gives out, which binds its node from then on.
+    /// The kinds of event that are externally visible, and so commit the node to something.
     gives_out: EventMask,
     probed: Probed,
-    /// Whether the life has booted.
+    /// Whether the incarnation is running.
     begun: bool,
     given_out: u128,
     steps: BTreeMap<Step, u32>,
     seen: BTreeSet<(Death, State)>,
-    /// What was left at the last point, as long as the disk has not changed.
-    last: Option<(Cut, Ends)>,
+    /// Caches the states of the previous point until the disk changes.
+    last: Option<(InterruptedOperations, Ends)>,
 }
 
 impl Prober {
@@ -116,17 +117,19 @@ impl Prober {
         Self { life: probe.life, gives_out, ..Self::default() }
     }
 
-    /// Looks at one event.
+    /// Tracks the probed incarnation's lifecycle and externally visible events.
     pub(super) fn event(&mut self, at: SimTime, event: &Event<'_>) {
         let Some(ProbedLife { node, life, opening, .. }) = self.life else { return };
         let is_of_life = event.place() == (Some(node), Some(life));
         match event {
             Event::Booted { .. } if is_of_life => {
-                (self.begun, self.probed.late) = (true, opening);
+                self.begun = true;
+                self.probed.late = opening;
             }
             Event::Ready { .. } if is_of_life => self.probed.late = false,
             Event::Died { .. } if is_of_life => {
-                (self.begun, self.probed.late) = (false, false);
+                self.begun = false;
+                self.probed.late = false;
             }
             Event::Quiesced if self.probed.late => self.life = None,
             _ if self.begun && event.place().0 == Some(node) && self.gives_out.holds(event.number()) => {
@@ -146,7 +149,7 @@ impl Prober {
     }
 }
 
-/// Names that `open` deletes unread: temporaries of the store.
+/// Whether a path is one of the store's temporary files, which `open` deletes without reading.
 pub(super) fn deleted_unread(root: &DiskPath, path: &DiskPath) -> bool {
     let text = path.as_str();
     let inside = text.rfind('/').is_some_and(|at| text[..at] == *root.as_str());
@@ -154,14 +157,14 @@ pub(super) fn deleted_unread(root: &DiskPath, path: &DiskPath) -> bool {
 }
 
 impl World {
-    /// What the probe saw.
+    /// Takes the results of the probe.
     pub fn probed(&mut self) -> Probed {
         self.prober.take().map(|prober| prober.probed).unwrap_or_default()
     }
 
-    /// A disk operation is at one of its phases.
+    /// Records a crash point at one phase of a disk operation.
     #[inline]
-    pub(super) fn look_at_operation(&mut self, key: SlotKey, phase: Phase) {
+    pub(super) fn probe_operation(&mut self, key: SlotKey, phase: Phase) {
         let Some(prober) = self.prober.as_mut().filter(|prober| prober.life.is_some()) else { return };
         let call = self.disk_answers.meta(key).expect("the slot is open");
         let (node, life, operation) = (call.node, call.life, call.number);
@@ -169,59 +172,63 @@ impl World {
             prober.last = None;
         }
         let own = call.strike.map(|(index, _)| index);
-        if self.is_looked_at(node, life) {
-            self.look(When::Operation { node, life, operation, phase }, own.as_slice());
+        if self.is_probed(node, life) {
+            self.record_point(When::Operation { node, life, operation, phase }, own.as_slice());
         }
     }
 
-    /// An engine has reported a step; `own` are the plan's deaths that strike at it.
-    pub(super) fn look_at_step(&mut self, node: NodeId, life: Life, step: Step, own: &[usize]) {
-        if !self.is_looked_at(node, life) {
+    /// Records a crash point at a step of the engine. `own` holds the indices of the plan's faults that are
+    /// due at it.
+    pub(super) fn probe_step(&mut self, node: NodeId, life: Life, step: Step, own: &[usize]) {
+        if !self.is_probed(node, life) {
             return;
         }
-        let prober = self.prober.as_mut().expect("somebody looks");
+        let prober = self.prober.as_mut().expect("a probe is active");
         let count = prober.steps.entry(step).or_default();
         *count += 1;
         let at = When::Step { node, life, step, table: None, count: *count };
-        self.look(at, own);
+        self.record_point(at, own);
     }
 
-    /// A life has ended, and the disk with it.
-    pub(super) fn look_at_death(&mut self, death: &Survival) {
-        let (Some(prober), Some(fault), Some(asked)) = (&mut self.prober, death.fault, death.asked()) else {
+    /// Records the disk state after a crash, if the plan lists its survivors.
+    pub(super) fn probe_crash(&mut self, death: &Survival) {
+        let (Some(prober), Some(fault), Some(decided)) = (&mut self.prober, death.fault, death.decided())
+        else {
             return;
         };
         let unread: Unread<'_> = &|path| deleted_unread(&self.store_root, path);
-        let of = u32::try_from(asked).unwrap_or(u32::MAX);
+        let of = u32::try_from(decided).unwrap_or(u32::MAX);
         let state = self.disks[death.node.index()].state(unread);
         prober.probed.deaths.push(DeathSeen { fault, of, state });
     }
 
-    /// The disk of a life has changed without an operation of it.
-    pub(super) fn disk_changed_unasked(&mut self) {
+    /// Invalidates the cached states. Call this when a disk changes other than by a node's operation.
+    pub(super) fn invalidate_probe_cache(&mut self) {
         if let Some(prober) = &mut self.prober {
             prober.last = None;
         }
     }
 
-    fn is_looked_at(&self, node: NodeId, life: Life) -> bool {
-        let looked_at = self.prober.as_ref().and_then(|prober| prober.life.as_ref());
-        looked_at.is_some_and(|looked_at| {
-            let due = !looked_at.opening || self.nodes[node.index()].status == Status::Opening;
-            looked_at.node == node && looked_at.life == life && due
+    fn is_probed(&self, node: NodeId, life: Life) -> bool {
+        let probed = self.prober.as_ref().and_then(|prober| prober.life.as_ref());
+        probed.is_some_and(|probed| {
+            let due = !probed.opening || self.nodes[node.index()].status == Status::Opening;
+            probed.node == node && probed.life == life && due
         }) && !self.quiesced
             && self.is_alive(node, life)
     }
 
-    fn look(&mut self, at: When, own: &[usize]) {
-        let mut prober = self.prober.take().expect("somebody looks");
-        let life = prober.life.clone().expect("a life is looked at");
+    fn record_point(&mut self, at: When, own: &[usize]) {
+        let mut prober = self.prober.take().expect("a probe is active");
+        let life = prober.life.clone().expect("an incarnation is being probed");
         let own = own.iter().map(|index| &self.plan.faults[*index]);
         let own = own.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. })).map(|fault| fault.id);
-        let (own, time, given_out) = (own.collect(), self.now(), prober.given_out);
+        let own = own.collect();
+        let time = self.now();
+        let given_out = prober.given_out;
         let (mut process, mut power) = (Left::default(), Left::default());
         if life.images_of.contains(&(prober.probed.points.len() as u64)) {
-            let ends = self.ends(&mut prober, &life, at);
+            let ends = self.crash_states(&mut prober, &life, at);
             process = prober.left(Death::Process, ends.process, life.once);
             power = prober.left(Death::Power, ends.power, life.once);
         }
@@ -229,23 +236,23 @@ impl World {
         self.prober = Some(prober);
     }
 
-    fn ends(&mut self, prober: &mut Prober, life: &ProbedLife, at: When) -> Ends {
-        let mut cut: Vec<(u64, Request)> = Vec::new();
-        for (number, key) in self.disk_calls_under_way(life.node, life.life) {
+    fn crash_states(&mut self, prober: &mut Prober, life: &ProbedLife, at: When) -> Ends {
+        let mut interrupted: Vec<(u64, Request)> = Vec::new();
+        for (number, key) in self.outstanding_disk_calls(life.node, life.life) {
             let Some(call) = self.disk_answers.waiting(key) else { continue };
             let request = call.request.clone();
             match at {
-                // An operation has not begun before it, and is done with after it.
+                // The struck operation is in flight only in the `Partly` phase.
                 When::Operation { operation, phase, .. } if operation == number => {
                     if phase == Phase::Partly {
-                        cut.insert(0, (number, request));
+                        interrupted.insert(0, (number, request));
                     }
                 }
-                _ => cut.push((number, request)),
+                _ => interrupted.push((number, request)),
             }
         }
-        cut.retain(|(_, request)| request.changes_the_disk());
-        let (numbers, requests): (Cut, Vec<Request>) = cut.into_iter().unzip();
+        interrupted.retain(|(_, request)| request.changes_the_disk());
+        let (numbers, requests): (InterruptedOperations, Vec<Request>) = interrupted.into_iter().unzip();
         if let Some((known, ends)) = &prober.last
             && *known == numbers
         {

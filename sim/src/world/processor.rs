@@ -1,8 +1,8 @@
-//! A node's processors: cores that are busy until a time, and what work costs on them.
+//! Models a node's processor cores and the cost of work on them.
 //!
-//! Promise: work begins on the core that is free first, never before it was charged, and takes its cost times the factor
-//! of the faults that were on when it was charged; at quiescence, what is left of it takes its cost alone. No core does
-//! two things at once.
+//! Work starts on the first core to become free, never before it is submitted, and each core does one thing
+//! at a time. It takes its cost multiplied by the slowdowns that were active at submission. At quiescence,
+//! the remaining work returns to normal speed.
 
 use super::completions::SlotKey;
 use crate::plan::Costs;
@@ -10,7 +10,7 @@ use crate::units::{FaultId, SimTime};
 use groundhog_engine::host::Work;
 use smallvec::SmallVec;
 
-/// What a piece of work costs in nanoseconds of one core. Bytes are rounded up to a whole nanosecond, once for each kind.
+/// The cost of some work in nanoseconds on one core. The costs of hashing and of coding are each rounded up.
 pub fn cost_ns(work: &Work, costs: &Costs) -> u64 {
     let kib = |bytes: u32, kib_ns: u64| (u128::from(bytes) * u128::from(kib_ns)).div_ceil(1_024);
     let ns = u128::from(work.signatures) * u128::from(costs.signature_ns)
@@ -25,13 +25,13 @@ pub fn cost_ns(work: &Work, costs: &Costs) -> u64 {
 pub struct Processor {
     busy_until: SmallVec<[SimTime; 8]>,
     slow: SmallVec<[(FaultId, u32); 1]>,
-    /// Work that was charged while a fault made it slow, and what waits behind it, in the order of charging.
-    stretched: Vec<Stretched>,
+    /// Work that was submitted during a slowdown or queued behind such work, in submission order.
+    slowed_work: Vec<SlowedWork>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Stretched {
-    /// What waits for it.
+struct SlowedWork {
+    /// The timer that fires when the work is done.
     timer: SlotKey,
     core: usize,
     cost_ns: u64,
@@ -39,30 +39,31 @@ struct Stretched {
     until: SimTime,
 }
 
-impl Stretched {
-    /// What is left of it as if nothing had ever made it slow, rounded up.
-    fn left_ns(&self, now: SimTime) -> u64 {
+impl SlowedWork {
+    /// The remaining time at normal speed, rounded up.
+    fn remaining_ns(&self, now: SimTime) -> u64 {
         if self.begins >= now || self.until <= self.begins {
             return self.cost_ns;
         }
         let (left, whole) = (self.until.0 - now.0, self.until.0 - self.begins.0);
-        let left_ns = (u128::from(self.cost_ns) * u128::from(left)).div_ceil(u128::from(whole));
-        u64::try_from(left_ns).expect("no more than its cost")
+        let remaining_ns = (u128::from(self.cost_ns) * u128::from(left)).div_ceil(u128::from(whole));
+        u64::try_from(remaining_ns).expect("no more than its cost")
     }
 }
 
 impl Processor {
-    /// Idle cores.
+    /// Creates a processor with idle cores.
     ///
     /// # Panics
-    /// When there are none.
+    /// If `cores` is 0.
     pub fn new(cores: u8) -> Self {
         assert!(cores > 0, "a node has at least one core");
         let busy_until = smallvec::smallvec![SimTime(0); usize::from(cores)];
-        Self { busy_until, slow: SmallVec::new(), stretched: Vec::new() }
+        Self { busy_until, slow: SmallVec::new(), slowed_work: Vec::new() }
     }
 
-    /// When work of this cost that is handed over now will be done: on the core that is free first, the lowest of equals.
+    /// Queues work on the first core to become free, preferring the lowest index, and returns its completion
+    /// time.
     pub fn occupy(&mut self, timer: SlotKey, now: SimTime, cost_ns: u64) -> SimTime {
         let factor = self.factor();
         let cores = self.busy_until.iter_mut().enumerate();
@@ -70,39 +71,39 @@ impl Processor {
         let begins = (*first_free).max(now);
         let until = begins.plus_ns(cost_ns.saturating_mul(factor));
         *first_free = until;
-        if factor > 1 || !self.stretched.is_empty() {
-            self.stretched.retain(|work| work.until > now);
-            self.stretched.push(Stretched { timer, core, cost_ns, begins, until });
+        if factor > 1 || !self.slowed_work.is_empty() {
+            self.slowed_work.retain(|work| work.until > now);
+            self.slowed_work.push(SlowedWork { timer, core, cost_ns, begins, until });
         }
         until
     }
 
-    /// The process has died: its work is gone, and every core is free. Faults of the machine stay on.
+    /// Discards all work after a crash. Slowdowns remain active.
     pub fn restart(&mut self) {
         self.busy_until.fill(SimTime(0));
-        self.stretched.clear();
+        self.slowed_work.clear();
     }
 
-    /// From now on work takes `factor` times as long; several such faults multiply.
+    /// Makes new work take `factor` times as long. Simultaneous slowdowns multiply.
     pub fn begin_slow(&mut self, id: FaultId, factor: u32) {
         self.slow.push((id, factor.max(1)));
     }
 
-    /// The fault ends; one that is not on ends without effect. Work charged before keeps its time.
+    /// Ends a slowdown, if it is active. Work that was already submitted keeps its completion time.
     pub fn end_slow(&mut self, id: FaultId) {
         self.slow.retain(|(slow, _)| *slow != id);
     }
 
-    /// Every fault ends (quiescence), and so does what it did to work that is under way or waits: gives what is done
-    /// sooner because of that, and when.
+    /// Ends all slowdowns at quiescence, including for running and queued work. Returns the new completion
+    /// time and the timer of all work that now finishes sooner.
     pub fn heal_all(&mut self, now: SimTime) -> Vec<(SimTime, SlotKey)> {
         self.slow.clear();
         let mut free_at: SmallVec<[Option<SimTime>; 8]> = smallvec::smallvec![None; self.busy_until.len()];
         let mut sooner = Vec::new();
-        for work in std::mem::take(&mut self.stretched).into_iter().filter(|work| work.until > now) {
-            // The first of a core may wait for work that was never slow.
+        for work in std::mem::take(&mut self.slowed_work).into_iter().filter(|work| work.until > now) {
+            // The first slowed work on a core may be queued behind work that was never slowed.
             let begins = free_at[work.core].unwrap_or_else(|| work.begins.max(now));
-            let until = begins.plus_ns(work.left_ns(now));
+            let until = begins.plus_ns(work.remaining_ns(now));
             free_at[work.core] = Some(until);
             if until < work.until {
                 sooner.push((until, work.timer));
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn at_quiescence_what_is_left_takes_its_cost_alone_in_the_same_order() {
+    fn quiescence_restores_normal_speed_and_keeps_the_order() {
         let mut processor = Processor::new(1);
         assert_eq!(done(&mut processor, SimTime(0), 100), SimTime(100));
         processor.begin_slow(FaultId(1), 1_000);
@@ -201,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn work_without_end_ends_soon_after_quiescence() {
+    fn extremely_slow_work_finishes_soon_after_quiescence() {
         let mut processor = Processor::new(2);
         processor.begin_slow(FaultId(1), u32::MAX);
         processor.begin_slow(FaultId(2), u32::MAX);
@@ -215,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_life_finds_its_cores_idle_and_still_slow() {
+    fn a_restart_frees_the_cores_but_keeps_the_slowdown() {
         let mut processor = Processor::new(1);
         processor.begin_slow(FaultId(1), 3);
         done(&mut processor, SimTime(0), 1_000_000);

@@ -16,7 +16,8 @@ pub(super) struct ResourceAudit {
 }
 
 impl World {
-    /// The ready nodes that wait for neither their disk nor their processor. Only a timer or the network can wake them.
+    /// The ready nodes that wait for neither their disk nor their processor. Only a timer or the network can
+    /// wake them.
     pub(crate) fn idle_nodes(&self) -> BTreeSet<NodeId> {
         if self.ready.cut().is_some() || self.ready.any() {
             return BTreeSet::new();

@@ -16,8 +16,8 @@ impl World {
     pub(super) fn survival(&self, index: usize, node: NodeId) -> Survival {
         let Fault { id, kind, .. } = &self.plan.faults[index];
         let survivors = if let FaultKind::Crash { survivors, .. } = kind { survivors.clone() } else { None };
-        let drawn = Survival::drawn(&self.plan, node, self.nodes[node.index()].life);
-        Survival { fault: Some(*id), survivors, ..drawn }
+        let seeded = Survival::seeded(&self.plan, node, self.nodes[node.index()].life);
+        Survival { fault: Some(*id), survivors, ..seeded }
     }
 }
 
@@ -34,64 +34,64 @@ pub(crate) struct Survival {
     /// The surviving changes, if the plan lists them.
     survivors: Option<Survivors>,
     /// The number of changes decided so far.
-    asked: usize,
+    decided: usize,
 }
 
 impl Survival {
     /// For a crash that no fault caused.
-    pub(super) fn drawn(plan: &Plan, node: NodeId, life: Life) -> Self {
+    pub(super) fn seeded(plan: &Plan, node: NodeId, life: Life) -> Self {
         let sector_versions = plan.crash_model().sector_versions;
-        Self { seed: plan.seed, sector_versions, node, life, fault: None, survivors: None, asked: 0 }
+        Self { seed: plan.seed, sector_versions, node, life, fault: None, survivors: None, decided: 0 }
     }
 
     /// The number of changes decided so far, if the plan lists the survivors.
-    pub(super) fn asked(&self) -> Option<usize> {
-        self.survivors.as_ref().map(|_| self.asked)
+    pub(super) fn decided(&self) -> Option<usize> {
+        self.survivors.as_ref().map(|_| self.decided)
     }
 
     /// Returns a function that decides each of `choices`.
-    fn ask(&mut self, purpose: Purpose, choices: Vec<Choice>) -> impl FnMut(Choice) -> bool + use<'_> {
-        let first = self.asked;
-        self.asked += choices.len();
+    fn decider(&mut self, purpose: Purpose, choices: Vec<Choice>) -> impl FnMut(Choice) -> bool + use<'_> {
+        let first = self.decided;
+        self.decided += choices.len();
         let Self { seed, node, life, survivors, .. } = self;
         move |choice| match survivors {
             Some(survivors) => {
-                let place = choices.iter().position(|asked| *asked == choice).map(|place| first + place);
-                place.is_some_and(|place| survivors.kept.binary_search(&(place as u32)).is_ok())
+                let index = choices.iter().position(|other| *other == choice).map(|index| first + index);
+                index.is_some_and(|index| survivors.kept.binary_search(&(index as u32)).is_ok())
             }
             None => survives(*seed, purpose, *node, *life, choice),
         }
     }
 
     /// Applies part of the operation that the crash interrupts.
-    pub(super) fn cut_short(&mut self, disk: &mut Disk, request: &Request) {
-        disk.interrupt(request, &mut self.ask(Purpose::DiskPartly, disk.interruption_choices(request)));
+    pub(super) fn interrupt(&mut self, disk: &mut Disk, request: &Request) {
+        disk.interrupt(request, &mut self.decider(Purpose::DiskPartly, disk.interruption_choices(request)));
     }
 
     /// Applies none, part or all of another operation that is in flight at the crash.
-    pub(super) fn under_way(&mut self, disk: &mut Disk, call: &DiskCallMeta) {
+    pub(super) fn resolve_in_flight(&mut self, disk: &mut Disk, call: &DiskCallMeta) {
         if self.survivors.is_some() {
-            return self.cut_short(disk, &call.request);
+            return self.interrupt(disk, &call.request);
         }
         match call.identity(self.seed).draw(Purpose::DiskUnderWay).below(3) {
             0 => {}
-            1 => self.cut_short(disk, &call.request),
+            1 => self.interrupt(disk, &call.request),
             _ => drop(disk.execute(&call.request, call.effect.fault.as_ref())),
         }
     }
 
     pub(super) fn power_failure(&mut self, disk: &mut Disk) -> PowerLossReport {
-        // Files that only open handles lead to are gone, and nothing is asked about them.
+        // Closing the handles frees unlinked files, so that they need no decisions.
         disk.process_crash();
         if self.sector_versions && self.survivors.is_none() {
             let kept = surviving_versions(self.seed, self.node, self.life, disk.pending_choices());
             return disk.power_failure(&mut |choice| kept.contains(&choice));
         }
-        disk.power_failure(&mut self.ask(Purpose::DiskSurvival, disk.pending_choices()))
+        disk.power_failure(&mut self.decider(Purpose::DiskSurvival, disk.pending_choices()))
     }
 }
 
-/// Whether one pending change survives, drawn by its identity.
+/// Whether one pending change survives. The random value is keyed by the change's identity.
 pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, choice: Choice) -> bool {
     let (kind, operation, inode, sector) = match choice {
         Choice::Name { operation } => (0, operation, 0, 0),
@@ -99,12 +99,12 @@ pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, ch
         Choice::Sector { inode, operation, sector } => (2, operation, inode, sector),
         Choice::Effect { operation } => (3, operation, 0, 0),
     };
-    let place = u64::from(node.0) << 40 | u64::from(life.0) << 8;
+    let crash = u64::from(node.0) << 40 | u64::from(life.0) << 8;
     let draws = Draws::new(seed);
     // A fair coin alone would leave a long chain of ordered changes almost always short: some crashes must lose
     // little, and some nearly everything.
-    let kept_per_mille = [500, 500, 900, 100][draws.draw(purpose, [place]).below(4) as usize];
-    let draw = draws.draw(purpose, [place | kind, operation, inode, u64::from(sector)]);
+    let kept_per_mille = [500, 500, 900, 100][draws.draw(purpose, [crash]).below(4) as usize];
+    let draw = draws.draw(purpose, [crash | kind, operation, inode, u64::from(sector)]);
     draw.chance_per_mille(kept_per_mille)
 }
 

@@ -15,31 +15,33 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
 
-/// Polls that tasks may use at one instant: far beyond what the largest plan needs, and about a second of real time.
+/// The maximum number of polls at one instant. It is far more than the largest plan needs, and takes about a
+/// second of real time.
 pub const POLLS_AT_ONE_INSTANT: u64 = 4_000_000;
 
-/// How many tasks are ready over all nodes, and who waits for there to be none.
+/// Counts the runnable tasks of all nodes, wakes the driver when there are none, and enforces the poll
+/// limits.
 #[derive(Debug, Default)]
 pub struct ReadyTasks {
     ready: AtomicU64,
     polls: AtomicU64,
-    /// The poll at which it is enough: of the whole run, or of this instant if that comes first.
+    /// The poll count at which to stop: the run's budget or this instant's limit, whichever is lower.
     limit: AtomicU64,
     poll_budget: u64,
-    /// Who used up the last poll that there was. No task runs any more code from then on.
+    /// The task that exceeded the limit. Once this is set, no task runs again.
     exhausted_by: OnceLock<LastPoll>,
     idle: AtomicWaker,
-    /// Whether somebody looks on who asks which task is at work.
-    pub(super) asks_who: bool,
+    /// Whether the world must track which task is running.
+    pub(super) tracks_task: bool,
 }
 
 impl ReadyTasks {
-    /// No task yet; at most `poll_budget` polls in all. With `asks_who` the world is told which task is at work.
-    pub fn new(poll_budget: u64, asks_who: bool) -> Arc<Self> {
-        Arc::new(Self { poll_budget, asks_who, ..Self::default() })
+    /// Allows `poll_budget` polls in total. With `tracks_task`, each poll sets the world's current task.
+    pub fn new(poll_budget: u64, tracks_task: bool) -> Arc<Self> {
+        Arc::new(Self { poll_budget, tracks_task, ..Self::default() })
     }
 
-    /// Simulated time has moved: tasks may use polls anew.
+    /// Resets the limit per instant. Call this when simulated time advances.
     pub fn time_moved(&self) {
         let at_this_instant = self.polls.load(Ordering::Relaxed).saturating_add(POLLS_AT_ONE_INSTANT);
         self.limit.store(at_this_instant.min(self.poll_budget), Ordering::Relaxed);
@@ -62,7 +64,7 @@ impl ReadyTasks {
         self.ready.load(Ordering::Relaxed) != 0
     }
 
-    /// Why the run has to end, once polls are used up.
+    /// The reason to end the run, if a poll limit was exceeded.
     pub fn cut(&self) -> Option<Cut> {
         let last = Some(self.exhausted_by.get()?.clone());
         Some(if self.polls.load(Ordering::Relaxed) > self.poll_budget {
@@ -72,7 +74,7 @@ impl ReadyTasks {
         })
     }
 
-    /// Takes one poll; whether there was one left.
+    /// Counts one poll, and returns whether it is within the limits.
     fn take_poll(&self, by: impl FnOnce() -> LastPoll) -> bool {
         if self.exhausted_by.get().is_some() {
             return false;
@@ -93,14 +95,14 @@ impl ReadyTasks {
         assert!(before > 0, "a task left the ready set that had not entered it");
     }
 
-    fn tell_if_idle(&self) {
+    fn wake_driver_if_idle(&self) {
         if !self.any() {
             self.idle.wake();
         }
     }
 }
 
-/// What the tasks of one life share with the world.
+/// The state that an incarnation's tasks share with the world.
 #[derive(Debug, Default)]
 pub struct LifeState {
     dead: AtomicBool,
@@ -110,17 +112,17 @@ pub struct LifeState {
 }
 
 impl LifeState {
-    /// A life that is first struck at this poll; `u64::MAX` for none.
+    /// `strike_at_poll` is the first poll that triggers a fault, or `u64::MAX` for none.
     pub fn new(strike_at_poll: u64) -> Arc<Self> {
         Arc::new(Self { strike_at_poll: strike_at_poll.into(), ..Self::default() })
     }
 
-    /// Whether the life is over.
+    /// Whether the incarnation has ended.
     pub fn is_dead(&self) -> bool {
         self.dead.load(Ordering::Relaxed)
     }
 
-    /// The life is over.
+    /// Marks the incarnation as ended.
     pub fn end(&self) {
         self.dead.store(true, Ordering::Relaxed);
     }
@@ -135,7 +137,7 @@ impl LifeState {
         self.engine_tasks.load(Ordering::Relaxed)
     }
 
-    /// The next strike falls at this poll; `u64::MAX` for none.
+    /// Sets the next poll that triggers a fault, or `u64::MAX` for none.
     pub fn strike_at(&self, poll: u64) {
         self.strike_at_poll.store(poll, Ordering::Relaxed);
     }
@@ -162,7 +164,7 @@ impl Wake for TaskWake {
     }
 }
 
-/// One task of one life.
+/// One task of an incarnation.
 pub struct Polled {
     inner: Option<BoxFuture<'static, ()>>,
     shared: Shared,
@@ -175,7 +177,7 @@ pub struct Polled {
 }
 
 impl Polled {
-    /// A task, ready to be handed to the executor at once: it counts as ready from now on.
+    /// Wraps a task. It counts as ready from now on, so the caller must spawn it immediately.
     pub fn new(machine: &SimMachine, task: Task, inner: BoxFuture<'static, ()>) -> Self {
         let (shared, state) = (machine.shared.clone(), Arc::clone(&machine.state));
         let ready = Arc::clone(&machine.ready);
@@ -191,7 +193,7 @@ impl Polled {
     fn panicked(&self) {
         let panic = caught();
         if self.shared.is_broken() {
-            // The simulator itself panicked while the task ran: the run ends, and says so.
+            // The simulator itself panicked while the task ran, so abort the run.
             self.shared.with(|world| world.abort(panic.to_string()));
         } else {
             self.shared.with(|world| world.panicked(self.node, self.life, self.task, &panic));
@@ -231,8 +233,8 @@ impl Future for Polled {
         if self.wake.queued.swap(false, Ordering::Relaxed) {
             self.wake.ready.leave();
         }
-        let asks_who = self.wake.ready.asks_who;
-        let due = asks_who.then(|| {
+        let tracks_task = self.wake.ready.tracks_task;
+        let previous_doer = tracks_task.then(|| {
             let doer = Doer::Task { node: self.node, life: self.life, task: self.task };
             self.shared.with(|world| std::mem::replace(&mut world.doer, doer))
         });
@@ -243,24 +245,24 @@ impl Future for Polled {
                 self.state.engine_tasks.fetch_sub(1, Ordering::Relaxed);
             }
         }
-        if let Some(due) = due {
-            self.shared.with(|world| world.doer = due);
+        if let Some(previous_doer) = previous_doer {
+            self.shared.with(|world| world.doer = previous_doer);
         }
-        self.wake.ready.tell_if_idle();
+        self.wake.ready.wake_driver_if_idle();
         poll
     }
 }
 
 impl Drop for Polled {
     fn drop(&mut self) {
-        // A destructor of a dead life may run code of the engine; its panic is not worth a run.
+        // Dropping the future can run engine code. Catch its panics, so that they do not take down the run.
         let inner = self.inner.take();
         if std::panic::catch_unwind(AssertUnwindSafe(move || drop(inner))).is_err() {
             self.panicked();
         }
         if self.wake.queued.swap(true, Ordering::Relaxed) {
             self.wake.ready.leave();
-            self.wake.ready.tell_if_idle();
+            self.wake.ready.wake_driver_if_idle();
         }
     }
 }

@@ -7,7 +7,7 @@ use super::network::FrameHandle;
 use crate::units::{NodeId, SimTime};
 use std::collections::VecDeque;
 
-/// What is due.
+/// An entry in the event queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
     /// A disk operation completes.
@@ -16,35 +16,35 @@ pub enum Due {
     Timer(SlotKey),
     /// A frame reaches the receiver's transport.
     Deliver {
-        /// Who receives.
+        /// The receiver.
         to: NodeId,
         /// The frame.
         frame: FrameHandle,
     },
-    /// A node may notice that a connection of its has closed.
+    /// A node checks whether it has noticed that a connection closed.
     Notice {
-        /// Which node.
+        /// The node.
         node: NodeId,
-        /// What it does not know yet.
+        /// The slot that describes the closed connection.
         key: SlotKey,
     },
     /// Something that the protection scheduled.
     Own {
-        /// Whose machine does it; `None` where no machine does.
+        /// The node whose pause delays it, if any.
         node: Option<NodeId>,
-        /// What, as the protection numbers it.
+        /// The protection's own identifier for it.
         number: u32,
     },
     /// An action of the plan: for a burst, its `ordinal`-th message.
     Act {
-        /// Its place in the plan.
+        /// Its index in the plan.
         index: u32,
         /// Which message of a burst.
         ordinal: u32,
     },
-    /// The fault at this place of the plan begins.
+    /// The fault at this index in the plan begins.
     FaultBegin(u32),
-    /// The fault at this place of the plan ends.
+    /// The fault at this index in the plan ends.
     FaultEnd(u32),
     /// The node boots.
     Boot(NodeId),
@@ -57,7 +57,7 @@ pub enum Due {
 }
 
 impl Due {
-    /// What happens then, for whoever asks why no task was at work.
+    /// Describes the entry, as the cause of events that occur outside any task.
     pub const fn word(&self) -> &'static str {
         match self {
             Self::Disk(_) => "the disk answers",
@@ -76,24 +76,24 @@ impl Due {
     }
 }
 
-/// What is due moves more often than anything else in a run.
+/// Entries are moved more often than anything else in a run, so they must stay small.
 const _: () = assert!(size_of::<(SimTime, Due)>() == 24);
 
-/// The queue, and what time it is.
+/// The event queue and the current time.
 #[derive(Debug)]
 pub struct Timeline {
     now: SimTime,
-    /// What is due now.
+    /// The entries that are due now.
     due: VecDeque<Due>,
-    /// What is due later, in order of scheduling, by the highest bit in which its time differs from now.
+    /// Later entries in scheduling order, bucketed by the highest bit in which their time differs from `now`.
     later: [Vec<(SimTime, Due)>; 64],
-    /// A bit for each of these places that holds something.
-    held: u64,
+    /// One bit for each non-empty bucket.
+    occupied: u64,
 }
 
 impl Default for Timeline {
     fn default() -> Self {
-        Self { now: SimTime(0), due: VecDeque::new(), later: [const { Vec::new() }; 64], held: 0 }
+        Self { now: SimTime(0), due: VecDeque::new(), later: [const { Vec::new() }; 64], occupied: 0 }
     }
 }
 
@@ -103,24 +103,24 @@ impl Timeline {
         self.now
     }
 
-    /// Schedules; never in the past.
+    /// Schedules an entry. A time in the past means now.
     pub fn at(&mut self, at: SimTime, due: Due) {
         self.put(at.max(self.now), due);
     }
 
-    /// Whether more is due now.
+    /// Whether another entry is due now.
     pub fn is_due(&self) -> bool {
         !self.due.is_empty()
     }
 
-    /// Takes the next thing and moves time to it.
+    /// Removes the next entry and advances time to it.
     pub fn pop(&mut self) -> Option<Due> {
-        if !self.due.is_empty() || self.held == 0 {
+        if !self.due.is_empty() || self.occupied == 0 {
             return self.due.pop_front();
         }
-        // What is due next lies in the lowest place that holds something.
-        let lowest = self.held.trailing_zeros() as usize;
-        self.held &= self.held - 1;
+        // The next entry is in the lowest non-empty bucket.
+        let lowest = self.occupied.trailing_zeros() as usize;
+        self.occupied &= self.occupied - 1;
         if let [(at, due)] = self.later[lowest][..] {
             self.later[lowest].clear();
             self.move_to(at);
@@ -130,12 +130,12 @@ impl Timeline {
         self.due.pop_front()
     }
 
-    /// Moves time to what is due next; whatever shares its place goes to lower ones.
+    /// Advances time to the earliest entry of a bucket, and redistributes its entries to lower buckets.
     fn advance(&mut self, lowest: usize) {
         let mut nearest = std::mem::take(&mut self.later[lowest]);
-        self.move_to(nearest.iter().map(|(at, _)| *at).min().expect("it holds something"));
+        self.move_to(nearest.iter().map(|(at, _)| *at).min().expect("the bucket is not empty"));
         nearest.drain(..).for_each(|(at, due)| self.put(at, due));
-        // Its memory is used again.
+        // Reuse the allocation.
         self.later[lowest] = nearest;
     }
 
@@ -145,9 +145,9 @@ impl Timeline {
     }
 
     fn put(&mut self, at: SimTime, due: Due) {
-        let Some(place) = (at.0 ^ self.now.0).checked_ilog2() else { return self.due.push_back(due) };
-        self.held |= 1 << place;
-        self.later[place as usize].push((at, due));
+        let Some(bucket) = (at.0 ^ self.now.0).checked_ilog2() else { return self.due.push_back(due) };
+        self.occupied |= 1 << bucket;
+        self.later[bucket as usize].push((at, due));
     }
 }
 
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_due_at_once_happens_in_the_order_of_scheduling() {
+    fn simultaneous_entries_keep_their_scheduling_order() {
         let mut timeline = Timeline::default();
         timeline.at(SimTime(5), Due::Quiesce);
         timeline.at(SimTime(5), Due::End);
@@ -171,7 +171,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn things_happen_in_the_order_of_their_times_and_then_of_scheduling(
+        fn entries_are_ordered_by_time_and_then_by_scheduling(
             steps in proptest::collection::vec((0_u64..2_000, 0_u32..40, 0..3_u8), 1..200),
         ) {
             let (mut timeline, mut expected) = (Timeline::default(), std::collections::BTreeMap::new());

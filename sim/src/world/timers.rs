@@ -7,7 +7,7 @@ use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::time::Duration;
 
-/// One wait.
+/// A pending sleep, processor charge or stall.
 #[derive(Debug)]
 pub struct Timer {
     pub(super) node: NodeId,
@@ -25,24 +25,24 @@ impl Timer {
 enum TimerKind {
     /// Ends when the node's monotonic clock reaches this.
     Sleep(MonotonicNs),
-    /// Ends when the processors have done what they were charged with.
+    /// Ends when the processor has finished the work.
     Charge,
-    /// Ends when the protection releases those who wait for this.
+    /// Ends when the protection calls [`World::release`] with this tag.
     Release(u8),
 }
 
 impl World {
-    /// What the node's wall clock says.
+    /// Reads the node's wall clock.
     pub fn wall_now(&self, node: NodeId) -> WallMs {
         self.nodes[node.index()].clock.wall_now(self.now())
     }
 
-    /// What the node's monotonic clock says.
+    /// Reads the node's monotonic clock.
     pub fn monotonic_now(&self, node: NodeId) -> MonotonicNs {
         self.nodes[node.index()].clock.monotonic_now(self.now())
     }
 
-    /// A wait of a life, if that goes on.
+    /// Opens a timer, unless the incarnation has ended.
     fn wait_for(&mut self, node: NodeId, life: Life, kind: TimerKind) -> Option<SlotKey> {
         self.is_alive(node, life).then(|| self.timers.open(Timer { node, life, kind }))
     }
@@ -56,14 +56,15 @@ impl World {
         Some(key)
     }
 
-    /// A paused machine's sleeps are scheduled when it goes on.
+    /// Schedules the end of a sleep. On a paused machine this is deferred until it resumes.
     fn schedule_sleep(&mut self, key: SlotKey, node: NodeId, deadline: MonotonicNs) {
         if let Some(at) = self.nodes[node.index()].clock.monotonic_reaches(self.now(), deadline) {
             self.timeline.at(at, Due::Timer(key));
         }
     }
 
-    /// Occupies one core for a time; what takes none is over at once.
+    /// Occupies one core for `ns`, and returns the timer to wait for. Work of zero duration completes
+    /// immediately.
     pub fn start_busy(&mut self, node: NodeId, life: Life, ns: u64) -> Option<SlotKey> {
         let key = self.wait_for(node, life, TimerKind::Charge)?;
         if ns == 0 {
@@ -81,12 +82,12 @@ impl World {
         Some(key)
     }
 
-    /// Waits until the protection releases those of the node that wait for `what`.
+    /// Opens a timer that fires when [`World::release`] is called with the same node and `what`.
     pub fn wait_for_release(&mut self, node: NodeId, life: Life, what: u8) -> Option<SlotKey> {
         self.wait_for(node, life, TimerKind::Release(what))
     }
 
-    /// A timer's time has come.
+    /// Fires a timer that is due.
     pub(super) fn complete_timer(&mut self, key: SlotKey) {
         let Some(timer) = self.timers.waiting(key) else { return };
         // The clock may have changed since this was scheduled.
@@ -98,7 +99,7 @@ impl World {
         self.timers.fill(key, ());
     }
 
-    /// The node's clock runs otherwise from now on: its sleeps are scheduled anew.
+    /// Reschedules a node's sleeps after its monotonic clock has changed.
     pub(super) fn reschedule_sleeps(&mut self, node: NodeId) {
         let sleeping = self.timers.open_slots().filter_map(|(key, timer)| match timer.kind {
             TimerKind::Sleep(deadline) if timer.node == node => Some((key, deadline)),
@@ -109,7 +110,7 @@ impl World {
         }
     }
 
-    /// Those of the node that wait for `what` go on.
+    /// Wakes the node's tasks that wait for `what`.
     pub fn release(&mut self, node: NodeId, what: u8) {
         let waits =
             |timer: &Timer| timer.node == node && matches!(timer.kind, TimerKind::Release(of) if of == what);
@@ -120,7 +121,7 @@ impl World {
         }
     }
 
-    /// Whose machine a timer or a disk call belongs to, for a machine that is paused.
+    /// The node whose pause delays a queue entry, if any.
     pub(super) fn node_of(&mut self, due: Due) -> Option<NodeId> {
         match due {
             Due::Timer(key) => self.timers.meta(key).map(|timer| timer.node),
@@ -134,7 +135,7 @@ impl World {
         }
     }
 
-    /// Frees the waits of a life that is over.
+    /// Frees the timers of an incarnation that has ended.
     pub(super) fn end_timers(&mut self, node: NodeId, life: Life) {
         for key in self.timers.keys(|timer| timer.node == node && timer.life == life) {
             self.timers.free(key);

@@ -21,7 +21,7 @@ use std::cell::RefCell;
 /// The explanations that invariants have given for their violations.
 pub(super) type Explanations = RefCell<Vec<(Violation, Explanation)>>;
 
-/// The disks of a world, and its nodes.
+/// A [`View`] of a world's disks and nodes.
 pub struct DiskView<'a> {
     disks: &'a [Disk],
     nodes: &'a [NodeState],
@@ -31,7 +31,7 @@ pub struct DiskView<'a> {
 }
 
 impl<'a> DiskView<'a> {
-    /// A look at these disks, whose stores lie at `root`, and at these nodes.
+    /// Creates a view. `root` is the directory of each node's store.
     pub fn new(disks: &'a [Disk], nodes: &'a [NodeState], root: &'a DiskPath) -> Self {
         Self { disks, nodes, root, link_delays: None, explanations: None }
     }
@@ -71,7 +71,8 @@ impl<'a> DiskView<'a> {
     }
 }
 
-/// What a file holds: `None` where there is none, `Some(None)` where it cannot be read.
+/// Parses a file as a record. `content` is `None` if the file is missing and `Some(None)` if it is
+/// unreadable.
 fn image_of(content: Option<Option<Bytes>>) -> RecordImage {
     content
         .map_or(FileVersion::Absent, |readable| {
@@ -82,7 +83,7 @@ fn image_of(content: Option<Option<Bytes>>) -> RecordImage {
 
 impl View for DiskView<'_> {
     fn surviving_generations(&self, node: NodeId, record: RecordName, into: &mut Vec<Option<u64>>) {
-        // Asked for every result that is released.
+        // This is a hot path: it runs for every released result.
         let found = with_record_path(self.root, record, |path| self.disk(node).certain(path));
         into.extend(found.iter().map(|found| found.generation()));
     }

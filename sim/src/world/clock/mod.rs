@@ -1,9 +1,13 @@
-//! A node's clocks over true simulated time: the wall clock, and the monotonic clock since its machine's boot.
+//! A node's wall clock and monotonic clock, as functions of true simulated time.
 //!
-//! Promise: the monotonic clock never goes back, and [`Clock::monotonic_reaches`] is its exact inverse. A process crash
-//! keeps both clocks. Quiescing never steps the wall clock back: one behind is stepped forward to true time, one ahead runs
-//! at half speed until true time has caught up. Integers only: a clock's error is kept in millionths of a nanosecond,
-//! in which a drift in parts per million is exact.
+//! The monotonic clock starts when the machine boots and never goes back. [`Clock::monotonic_reaches`] is its
+//! exact inverse. A process crash keeps both clocks.
+//!
+//! Quiescence never steps the wall clock back. A clock that is behind steps forward to true time, and one
+//! that is ahead runs at half speed until true time catches up.
+//!
+//! All arithmetic is in integers. The unit is a millionth of a nanosecond, in which a drift in parts per
+//! million is exact.
 
 #[cfg(test)]
 mod tests;
@@ -18,42 +22,41 @@ use crate::units::{FaultId, SimTime};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use smallvec::SmallVec;
 
-/// The most that a clock is wrong, and the longest sleep: 100 years of 365.25 days.
+/// The maximum clock error and the longest sleep: 100 years of 365.25 days.
 pub const CENTURY_MS: u64 = 3_155_760_000_000;
 
-/// How fast a wall clock that is ahead at quiescence runs until true time has caught up: half speed.
+/// The drift of a wall clock that is ahead at quiescence, until true time catches up: half speed.
 pub const SLEW_PPM: i64 = -500_000;
 
-/// Millionths of a nanosecond, the unit of a clock's error: a drift of 1 ppm gathers 1 of them each true nanosecond.
+/// Clocks count in millionths of a nanosecond, so a drift of 1 ppm adds one unit per true nanosecond.
 const UNITS_PER_NS: i128 = 1_000_000;
 const UNITS_PER_MS: i128 = 1_000_000 * UNITS_PER_NS;
 const CENTURY_UNITS: i128 = CENTURY_MS as i128 * UNITS_PER_MS;
 const CENTURY_NS: u64 = CENTURY_MS * 1_000_000;
 
-/// What a change did to the clocks, for the driver.
+/// The consequences of a clock change that the driver must handle.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[must_use]
 pub struct ClockChange {
-    /// The wall clock stepped: from, to.
+    /// The wall clock's old and new readings, if it stepped.
     pub set: Option<(WallMs, WallMs)>,
-    /// When sleeping tasks wake must be worked out anew ([`Clock::monotonic_reaches`]).
+    /// Whether wake-up times must be recomputed with [`Clock::monotonic_reaches`].
     pub monotonic_changed: bool,
-    /// [`Clock::correct`] is to be called then.
+    /// When to call [`Clock::correct`].
     pub correct_at: Option<SimTime>,
 }
 
-/// A fault that is on.
 #[derive(Clone, Copy, Debug)]
 struct ActiveFault {
     id: FaultId,
     fault: ClockFault,
-    /// For a clock behind at boot: whether that boot has been.
+    /// For [`ClockFault::BehindAtBoot`]: whether a boot has applied it.
     applied: bool,
 }
 
-/// A boot's error that is still to be corrected.
+/// A wall clock error that a boot introduced and that has not been corrected yet.
 #[derive(Clone, Copy, Debug)]
-struct WrongAtBoot {
+struct BootError {
     by_units: i128,
     correct_at: SimTime,
 }
@@ -62,43 +65,44 @@ struct WrongAtBoot {
 #[derive(Clone, Debug, Default)]
 pub struct Clock {
     plan: ClockPlan,
-    /// The true time of `error` and `monotonic`.
+    /// The true time at which `error` and `monotonic` were last updated.
     anchor: SimTime,
-    /// Wall clock minus true time, frozen or not.
+    /// Wall clock minus true time, in units, ignoring any freeze.
     error: i128,
-    /// Since the machine's boot.
+    /// The monotonic clock, in units since the machine booted.
     monotonic: i128,
-    /// Where a frozen wall clock stands, in units since the Unix epoch.
+    /// The reading of a frozen wall clock, in units since the Unix epoch.
     frozen: Option<i128>,
-    wrong: Option<WrongAtBoot>,
+    boot_error: Option<BootError>,
     faults: SmallVec<[ActiveFault; 2]>,
     quiesced: bool,
 }
 
 impl Clock {
-    /// The clocks of a node whose machine has yet to boot, at true time zero.
+    /// Creates the clocks of a machine that has not booted yet, at true time zero.
     pub fn new(plan: ClockPlan) -> Self {
         Self { plan, error: clamp(i128::from(plan.offset_ms) * UNITS_PER_MS), ..Self::default() }
     }
 
-    /// What the wall clock says; never before 1970.
+    /// Reads the wall clock, which never shows a time before 1970.
     pub fn wall_now(&self, now: SimTime) -> WallMs {
-        let shown = self.shown(now).max(0) / UNITS_PER_MS;
-        WallMs(u64::try_from(shown).expect("a wall clock is at most two centuries wrong"))
+        let ms = self.wall_units(now).max(0) / UNITS_PER_MS;
+        WallMs(u64::try_from(ms).expect("a wall clock is at most two centuries wrong"))
     }
 
-    /// What the monotonic clock says.
+    /// Reads the monotonic clock.
     pub fn monotonic_now(&self, now: SimTime) -> MonotonicNs {
         MonotonicNs(u64::try_from(self.monotonic_units(now) / UNITS_PER_NS).unwrap_or(u64::MAX))
     }
 
     /// Whether the machine is paused: its tasks do not run.
     pub fn is_paused(&self) -> bool {
-        self.any(|fault| matches!(fault, ClockFault::Pause))
+        self.has_fault(|fault| matches!(fault, ClockFault::Pause))
     }
 
-    /// The first true time, not before `now`, at which the monotonic clock says at least `at`; at most 100 years after the
-    /// run began. `None` while the machine is paused. Holds until a [`ClockChange`] says otherwise.
+    /// The first true time from `now` on at which the monotonic clock reads at least `at`, capped at 100
+    /// years into the run. Returns `None` while the machine is paused. The result is valid until a
+    /// [`ClockChange`] reports `monotonic_changed`.
     pub fn monotonic_reaches(&self, now: SimTime, at: MonotonicNs) -> Option<SimTime> {
         let rate = self.monotonic_rate();
         if rate == 0 {
@@ -110,16 +114,16 @@ impl Clock {
         Some(SimTime(reached).max(now))
     }
 
-    /// A life begins; `after` is how the one before ended. A process crash keeps both clocks; else the machine boots: its
-    /// monotonic clock starts at zero and its wall clock may be wrong.
+    /// Starts an incarnation. `after` is how the previous one ended. A process crash keeps both clocks.
+    /// Otherwise the machine boots: its monotonic clock restarts at zero and its wall clock may be wrong.
     pub fn boot(&mut self, now: SimTime, after: Option<Death>) -> ClockChange {
         if after == Some(Death::Process) {
             return ClockChange::default();
         }
         let change = self.change(now, |clock| {
             clock.monotonic = 0;
-            if let Some(wrong) = clock.wrong.take() {
-                clock.shift(-wrong.by_units);
+            if let Some(boot_error) = clock.boot_error.take() {
+                clock.shift(-boot_error.by_units);
             }
             if clock.quiesced {
                 return;
@@ -137,25 +141,25 @@ impl Clock {
                 let by_units = clamp(i128::from(wrong_at_boot_ms) * UNITS_PER_MS);
                 let correct_at = now.plus_ns(SimTime::from_us(corrected_after_us).0);
                 clock.shift(by_units);
-                clock.wrong = Some(WrongAtBoot { by_units, correct_at });
+                clock.boot_error = Some(BootError { by_units, correct_at });
             }
         });
-        ClockChange { correct_at: self.wrong.map(|wrong| wrong.correct_at), ..change }
+        ClockChange { correct_at: self.boot_error.map(|boot_error| boot_error.correct_at), ..change }
     }
 
-    /// Corrects what was wrong at boot, if that is due; else does nothing.
+    /// Corrects the error that the boot introduced, if the correction is due.
     pub fn correct(&mut self, now: SimTime) -> ClockChange {
         self.change(now, |clock| {
-            if let Some(wrong) = clock.wrong.take_if(|wrong| wrong.correct_at <= now) {
-                clock.shift(-wrong.by_units);
+            if let Some(boot_error) = clock.boot_error.take_if(|boot_error| boot_error.correct_at <= now) {
+                clock.shift(-boot_error.by_units);
             }
         })
     }
 
-    /// A fault begins.
+    /// Starts a fault.
     ///
     /// # Panics
-    /// After quiescence, which no fault may follow.
+    /// If called after quiescence.
     pub fn begin_fault(&mut self, now: SimTime, id: FaultId, fault: ClockFault) -> ClockChange {
         assert!(!self.quiesced, "no fault follows quiescence");
         self.change(now, |clock| {
@@ -163,35 +167,35 @@ impl Clock {
                 return clock.shift(i128::from(by_ms) * UNITS_PER_MS);
             }
             if fault == ClockFault::Freeze && clock.frozen.is_none() {
-                clock.frozen = Some(clock.shown(now));
+                clock.frozen = Some(clock.wall_units(now));
             }
             clock.faults.push(ActiveFault { id, fault, applied: false });
         })
     }
 
-    /// A fault ends: a frozen clock steps to where it would be, and so does one that a boot set behind. One that is not
-    /// on ends without effect.
+    /// Ends a fault, if it is active. A clock that was frozen or set back at boot steps to the time that it
+    /// would show without the fault.
     pub fn end_fault(&mut self, now: SimTime, id: FaultId) -> ClockChange {
         self.change(now, |clock| {
-            let Some(place) = clock.faults.iter().position(|active| active.id == id) else { return };
-            let ended = clock.faults.remove(place);
+            let Some(index) = clock.faults.iter().position(|active| active.id == id) else { return };
+            let ended = clock.faults.remove(index);
             if let (ClockFault::BehindAtBoot { by_ms }, true) = (ended.fault, ended.applied) {
                 clock.shift(i128::from(by_ms) * UNITS_PER_MS);
             }
-            if !clock.any(|fault| matches!(fault, ClockFault::Freeze)) {
+            if !clock.has_fault(|fault| matches!(fault, ClockFault::Freeze)) {
                 clock.frozen = None;
             }
         })
     }
 
-    /// Every fault ends, and the wall clock is brought to true time without stepping back. The oscillator keeps the drift
-    /// of the plan, which from now on shows on the monotonic clock only.
+    /// Ends all faults and brings the wall clock to true time without stepping it back. From now on, the
+    /// plan's drift affects only the monotonic clock.
     pub fn quiesce(&mut self, now: SimTime) -> ClockChange {
         let before = self.wall_now(now);
         let change = self.change(now, |clock| {
             clock.faults.clear();
             clock.frozen = None;
-            clock.wrong = None;
+            clock.boot_error = None;
             clock.error = clock.error.max(0);
             clock.quiesced = true;
         });
@@ -199,16 +203,21 @@ impl Clock {
         change
     }
 
-    fn any(&self, is: impl Fn(&ClockFault) -> bool) -> bool {
-        self.faults.iter().any(|active| is(&active.fault))
+    fn has_fault(&self, predicate: impl Fn(&ClockFault) -> bool) -> bool {
+        self.faults.iter().any(|active| predicate(&active.fault))
     }
 
-    /// Applies a change at `now` and says what it did.
+    /// Advances the anchor to `now`, calls `apply`, and reports how the clocks changed.
     fn change(&mut self, now: SimTime, apply: impl FnOnce(&mut Self)) -> ClockChange {
-        let (wall, rate, monotonic) = (self.wall_now(now), self.monotonic_rate(), self.monotonic_now(now));
-        let (error, monotonic_units) = (self.error_at(now), self.monotonic_units(now));
+        let wall = self.wall_now(now);
+        let rate = self.monotonic_rate();
+        let monotonic = self.monotonic_now(now);
+        let error = self.error_at(now);
+        let monotonic_units = self.monotonic_units(now);
         assert!(now >= self.anchor, "true time never goes back");
-        (self.anchor, self.error, self.monotonic) = (now, error, monotonic_units);
+        self.anchor = now;
+        self.error = error;
+        self.monotonic = monotonic_units;
         apply(self);
         let after = self.wall_now(now);
         let monotonic_changed = rate != self.monotonic_rate() || monotonic != self.monotonic_now(now);
@@ -221,7 +230,7 @@ impl Clock {
         self.frozen = self.frozen.map(|at| at.saturating_add(by_units));
     }
 
-    /// The error of the oscillator.
+    /// The oscillator's drift: that of the plan plus that of all active faults.
     pub(in crate::world) fn drift_ppm(&self) -> i64 {
         let faults = self.faults.iter().map(|active| match active.fault {
             ClockFault::Drift { ppm } => i64::from(ppm),
@@ -253,9 +262,9 @@ impl Clock {
         }
     }
 
-    /// The error of what the wall clock shows.
+    /// The wall clock's reading minus true time, including any freeze.
     pub(in crate::world::clock) fn error_units(&self, now: SimTime) -> i128 {
-        self.shown(now) - true_units(now)
+        self.wall_units(now) - true_units(now)
     }
 
     /// How far the wall clock is ahead of true time.
@@ -264,7 +273,7 @@ impl Clock {
     }
 
     /// What the wall clock shows, in units since the Unix epoch.
-    fn shown(&self, now: SimTime) -> i128 {
+    fn wall_units(&self, now: SimTime) -> i128 {
         self.frozen.unwrap_or_else(|| true_units(now) + self.error_at(now))
     }
 }

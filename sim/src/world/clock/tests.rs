@@ -1,4 +1,4 @@
-//! Tests of the clocks: fault by fault, the inverse, and quiescence.
+//! Tests of each clock fault, of wake-up times, of quiescence and of the spread.
 
 use super::*;
 use crate::plan::{Fault, FaultKind, NodePlan, When};
@@ -18,12 +18,12 @@ fn booted(plan: ClockPlan) -> Clock {
 }
 
 impl Clock {
-    /// How wrong the wall clock is now, in nanoseconds rounded down; negative when it is behind.
+    /// The wall clock's error in nanoseconds, rounded down. Negative if it is behind.
     fn floored_error_ns(&self, now: SimTime) -> i128 {
         self.error_units(now).div_euclid(UNITS_PER_NS)
     }
 
-    /// Whether the wall clock is true, for good.
+    /// Whether the wall clock shows true time and will keep doing so.
     fn is_true(&self, now: SimTime) -> bool {
         self.quiesced && self.error_at(now) == 0
     }
@@ -50,7 +50,7 @@ fn an_offset_moves_the_wall_clock_only_and_drift_moves_both() {
 }
 
 #[test]
-fn a_step_moves_the_wall_clock_at_once_and_is_told() {
+fn a_step_moves_the_wall_clock_immediately_and_is_reported() {
     let mut clock = booted(ClockPlan::default());
     for by_ms in [2_500, -4_000] {
         let now = at_s(3);
@@ -76,7 +76,7 @@ fn a_drift_moves_both_clocks_until_it_ends() {
 }
 
 #[test]
-fn a_frozen_wall_clock_stands_still_and_then_steps_to_where_it_would_be() {
+fn a_frozen_wall_clock_stops_and_catches_up_when_the_fault_ends() {
     let mut clock = booted(ClockPlan::default());
     let _ = clock.begin_fault(at_s(10), FaultId(1), ClockFault::Freeze);
     let _ = clock.begin_fault(at_s(11), FaultId(2), ClockFault::Freeze);
@@ -132,7 +132,7 @@ fn a_wrong_clock_at_boot_is_corrected_later_once() {
     assert!(clock.correct(at_s(2)).set.is_some());
     assert_eq!(error_ms(&clock, at_s(2)), 0);
     assert_eq!(clock.correct(at_s(3)), ClockChange::default());
-    // A second boot before the correction of the first is not wrong twice.
+    // A second boot before the correction does not double the error.
     for boot_at in [at_s(10), at_s(11)] {
         assert_eq!(clock.boot(boot_at, Some(Death::Power)).correct_at, Some(boot_at.plus_ns(2 * SECOND)));
         assert_eq!(error_ms(&clock, boot_at), -9_000);
@@ -154,7 +154,7 @@ fn a_restored_snapshot_is_behind_from_the_next_machine_boot_until_the_fault_ends
     assert_eq!(error_ms(&clock, at_s(4)), -60_000);
     let _ = clock.end_fault(at_s(5), FaultId(1));
     assert_eq!(error_ms(&clock, at_s(5)), 0);
-    // One that ends before a boot does nothing.
+    // A fault that ends before the next boot has no effect.
     let _ = clock.begin_fault(at_s(6), FaultId(2), fault);
     let _ = clock.end_fault(at_s(7), FaultId(2));
     let _ = clock.boot(at_s(8), Some(Death::Power));
@@ -177,7 +177,7 @@ fn quiescing_steps_a_clock_forwards_and_slows_one_that_is_ahead() {
 }
 
 #[test]
-fn quiescing_leaves_no_fault_on_and_keeps_the_drift_on_the_monotonic_clock_only() {
+fn quiescing_ends_all_faults_and_keeps_drift_only_on_the_monotonic_clock() {
     let plan = ClockPlan {
         drift_ppm: 200,
         wrong_at_boot_ms: 5_000,
@@ -255,7 +255,7 @@ fn the_spread_counts_offset_drift_steps_freezes_and_wrong_boots() {
 }
 
 #[test]
-fn what_has_no_time_is_counted_as_possible() {
+fn the_spread_assumes_the_worst_case_for_untimed_faults() {
     let nodes = [node(0, ClockPlan::default()), node(1, ClockPlan { offset_ms: 50, ..ClockPlan::default() })];
     let untimed = When::Poll { node: NodeId(1), life: crate::units::Life(0), poll: 9 };
     let step = clock_fault(0, untimed, None, 1, ClockFault::Step { by_ms: -400 });
@@ -279,7 +279,7 @@ fn any_fault() -> impl Strategy<Value = ClockFault> {
     ]
 }
 
-/// Time to pass, and a fault that then begins, or ends.
+/// Steps of (nanoseconds to wait, whether to begin rather than end a fault, id to end, fault to begin).
 type Script = Vec<(u64, bool, u32, ClockFault)>;
 
 fn any_script() -> impl Strategy<Value = Script> {
@@ -297,8 +297,8 @@ fn any_plan() -> impl Strategy<Value = ClockPlan> {
     )
 }
 
-/// Plays a script; `look` sees the clock after each change.
-fn play(clock: &mut Clock, script: &Script, mut look: impl FnMut(&mut Clock, SimTime)) -> SimTime {
+/// Runs a script, calls `inspect` after each step, and returns the final time.
+fn play(clock: &mut Clock, script: &Script, mut inspect: impl FnMut(&mut Clock, SimTime)) -> SimTime {
     let mut now = SimTime(0);
     for (id, (pass, begins, ended, fault)) in (0u32..).zip(script) {
         now = now.plus_ns(*pass);
@@ -307,7 +307,7 @@ fn play(clock: &mut Clock, script: &Script, mut look: impl FnMut(&mut Clock, Sim
         } else {
             clock.end_fault(now, FaultId(*ended))
         };
-        look(clock, now);
+        inspect(clock, now);
     }
     now
 }
@@ -327,7 +327,7 @@ proptest! {
     }
 
     #[test]
-    fn a_sleeper_wakes_at_the_first_nanosecond_that_is_not_early(
+    fn a_sleep_ends_at_the_first_nanosecond_that_reaches_its_deadline(
         plan in any_plan(), script in any_script(), sleep_ns in 0..100 * SECOND,
     ) {
         let mut clock = booted(plan);
@@ -344,7 +344,7 @@ proptest! {
     }
 
     #[test]
-    fn what_a_change_says_is_what_the_clock_shows(plan in any_plan(), script in any_script()) {
+    fn a_reported_change_matches_the_clock_readings(plan in any_plan(), script in any_script()) {
         let mut clock = booted(plan);
         let mut now = SimTime(0);
         for (id, (pass, _, _, fault)) in (0u32..).zip(&script) {
@@ -377,7 +377,7 @@ proptest! {
     }
 
     #[test]
-    fn no_moment_of_a_run_passes_the_possible_spread(
+    fn clocks_never_differ_by_more_than_the_spread(
         plans in proptest::collection::vec(any_plan(), 1..4),
         faults in proptest::collection::vec((0u64..20_000_000, 0u64..9_000_000, 0u16..4, any_fault()), 0..8),
         moments in proptest::collection::vec(0..20 * SECOND, 1..8),
@@ -396,13 +396,13 @@ proptest! {
     }
 }
 
-/// Plays the timed faults of one node up to a moment, apart from the code under test.
+/// A node's clock error at `moment`, computed from its timed faults independently of `spread`.
 fn error_at(of: &NodePlan, faults: &[Fault], moment: SimTime) -> i128 {
     let mut clock = booted(of.clock);
     let mut changes: Vec<(SimTime, Option<ClockFault>, FaultId)> = Vec::new();
     for fault in faults {
         let (When::Time { us }, FaultKind::Clock { node, fault: kind }) = (fault.at, &fault.kind) else {
-            unreachable!("every fault here is a timed one of a clock")
+            unreachable!("the test generates only timed clock faults")
         };
         if *node == of.id {
             changes.push((SimTime::from_us(us), Some(*kind), fault.id));

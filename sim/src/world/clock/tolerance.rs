@@ -1,33 +1,33 @@
-//! How far apart the wall clocks of a plan ever are, for generators that must stay within tolerance and invariants that must
-//! know whether a plan did.
+//! Bounds the difference between a plan's wall clocks. Generators use the bound to stay within the clock
+//! tolerance, and invariants to learn whether a plan does.
 //!
-//! Promise: what is told is passed in no run of the plan. It is exact but for rounding where every fault of a clock has a time
-//! and no machine boots again with a wrong clock.
+//! No run of the plan exceeds the bound. It is exact up to rounding if every clock fault has a start time and
+//! no machine reboots with a wrong clock.
 
 use super::{Clock, ClockChange, UNITS_PER_NS};
 use crate::plan::{ClockFault, Death, Fault, FaultKind, NodePlan, When};
 use crate::units::SimTime;
 
-/// The most that any two wall clocks of these nodes could differ under these faults, in nanoseconds, whenever faults without a
-/// time strike and machines boot. After quiescence they only come closer.
+/// The maximum difference between any two wall clocks, in nanoseconds, regardless of when untimed faults
+/// strike and machines boot. After quiescence the clocks only converge.
 pub fn spread(nodes: &[NodePlan], faults: &[Fault], quiesce: SimTime) -> u128 {
     let slack: Vec<Slack> = nodes.iter().map(|node| Slack::of(node, faults, quiesce)).collect();
     let mut clocks: Vec<Clock> = nodes.iter().map(|node| Clock::new(node.clock)).collect();
     let mut widest = 0;
-    // Between two changes every error is linear in time, and so the widest spread is at one end.
-    for together in timeline(nodes, faults, quiesce).chunk_by(|first, second| first.0 == second.0) {
-        let at = together[0].0;
-        widest = widest.max(apart(&clocks, &slack, at));
-        for (_, node, change) in together {
+    // Between two changes every error is linear in time, so the spread is widest at one end.
+    for simultaneous in timeline(nodes, faults, quiesce).chunk_by(|first, second| first.0 == second.0) {
+        let at = simultaneous[0].0;
+        widest = widest.max(max_difference(&clocks, &slack, at));
+        for (_, node, change) in simultaneous {
             let _ = change(&mut clocks[*node], at);
         }
-        widest = widest.max(apart(&clocks, &slack, at));
+        widest = widest.max(max_difference(&clocks, &slack, at));
     }
-    widest.max(apart(&clocks, &slack, quiesce))
+    widest.max(max_difference(&clocks, &slack, quiesce))
 }
 
-/// The most that two of the clocks could differ at this time, in nanoseconds.
-fn apart(clocks: &[Clock], slack: &[Slack], at: SimTime) -> u128 {
+/// The maximum possible difference between two clocks at `at`, in nanoseconds.
+fn max_difference(clocks: &[Clock], slack: &[Slack], at: SimTime) -> u128 {
     let errors = || clocks.iter().map(|clock| clock.error_units(at)).zip(slack);
     let lowest = errors().map(|(error, slack)| error - slack.behind_ns * UNITS_PER_NS).min();
     let highest = errors().map(|(error, slack)| error + slack.ahead_ns * UNITS_PER_NS).max();
@@ -35,10 +35,10 @@ fn apart(clocks: &[Clock], slack: &[Slack], at: SimTime) -> u128 {
     units.unsigned_abs().div_ceil(UNITS_PER_NS.unsigned_abs())
 }
 
-/// What happens to the clock of a node, by its place, at a time.
+/// A change to a clock: its time, the node's index, and the function that applies it.
 type Change<'a> = (SimTime, usize, Box<dyn Fn(&mut Clock, SimTime) -> ClockChange + 'a>);
 
-/// What happens to clocks at a time known from the plan, up to quiescence, in order.
+/// The clock changes before quiescence whose times the plan fixes, in order.
 fn timeline<'a>(nodes: &[NodePlan], faults: &'a [Fault], quiesce: SimTime) -> Vec<Change<'a>> {
     let mut changes: Vec<Change<'a>> = Vec::new();
     for (node, plan) in nodes.iter().enumerate() {
@@ -61,12 +61,12 @@ fn timeline<'a>(nodes: &[NodePlan], faults: &'a [Fault], quiesce: SimTime) -> Ve
         }
     }
     changes.retain(|(at, ..)| *at < quiesce);
-    // Stable: what the plan names first happens first.
+    // The sort is stable, so simultaneous changes keep the plan's order.
     changes.sort_by_key(|(at, ..)| *at);
     changes
 }
 
-/// How much further a clock may be from true time because of what has no time in the plan.
+/// The additional error that untimed faults and reboots can give a clock.
 struct Slack {
     behind_ns: i128,
     ahead_ns: i128,
@@ -77,14 +77,14 @@ impl Slack {
         let mut slack = Self { behind_ns: 0, ahead_ns: 0 };
         let run_ns = i128::from(quiesce.0);
         let reboots = faults.iter().any(|fault| {
-            matches!(&fault.kind, FaultKind::Crash { node: whose, death: Death::Power, .. } if *whose == node.id)
+            matches!(&fault.kind, FaultKind::Crash { node: target, death: Death::Power, .. } if *target == node.id)
         });
         if reboots && node.clock.corrected_after_us > 0 {
             slack.add(i128::from(node.clock.wrong_at_boot_ms) * 1_000_000);
         }
         for fault in faults {
-            let FaultKind::Clock { node: whose, fault: kind } = &fault.kind else { continue };
-            if *whose != node.id {
+            let FaultKind::Clock { node: target, fault: kind } = &fault.kind else { continue };
+            if *target != node.id {
                 continue;
             }
             let timed = matches!(fault.at, When::Time { .. });

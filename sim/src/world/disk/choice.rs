@@ -1,68 +1,69 @@
-//! What chance decides about a disk, named by identity, and what came of it.
+//! Identifies the random decisions that a crash or a write-back makes about a disk, and describes their
+//! results.
 //!
-//! Promise: a choice's name depends on the operation that made it and on nothing that happened since, so that a caller
-//! can draw one random number for each name and get the same disk in whatever order it is asked.
+//! A choice's identity depends only on the operation that created it. A caller can therefore derive one
+//! random number from each identity and get the same disk in any order of evaluation.
 
-/// One thing that survives or not by itself.
+/// A change that survives or is lost as a unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Choice {
     /// The name change of one operation: a creation, a removal, or both halves of a rename.
     Name {
-        /// The operation, numbered from 1 over all lives of the disk.
+        /// The operation, numbered from 1 across all boots.
         operation: u64,
     },
     /// The size that one operation gave to a file.
     Size {
-        /// The file, by a number that is never used again.
+        /// The file's inode number, which is never reused.
         inode: u64,
         /// The operation.
         operation: u64,
     },
     /// One sector that one operation wrote.
     Sector {
-        /// The file, by a number that is never used again.
+        /// The file's inode number, which is never reused.
         inode: u64,
         /// The operation.
         operation: u64,
-        /// The sector's place in the file, in units of 512 bytes.
+        /// The index of the 512-byte sector in the file.
         sector: u32,
     },
-    /// Whether an operation that a death cut short took effect.
+    /// Whether an operation that a crash interrupted took effect.
     Effect {
         /// The operation.
         operation: u64,
     },
 }
 
-/// Decides whether what a choice names survives, is written back, or takes effect.
+/// Decides whether a change survives, is written back, or takes effect.
 pub type Choose<'a> = &'a mut dyn FnMut(Choice) -> bool;
 
 /// What a power failure left of the changes that were not yet durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PowerLossReport {
-    /// Changes of names, sizes and sectors that survived.
+    /// The number of name changes, sizes and sectors that survived.
     pub kept: u32,
-    /// Those that did not.
+    /// The number that were lost.
     pub lost: u32,
-    /// Name changes among the first.
+    /// The number of name changes in `kept`.
     pub names_kept: u32,
-    /// Name changes among the second.
+    /// The number of name changes in `lost`.
     pub names_lost: u32,
 }
 
-/// What one path holds in one state of the disk, as a record.
+/// The content of a path in one state of the disk, interpreted as a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Found {
     /// No file has that name.
     Absent,
-    /// A file that is no whole record, or that cannot be read.
+    /// A file that is unreadable or not a complete record.
     Torn,
-    /// A whole record of this generation.
+    /// A complete record of this generation.
     Generation(u64),
 }
 
 impl Found {
-    /// The generation of a whole record.
+    /// The generation, if the record is complete.
     pub const fn generation(self) -> Option<u64> {
         match self {
             Found::Generation(generation) => Some(generation),

@@ -12,13 +12,13 @@ use crate::plan::{DiskFault, DiskProfile};
 use bytes::Bytes;
 use std::ops::Range;
 
-/// Tells a record's generation from a whole file; `None` when it is no whole record.
+/// Parses a file's content and returns its generation, or `None` if it is not a complete record.
 pub type Tag = fn(&[u8]) -> Option<u64>;
 
-/// Writes of one file that may wait for a flush.
+/// The maximum number of unflushed writes to one file.
 const PENDING_WRITES_MAX: usize = 1_024;
 
-/// Beyond this many undecided sizes and sectors of one file, its images are not enumerated: see [`FileContent::images`].
+/// The maximum number of pending sizes and sectors that [`FileContent::images`] enumerates exhaustively.
 const ENUMERATED_CHOICES: usize = 10;
 
 /// Above this size, a small write or its flush must not copy or scan the whole file.
@@ -27,47 +27,48 @@ const LARGE_FILE_BYTES: usize = 256 << 10;
 /// The bytes of one file.
 #[derive(Clone, Debug)]
 pub(super) struct FileContent {
-    /// The file's number, for the names of its choices.
+    /// The inode number, which identifies the file in a [`Choice`].
     pub number: u64,
     pub profile: DiskProfile,
     /// The source of garbage for torn appends, if that fault is enabled.
     pub garbage: Option<Draws>,
     tag: Tag,
-    /// What a reader sees.
-    pub now: Bytes,
-    /// What is on the medium.
-    pub base: Platter,
-    /// What `base` holds as a record; told once, when it comes to be there.
-    pub base_found: Found,
-    /// What lies between, in the order of issue.
+    /// The page cache, which is what a reader sees.
+    pub visible: Bytes,
+    /// The content of the medium.
+    pub durable: Platter,
+    /// `durable` parsed as a record. Updated whenever the medium changes.
+    pub durable_record: Found,
+    /// The pending changes, oldest first.
     pub changes: Vec<ContentChange>,
-    /// Pending renames of this file over another one, which write its data first (profile `ordered`), in order.
+    /// The operations that renamed this file over another and are still pending, in order. On the `ordered`
+    /// profile they write its data first.
     pub renamed_over: Vec<u64>,
     /// A misdirected write may have made the medium differ from the cache.
-    pub loses: bool,
+    pub may_diverge: bool,
 }
 
 impl FileContent {
     /// An empty file.
     pub fn new(number: u64, profile: DiskProfile, garbage: Option<Draws>, tag: Tag) -> Self {
-        let base = Platter::default();
+        let durable = Platter::default();
         Self {
             number,
             profile,
             garbage,
             tag,
-            now: Bytes::new(),
-            base_found: base.found(tag),
-            base,
+            visible: Bytes::new(),
+            durable_record: durable.found(tag),
+            durable,
             changes: Vec::new(),
             renamed_over: Vec::new(),
-            loses: false,
+            may_diverge: false,
         }
     }
 
     /// Bytes that the file takes on the medium, now or once all is written, whichever is more.
     pub fn allocated_bytes(&self) -> usize {
-        self.now.len().max(self.base.size).next_multiple_of(SECTOR_BYTES)
+        self.visible.len().max(self.durable.size).next_multiple_of(SECTOR_BYTES)
     }
 
     /// Whether data reaches the medium before any later size does.
@@ -77,30 +78,30 @@ impl FileContent {
 
     /// Truncates the file or extends it with zeros.
     pub fn set_len(&mut self, operation: u64, length: usize) {
-        if length != self.now.len() {
-            self.changes.push(ContentChange::resize(operation, self.now.len(), length));
-            shorten(&mut self.now, length);
-            pad(&mut self.now, length);
+        if length != self.visible.len() {
+            self.changes.push(ContentChange::resize(operation, self.visible.len(), length));
+            shorten(&mut self.visible, length);
+            pad(&mut self.visible, length);
         }
     }
 
     /// Reads up to `length` bytes. Returns `None` if they include a bad sector.
     pub fn read(&self, offset: u64, length: usize) -> Option<Bytes> {
-        let start = offset.min(self.now.len() as u64) as usize;
-        let range = start..start.saturating_add(length).min(self.now.len());
+        let start = offset.min(self.visible.len() as u64) as usize;
+        let range = start..start.saturating_add(length).min(self.visible.len());
         self.can_read(&range).then(|| self.extract(range))
     }
 
     /// Copies a part of the cache. A slice would keep the whole buffer alive and force the next write to copy it.
     fn extract(&self, range: Range<usize>) -> Bytes {
-        if range.len() == self.now.len() {
-            self.now.clone()
+        if range.len() == self.visible.len() {
+            self.visible.clone()
         } else {
-            Bytes::copy_from_slice(&self.now[range])
+            Bytes::copy_from_slice(&self.visible[range])
         }
     }
 
-    /// Writes `bytes` at `offset`. Gives the sector that lands elsewhere, where `fault` has one do that.
+    /// Writes `bytes` at `offset`. If `fault` misdirects a sector, returns that sector's data.
     pub fn write(
         &mut self,
         operation: u64,
@@ -115,16 +116,16 @@ impl FileContent {
             Some(OpFault { kind: DiskFault::FlippedBit, place, .. }) => flip(bytes, *place),
             _ => bytes.clone(),
         };
-        let old = self.now.len();
+        let old = self.visible.len();
         let end = offset + bytes.len();
         if offset == 0 && end >= old {
-            self.now = bytes;
+            self.visible = bytes;
         } else {
-            edit(&mut self.now, end, |now| now[offset..end].copy_from_slice(&bytes));
+            edit(&mut self.visible, end, |visible| visible[offset..end].copy_from_slice(&bytes));
         }
         // A disk writes whole sectors: those at the edges carry what the page cache holds around the written bytes.
         let start = offset - offset % SECTOR_BYTES;
-        let stop = end.next_multiple_of(SECTOR_BYTES).min(self.now.len());
+        let stop = end.next_multiple_of(SECTOR_BYTES).min(self.visible.len());
         let data = self.extract(start..stop);
         let (first, count) = ((start / SECTOR_BYTES) as u32, (stop - start).div_ceil(SECTOR_BYTES) as u32);
         let damaged = fault.and_then(|fault| match fault.kind {
@@ -145,48 +146,48 @@ impl FileContent {
         };
         let stray = damaged.filter(|(_, damage)| *damage == Damage::Lost);
         let stray = stray.map(|(sector, _)| Bytes::copy_from_slice(change.sector(sector)));
-        self.loses |= stray.is_some();
+        self.may_diverge |= stray.is_some();
         self.changes.push(change);
         stray
     }
 
-    /// The kernel does not let writes of one file wait without end: it writes the older half back.
+    /// Writes back the older half of the pending changes once there are too many, as the kernel would.
     pub fn limit_pending(&mut self) {
         if self.changes.len() >= PENDING_WRITES_MAX {
             let older = self.changes.len() / 2;
-            self.settle(|place, _| place < older);
+            self.settle(|index, _| index < older);
             self.finish();
         }
     }
 
-    /// A truthful flush: everything written since the last one is durable.
+    /// Makes everything written since the last flush durable.
     pub fn flush(&mut self) {
         if self.changes.iter().all(|change| change.clean) {
             return;
         }
-        if self.base.bad.is_empty()
+        if self.durable.bad.is_empty()
             && self.changes.iter().all(|change| !change.clean && change.damaged.is_none())
         {
             self.copy_cache_to_medium();
-            self.found_anew();
+            self.refresh_record();
             self.changes = Vec::new();
             return;
         }
         self.settle(|_, change| !change.clean);
-        // A file has one size, so that flushing it anew writes the size of a change that had turned clean, too.
-        self.settle_parts(self.changes.len() - 1, &[Part::Size(self.now.len())]);
+        // A file has only one size, so this flush also persists a size whose own flush had failed.
+        self.settle_parts(self.changes.len() - 1, &[Part::Size(self.visible.len())]);
         self.finish();
     }
 
     /// The fast path of a flush, for a file without failed or damaged writes.
     fn copy_cache_to_medium(&mut self) {
-        let size = self.now.len();
-        let has_diverged = std::mem::take(&mut self.loses);
+        let size = self.visible.len();
+        let has_diverged = std::mem::take(&mut self.may_diverge);
         let is_rewritten = self.changes.iter().any(|change| change.data.len() >= size);
         if size <= LARGE_FILE_BYTES || is_rewritten || has_diverged {
-            self.base = Platter { blocks: self.now.clone(), size, bad: Vec::new() };
+            self.durable = Platter { blocks: self.visible.clone(), size, bad: Vec::new() };
         } else {
-            put_all(&self.changes, &mut self.base);
+            put_all(&self.changes, &mut self.durable);
         }
     }
 
@@ -194,11 +195,11 @@ impl FileContent {
     pub fn flush_last_write(&mut self) {
         let last = self.changes.len() - 1;
         self.settle_truncations_before(last);
-        if self.changes[last].written.end > self.base.size {
+        if self.changes[last].written.end > self.durable.size {
             if self.orders_data() {
                 self.settle(|_, change| !change.clean);
             }
-            self.settle_parts(last, &[Part::Size(self.now.len())]);
+            self.settle_parts(last, &[Part::Size(self.visible.len())]);
         }
         self.settle(|index, _| index == last);
         self.finish();
@@ -213,18 +214,18 @@ impl FileContent {
             change.parts.retain(|part| part.size().is_some());
             change.data = Bytes::new();
         }
-        let mut cache = self.base.clone();
+        let mut cache = self.durable.clone();
         put_all(&self.changes, &mut cache);
-        self.now = cache.content();
+        self.visible = cache.content();
         self.finish();
     }
 
-    /// A flush that failed: what is pending turns clean.
+    /// Marks all pending changes clean without writing them, as a failed flush does.
     pub fn fail_flush(&mut self) {
         self.changes.iter_mut().for_each(|change| change.clean = true);
     }
 
-    /// Settles what was written up to `operation` and is not clean.
+    /// Settles the changes up to `operation`, except clean ones.
     pub fn settle_up_to(&mut self, operation: u64) {
         let is_due = |change: &ContentChange| !change.clean && change.operation <= operation;
         if self.changes.iter().any(is_due) {
@@ -233,10 +234,10 @@ impl FileContent {
         }
     }
 
-    /// Settles the changes that `is` picks, by their places, each wholly.
-    pub fn settle(&mut self, is: impl Fn(usize, &ContentChange) -> bool) {
+    /// Settles all parts of each change that `select` accepts, given its index.
+    pub fn settle(&mut self, select: impl Fn(usize, &ContentChange) -> bool) {
         for index in 0..self.changes.len() {
-            if is(index, &self.changes[index]) {
+            if select(index, &self.changes[index]) {
                 let parts = self.changes[index].parts.clone();
                 self.settle_parts(index, &parts);
             }
@@ -249,7 +250,7 @@ impl FileContent {
             return;
         }
         self.settle_truncations_before(index);
-        parts.iter().for_each(|part| self.changes[index].put(*part, &mut self.base));
+        parts.iter().for_each(|part| self.changes[index].put(*part, &mut self.durable));
         self.changes[..=index].iter_mut().for_each(|change| change.supersede(parts));
     }
 
@@ -269,73 +270,76 @@ impl FileContent {
         }
     }
 
-    /// Forgets what is decided, once all is settled that is to be.
+    /// Removes the changes that have no pending parts left. Call this after settling.
     pub fn finish(&mut self) {
         self.changes.retain(|change| !change.parts.is_empty());
-        self.found_anew();
+        self.refresh_record();
         if self.changes.is_empty() {
             self.changes = Vec::new();
-            if std::mem::take(&mut self.loses) {
-                self.now = self.base.content();
+            if std::mem::take(&mut self.may_diverge) {
+                self.visible = self.durable.content();
             }
-            if self.now.len() <= LARGE_FILE_BYTES {
+            if self.visible.len() <= LARGE_FILE_BYTES {
                 assert_eq!(
-                    self.base.content(),
-                    self.now,
+                    self.durable.content(),
+                    self.visible,
                     "the cache equals the medium if nothing is pending"
                 );
             }
         }
     }
 
-    /// A sector of the medium changed behind the kernel's back: a reader sees that unless the page cache has something newer.
-    pub fn show(&mut self, sector: u32) {
-        self.found_anew();
+    /// Exposes a sector that changed on the medium to readers, unless the page cache has newer data for it.
+    pub fn expose_sector(&mut self, sector: u32) {
+        self.refresh_record();
         let start = sector as usize * SECTOR_BYTES;
-        let end = self.now.len().min(self.base.blocks.len()).min(start + SECTOR_BYTES);
+        let end = self.visible.len().min(self.durable.blocks.len()).min(start + SECTOR_BYTES);
         if start < end && !self.is_cached(sector) {
-            edit(&mut self.now, end, |now| now[start..end].copy_from_slice(&self.base.blocks[start..end]));
+            edit(&mut self.visible, end, |visible| {
+                visible[start..end].copy_from_slice(&self.durable.blocks[start..end])
+            });
         }
     }
 
-    /// The medium has changed.
-    pub fn found_anew(&mut self) {
-        if self.base.size > LARGE_FILE_BYTES {
-            // Otherwise each look at a sparse file would make a padded copy.
-            pad(&mut self.base.blocks, self.base.size);
+    /// Updates `durable_record`. Call this after changing the medium.
+    pub fn refresh_record(&mut self) {
+        if self.durable.size > LARGE_FILE_BYTES {
+            // Otherwise each inspection of a sparse file would make a padded copy.
+            pad(&mut self.durable.blocks, self.durable.size);
         }
-        self.base_found = self.base.found(self.tag);
+        self.durable_record = self.durable.found(self.tag);
     }
 
-    /// Whether a reader gets all bytes: a bad sector can be read only where the page cache has newer bytes.
+    /// Whether the whole file can be read. A bad sector is readable only while the page cache hides it.
     pub fn is_readable(&self) -> bool {
-        self.can_read(&(0..self.now.len()))
+        self.can_read(&(0..self.visible.len()))
     }
 
     fn can_read(&self, range: &Range<usize>) -> bool {
         let sectors = (range.start / SECTOR_BYTES) as u32..range.end.div_ceil(SECTOR_BYTES) as u32;
         range.is_empty()
-            || self.base.bad.iter().all(|sector| !sectors.contains(sector) || self.is_cached(*sector))
+            || self.durable.bad.iter().all(|sector| !sectors.contains(sector) || self.is_cached(*sector))
     }
 
-    /// Whether the page cache has something newer for this sector than the medium: a write, or a cut.
+    /// Whether a pending write or truncation covers this sector.
     pub fn is_cached(&self, sector: u32) -> bool {
         self.changes.iter().any(|change| change.covers(sector))
     }
 
-    /// The file after a power failure, each undecided size and sector decided by `choose`. What was written up to the operation
-    /// `whole_up_to` survives: that of a rename over another file that does.
+    /// The file's medium after a power failure in which `choose` decides each pending size and sector. Writes
+    /// up to operation `whole_up_to`, a surviving rename over another file, always survive.
     pub fn resolve(&self, whole_up_to: u64, choose: Choose<'_>, report: &mut PowerLossReport) -> Platter {
         let is_written = |change: &ContentChange| !change.clean && change.operation <= whole_up_to;
         let mut survives = |change: &ContentChange, part: Part| {
             is_written(change) || choose(part.choice(self.number, change.operation))
         };
-        // A size never precedes its data (profile `ordered`): what was written up to the last surviving size is whole.
+        // On the `ordered` profile, data is written before the size, so everything up to the last surviving
+        // size is intact.
         let is_whole = |change: &ContentChange| {
             !change.clean && change.size_part().is_some_and(|size| survives(change, size))
         };
         let whole = if self.orders_data() { self.changes.iter().rposition(is_whole) } else { None };
-        let mut platter = self.base.clone();
+        let mut platter = self.durable.clone();
         // After a lost truncation, an append overwrites existing data instead of new blocks.
         let mut intact = 0;
         for (index, change) in self.changes.iter().enumerate() {
@@ -347,7 +351,7 @@ impl FileContent {
                 } else {
                     report.lost += 1;
                     match (*part, self.garbage) {
-                        (Part::Truncate(_), _) => intact = self.base.size,
+                        (Part::Truncate(_), _) => intact = self.durable.size,
                         (Part::Sector(sector), Some(garbage)) => {
                             change.put_garbage(sector, intact, garbage, &mut platter)
                         }
@@ -359,17 +363,17 @@ impl FileContent {
         platter
     }
 
-    /// Takes what a power failure left as the file.
+    /// Replaces the file with the result of a power failure.
     pub fn adopt(&mut self, platter: Platter) {
-        self.now = platter.content();
-        self.base = Platter { blocks: self.now.clone(), size: platter.size, bad: platter.bad };
-        self.found_anew();
+        self.visible = platter.content();
+        self.durable = Platter { blocks: self.visible.clone(), size: platter.size, bad: platter.bad };
+        self.refresh_record();
         self.changes = Vec::new();
         self.renamed_over = Vec::new();
-        self.loses = false;
+        self.may_diverge = false;
     }
 
-    /// What the kernel writes back when it feels like it: any undecided size or sector that is not clean.
+    /// Makes the pending sizes and sectors that `choose` selects durable, except clean ones.
     pub fn write_back(&mut self, choose: Choose<'_>) {
         for index in 0..self.changes.len() {
             let change = &self.changes[index];
@@ -388,8 +392,8 @@ impl FileContent {
         self.finish();
     }
 
-    /// Every choice that a power failure now would ask about this file, each once: the sizes that the sectors of one torn
-    /// write gave to a file are one choice.
+    /// Appends each choice that a power failure now would make about this file. An interrupted write can
+    /// extend the file once per sector, but those sizes are a single choice.
     pub fn choices(&self, into: &mut Vec<Choice>) {
         let mut last_size = None;
         for change in &self.changes {
@@ -402,10 +406,11 @@ impl FileContent {
         }
     }
 
-    /// Gives `each` every image that a power failure now could leave, some more than once.
+    /// Calls `each` with every state that a power failure now could leave, possibly with repeats, and returns
+    /// whether the enumeration was complete.
     ///
-    /// With more than [`ENUMERATED_CHOICES`] undecided choices it gives only those of a flush after each change, and
-    /// returns `false`: torn images exist, too.
+    /// With more than [`ENUMERATED_CHOICES`] choices, it yields only the state after each whole change and
+    /// omits the torn ones.
     pub fn images(&self, whole_up_to: u64, each: &mut dyn FnMut(&Platter)) -> bool {
         let mut choices = Vec::new();
         self.choices(&mut choices);
@@ -417,15 +422,17 @@ impl FileContent {
                 let up_to = change.operation;
                 resolve(&mut |choice| match choice {
                     Choice::Size { operation, .. } | Choice::Sector { operation, .. } => operation <= up_to,
-                    Choice::Name { .. } | Choice::Effect { .. } => unreachable!("a file has neither"),
+                    Choice::Name { .. } | Choice::Effect { .. } => {
+                        unreachable!("a file has only size and sector choices")
+                    }
                 });
             }
             return false;
         }
         for chosen in 0_u32..1 << choices.len() {
             resolve(&mut |choice| {
-                let place = choices.iter().position(|other| *other == choice);
-                chosen >> place.expect("only undecided choices are asked") & 1 == 1
+                let index = choices.iter().position(|other| *other == choice);
+                chosen >> index.expect("only pending choices are decided") & 1 == 1
             });
         }
         true

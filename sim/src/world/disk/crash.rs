@@ -1,7 +1,7 @@
-//! The ends of a life, and what the kernel does in between.
+//! Process crashes, power failures and background write-back.
 //!
-//! Promise: a process crash loses nothing that was written. A power failure loses any part of what was not flushed, as
-//! the profile allows and as the caller's draws decide; what is left is durable, and is what a reader sees.
+//! A process crash loses no written data. A power failure loses the unflushed changes that the caller
+//! chooses, within the limits of the profile. Afterwards, everything that is visible is durable.
 
 use super::Disk;
 use super::choice::{Choice, Choose, PowerLossReport};
@@ -11,54 +11,58 @@ use crate::plan::DiskProfile;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Disk {
-    /// The process dies. Its handles and locks are gone; what it wrote stays, still unflushed.
+    /// Closes all handles and releases all locks. Unflushed changes remain pending.
     pub fn process_crash(&mut self) {
         for open in std::mem::take(&mut self.handles).into_values() {
             self.release(open.inode);
         }
     }
 
-    /// Power fails: each unflushed name change, size and sector survives or not by itself (profile `strict`), or as the
-    /// profile `ordered` binds them. Survivors apply in the order of issue; one that no longer applies does nothing.
+    /// Decides each unflushed name change, size and sector with `choose`: independently on the `strict`
+    /// profile, and subject to its ordering rules on `ordered`. Surviving changes are applied in their
+    /// original order, skipping those that no longer apply.
     pub fn power_failure(&mut self, choose: Choose<'_>) -> PowerLossReport {
         self.process_crash();
         self.lost.clear();
         let mut report = PowerLossReport::default();
-        // A directory that is lost while names are decided keeps its own names until all are.
-        let is_one_pending = self.directory_changes > 0;
-        let directories = self.inodes.iter().filter(|(_, inode)| is_one_pending && inode.file.is_none());
+        // Hold a reference to every directory, so that a lost one keeps its entries until all names are
+        // decided.
+        let has_pending_directories = self.directory_changes > 0;
+        let directories =
+            self.inodes.iter().filter(|(_, inode)| has_pending_directories && inode.file.is_none());
         let directories: Vec<u32> = directories.map(|(id, _)| id).collect();
-        directories.iter().for_each(|directory| self.refer(*directory));
-        let whole_up_to = self.lose_names(choose, &mut report);
-        self.lose_content(&whole_up_to, choose, &mut report);
+        directories.iter().for_each(|directory| self.add_reference(*directory));
+        let whole_up_to = self.resolve_names(choose, &mut report);
+        self.resolve_contents(&whole_up_to, choose, &mut report);
         self.lost.sort_by_key(|lost| lost.number);
-        if is_one_pending {
-            self.find_names_again();
+        if has_pending_directories {
+            self.rebuild_name_index();
         }
         directories.into_iter().for_each(|directory| self.release(directory));
         assert_eq!(self.changes.len(), 0, "nothing is pending after a power failure");
         report
     }
 
-    /// The kernel writes back whatever `choose` names, now: it is durable from here on, and so is what it depends on.
+    /// Makes the changes that `choose` selects durable, together with those that they depend on.
     pub fn write_back(&mut self, choose: Choose<'_>) {
         for operation in self.changes.keys().copied().collect::<Vec<_>>() {
             if self.changes.get(&operation).is_none_or(|change| change.clean) {
                 continue;
             }
             if choose(Choice::Name { operation }) {
-                self.settle_with_past(operation);
+                self.settle_with_dependencies(operation);
             } else if self.profile == DiskProfile::Ordered {
                 break;
             }
         }
         for id in self.pending_files() {
             self.content_mut(id).write_back(choose);
-            self.recount(id);
+            self.update_used_bytes(id);
         }
     }
 
-    /// Everything that a power failure now would ask about, in the order of issue of names and then by file.
+    /// The choices that a power failure now would make: name changes in their original order, then those of
+    /// each file.
     pub fn pending_choices(&self) -> Vec<Choice> {
         let names = self.changes.keys().map(|operation| Choice::Name { operation: *operation });
         let mut choices: Vec<_> = names.collect();
@@ -68,7 +72,7 @@ impl Disk {
         choices
     }
 
-    /// Files of which something is not yet durable.
+    /// The files that have pending changes.
     pub(super) fn pending_files(&self) -> Vec<u32> {
         let pending = |content: &FileContent| !content.changes.is_empty();
         let files = self.inodes.iter().filter(|(_, inode)| inode.file.as_ref().is_some_and(pending));
@@ -76,7 +80,7 @@ impl Disk {
     }
 
     /// Decides the pending writes and sizes, after the names have been decided.
-    fn lose_content(
+    fn resolve_contents(
         &mut self,
         whole_up_to: &BTreeMap<u32, u64>,
         choose: Choose<'_>,
@@ -94,35 +98,36 @@ impl Disk {
             let whole_up_to = whole_up_to.get(&id).copied().unwrap_or(0);
             let platter = self.content(id).resolve(whole_up_to, &mut recording, report);
             if !dropped.is_empty() {
-                let entry = self.entries.iter().find(|(_, entry)| entry.base == Some(id));
+                let entry = self.entries.iter().find(|(_, entry)| entry.durable == Some(id));
                 if let Some(path) = entry.map(|(_, entry)| entry.path.clone()) {
                     self.record_lost_content(id, &path, &dropped, platter.size);
                 }
             }
             self.content_mut(id).adopt(platter);
-            self.recount(id);
+            self.update_used_bytes(id);
         }
     }
 
-    /// Decides the pending name changes. Gives for each file up to which operation a surviving rename wrote it.
-    fn lose_names(&mut self, choose: Choose<'_>, report: &mut PowerLossReport) -> BTreeMap<u32, u64> {
+    /// Decides the pending name changes. Returns, by inode, the operation up to which a surviving rename
+    /// forces the file's writes to survive.
+    fn resolve_names(&mut self, choose: Choose<'_>, report: &mut PowerLossReport) -> BTreeMap<u32, u64> {
         let mut whole_up_to = BTreeMap::new();
-        let mut journal_runs = true;
+        let mut is_journal_intact = true;
         let pending = std::mem::take(&mut self.changes);
         self.directory_changes = 0;
         for (operation, change) in &pending {
-            let survives = journal_runs && choose(Choice::Name { operation: *operation });
+            let survives = is_journal_intact && choose(Choice::Name { operation: *operation });
             if self.profile == DiskProfile::Ordered {
-                journal_runs = survives;
+                is_journal_intact = survives;
             }
             if survives {
                 report.names_kept += 1;
-                if change.over && self.profile == DiskProfile::Ordered {
+                if change.replaces && self.profile == DiskProfile::Ordered {
                     whole_up_to.insert(change.inode, *operation);
                 }
-                // Unless it no longer applies.
-                if change.applies(|entry| Some(self.entries[entry].base)) {
-                    change.leads().for_each(|(entry, base)| self.set_base(entry, base));
+                // A change no longer applies if an earlier one that it relied on was lost.
+                if change.applies(|entry| Some(self.entries[entry].durable)) {
+                    change.bindings().for_each(|(entry, durable)| self.set_durable(entry, durable));
                 }
             } else {
                 report.names_lost += 1;
@@ -132,15 +137,18 @@ impl Disk {
         report.kept += report.names_kept;
         report.lost += report.names_lost;
         self.record_lost_files(pending.values());
-        // Whatever was decided, a reader sees what the medium has.
+        // Reset the visible names to the durable ones.
         for change in pending.values() {
-            for (entry, _) in change.leads() {
+            for (entry, _) in change.bindings() {
                 self.entries[entry].changes.clear();
-                self.set_now(entry, self.entries[entry].base);
+                self.set_visible(entry, self.entries[entry].durable);
             }
             self.release(change.inode);
         }
-        pending.values().flat_map(NameChange::leads).for_each(|(entry, _)| self.tidy(entry));
+        pending
+            .values()
+            .flat_map(NameChange::bindings)
+            .for_each(|(entry, _)| self.remove_entry_if_unused(entry));
         whole_up_to
     }
 }

@@ -44,13 +44,13 @@ impl Disk {
         self.history.overwrite(self.inodes[inode].number, &written);
         let Some(fault) = fault else { return };
         let content = self.content(inode);
-        let visible = FileVersion::Content(content.now.clone());
+        let visible = FileVersion::Content(content.visible.clone());
         let damaged_sector = content.changes.last().and_then(|change| change.damaged);
         let sector = damaged_sector.map_or(0..0, |(sector, _)| sector_bytes(sector));
         let damaged = sector.start.max(written.start)..sector.end.min(written.end);
         match fault.kind {
             DiskFault::FlippedBit => {
-                let mut intended = content.now.clone();
+                let mut intended = content.visible.clone();
                 edit(&mut intended, 0, |file| file[written].copy_from_slice(bytes));
                 let byte = offset + (fault.place % (bytes.len() as u64 * 8) / 8) as usize;
                 let lost = FileVersion::Content(intended);
@@ -92,7 +92,7 @@ impl Disk {
         (cause, kind): (EffectCause, EffectKind),
         before: FileVersion,
     ) {
-        let medium = &self.content(inode).base;
+        let medium = &self.content(inode).durable;
         let left = match kind {
             EffectKind::Unreadable => FileVersion::Unreadable,
             _ => FileVersion::Content(medium.content()),
@@ -111,8 +111,12 @@ impl Disk {
         };
         let writes = content.changes.iter().filter(is_covered);
         let mut operations: Vec<u64> = writes.map(|change| change.operation).collect();
-        if self.commits_journal(inode, scope, !operations.is_empty(), content.base.size != content.now.len())
-        {
+        if self.commits_journal(
+            inode,
+            scope,
+            !operations.is_empty(),
+            content.durable.size != content.visible.len(),
+        ) {
             operations.extend(self.unflushed(self.root));
         }
         self.history.promise(operations, EffectCause::LyingFlush);

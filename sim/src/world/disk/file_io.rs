@@ -56,7 +56,7 @@ impl Disk {
             let content = self.content_mut(inode);
             content.limit_pending();
             let stray = content.write(operation, offset as usize, &part, fault);
-            self.recount(inode);
+            self.update_used_bytes(inode);
             self.record_write(inode, offset as usize, &part, fault);
             if let (Some(stray), Some(fault)) = (stray, fault) {
                 self.overwrite_elsewhere(inode, fault.place, &stray);
@@ -82,7 +82,7 @@ impl Disk {
         let content = self.content_mut(inode);
         content.limit_pending();
         content.set_len(operation, length as usize);
-        self.recount(inode);
+        self.update_used_bytes(inode);
         self.record_truncation(inode, length as usize);
         Ok(DiskAnswer::Done)
     }
@@ -111,14 +111,14 @@ impl Disk {
 
     fn make_durable(&mut self, inode: u32, scope: FlushScope) {
         let content = self.content_mut(inode);
-        let old_size = content.base.size;
+        let old_size = content.durable.size;
         let written = content.changes.iter().any(|change| !change.clean);
         match scope {
             FlushScope::All | FlushScope::Data => content.flush(),
             FlushScope::LastWrite => content.flush_last_write(),
         }
-        let resized = content.base.size != old_size;
-        self.recount(inode);
+        let resized = content.durable.size != old_size;
+        self.update_used_bytes(inode);
         if self.content(inode).changes.is_empty() {
             self.history.settle_overwrites(self.inodes[inode].number, true);
         }

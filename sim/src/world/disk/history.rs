@@ -5,7 +5,7 @@
 
 use super::Disk;
 use super::content::FileContent;
-use super::names::{NameChange, above};
+use super::names::{NameChange, parent_path};
 use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
 use crate::units::{FaultId, Life, SimTime};
 use groundhog_engine::host::disk::DiskPath;
@@ -131,9 +131,9 @@ pub(crate) fn kept(version: FileVersion) -> FileVersion {
 }
 
 impl FileContent {
-    /// What a reader gets now.
+    /// The result of reading the file now.
     pub(super) fn version(&self) -> FileVersion {
-        if self.is_readable() { FileVersion::Content(self.now.clone()) } else { FileVersion::Unreadable }
+        if self.is_readable() { FileVersion::Content(self.visible.clone()) } else { FileVersion::Unreadable }
     }
 }
 
@@ -162,9 +162,9 @@ impl Disk {
         self.history.count > 0
     }
 
-    /// What a reader finds under a path now.
+    /// The result of reading a path now.
     pub(crate) fn version_at(&self, path: &str) -> FileVersion {
-        self.version_of(self.entry_id(path).and_then(|entry| self.entries[entry].now))
+        self.version_of(self.entry_id(path).and_then(|entry| self.entries[entry].visible))
     }
 
     pub(super) fn version_of(&self, inode: Option<u32>) -> FileVersion {
@@ -188,18 +188,18 @@ impl Disk {
 
     /// The name of a file, or the name that a power failure could give it.
     pub(super) fn path_of_file(&self, inode: u32) -> Option<DiskPath> {
-        let visible = self.entries.iter().find(|(_, entry)| entry.now == Some(inode));
+        let visible = self.entries.iter().find(|(_, entry)| entry.visible == Some(inode));
         let found = visible
             .or_else(|| self.entries.iter().find(|(id, _)| self.candidates(*id).any(|of| of == inode)));
         found.map(|(_, entry)| entry.path.clone())
     }
 
-    /// The files that a name leads to, now or after a power failure. Some may appear more than once.
+    /// The files that an entry refers to, now or after a power failure. Some may appear more than once.
     pub(super) fn candidates(&self, id: u32) -> impl Iterator<Item = u32> {
         let entry = &self.entries[id];
         let pending = entry.changes.iter().map(|operation| &self.changes[operation]);
         let pending = pending.filter(move |change| change.to == Some(id)).map(|change| change.inode);
-        entry.now.into_iter().chain(entry.base).chain(pending)
+        entry.visible.into_iter().chain(entry.durable).chain(pending)
     }
 
     /// The damage of a file, attributed to `path`.
@@ -211,7 +211,7 @@ impl Disk {
         lasting.map(|damage| Effect { path: path.clone(), ..damage.effect.clone() }).collect()
     }
 
-    /// The unavoidable effects that a reader of the path meets now.
+    /// The unavoidable effects that reading the path would encounter now.
     pub(crate) fn visible_damage(&self, path: &DiskPath) -> Vec<Effect> {
         match self.inode_at(path) {
             Some(inode) => self.damage_of(inode, path),
@@ -227,7 +227,7 @@ impl Disk {
 
     /// The unavoidable effects that a listing of the directory shows: files that a fault has removed or brought back.
     pub(crate) fn listed_damage(&self, directory: &DiskPath) -> Vec<Effect> {
-        let is_inside = |path: &&DiskPath| above(path.as_str()) == directory.as_str();
+        let is_inside = |path: &&DiskPath| parent_path(path.as_str()) == directory.as_str();
         let removed =
             self.history.missing.keys().filter(is_inside).filter(|path| self.inode_at(path).is_none());
         let removed = removed.flat_map(|path| self.visible_damage(path));

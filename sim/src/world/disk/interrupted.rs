@@ -34,7 +34,7 @@ impl Disk {
         self.operation += 1;
         let Ok(inode) = self.writable(file) else { return };
         if self.page_prefixes {
-            let offset = offset_of(request).unwrap_or(self.content(inode).now.len() as u64);
+            let offset = offset_of(request).unwrap_or(self.content(inode).visible.len() as u64);
             let pages = choices.into_iter().take_while(|choice| choose(*choice)).count() as u64;
             let length = (pages * PAGE).saturating_sub(offset % PAGE).min(bytes.len() as u64);
             let _ = self.write_inode(inode, offset, &bytes.slice(..length as usize), None);
@@ -43,7 +43,7 @@ impl Disk {
         let Some(offset) = offset_of(request) else {
             let sectors = choices.into_iter().take_while(|choice| choose(*choice)).count();
             let prefix = bytes.slice(..bytes.len().min(sectors * SECTOR_BYTES));
-            let _ = self.write_inode(inode, self.content(inode).now.len() as u64, &prefix, None);
+            let _ = self.write_inode(inode, self.content(inode).visible.len() as u64, &prefix, None);
             return;
         };
         let mut rest = bytes.clone();

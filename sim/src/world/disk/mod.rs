@@ -1,46 +1,50 @@
-//! One node's disk: what a reader sees, what is durable, and everything in between, for each name and each sector.
+//! One node's disk: the visible, durable and pending state of each name and each sector.
 //!
-//! Promise: a pure state machine. Its caller owns time, chance and faults; the same calls give the same disk. Inodes and
-//! names are apart: a file flush makes bytes and size durable and not the name, a directory flush makes its name changes
-//! so far durable, a rename over a name leaves the old or the new file and never neither. What is not flushed survives a
-//! process crash, still unflushed, and each part of it survives a power failure or not by itself.
+//! The disk is a deterministic state machine. Its caller supplies time, randomness and faults.
 //!
-//! Simplifications: directories cannot be renamed (engines do not); a removed directory takes with it what is
-//! undecided of the names in it; a rename between two directories is one change, which a flush of either makes durable; a
-//! file has one size, so that a flush which writes anything of a file writes its size.
+//! Inodes and names become durable separately. A file flush covers the content and size but not the name, and
+//! a directory flush covers the name changes so far. A rename over a file leaves either the old or the new
+//! file, never neither. Unflushed changes remain pending after a process crash, and a power failure keeps or
+//! loses each of their parts.
+//!
+//! Simplifications:
+//! - Directories cannot be renamed, which engines do not need.
+//! - Removing a directory also discards the pending changes to its entries.
+//! - A rename between two directories is one change, and flushing either makes it durable.
+//! - A file has one size, so a flush that writes any part of it also writes its size.
 
-mod case;
-mod certain;
 mod change;
 mod choice;
 mod content;
 mod crash;
+mod crash_images;
 mod fault_effects;
 mod file_io;
 mod history;
-mod images;
+mod ignore_case;
+mod inspection;
 mod interrupted;
-mod losses;
-mod lost;
-mod media;
+mod loss_effects;
+mod lost_operations;
+mod media_damage;
 mod names;
 mod operations;
 mod platter;
 mod request;
 mod sampled;
-mod state;
+mod state_digest;
 #[cfg(test)]
 mod tests;
 
 pub use choice::{Choice, Choose, Found, PowerLossReport};
 pub use content::Tag;
+pub use crash_images::{Ends, Images};
 pub(crate) use history::{Stamp, kept};
-pub use images::{Ends, Images};
-pub use lost::{LostKind, LostOperation};
+pub use lost_operations::{LostKind, LostOperation};
 pub use operations::{OpFault, changes_the_disk};
 pub use platter::SECTOR_BYTES;
 pub(crate) use request::Request;
-pub use state::{State, Unread};
+pub use state_digest::{State, Unread};
 
 use super::slab::Slab;
 use crate::draw::Draws;
@@ -56,51 +60,51 @@ use operations::{OpenFile, Purpose};
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 
-/// The longest file that the disk holds, in bytes. A write beyond it finds no space.
+/// The maximum file size in bytes. A write beyond it fails with `NoSpace`.
 pub const FILE_BYTES_MAX: u64 = 64 << 20;
 
-/// Name changes that may wait for a flush. When more do, the kernel writes the older half back.
+/// The maximum number of unflushed name changes. At this limit, the older half is written back.
 pub const PENDING_NAMES_MAX: usize = 65_536;
 
-/// What a file takes on the medium beside its sectors, in bytes.
+/// The space that a file occupies in addition to its sectors, in bytes.
 pub const INODE_BYTES: u64 = SECTOR_BYTES as u64;
 
-/// What a disk is made with.
+/// The configuration of a new disk.
 #[derive(Clone, Debug)]
 pub struct DiskConfig {
-    /// What a power failure may do to what is not flushed.
+    /// The rules for what a power failure does to unflushed changes.
     pub profile: DiskProfile,
-    /// Space on the medium in bytes, one sector a file included; unlimited when `None`.
+    /// The capacity in bytes, including [`INODE_BYTES`] per file. `None` is unlimited.
     pub capacity_bytes: Option<u64>,
-    /// Directories that are there and durable from the beginning, each after its parent. The root always is.
+    /// Directories that exist durably from the start, each listed after its parent. The root always exists.
     pub directories: Vec<DiskPath>,
-    /// Tells a record's generation from a whole file.
+    /// Extracts a record's generation from a file's content.
     pub tag: Tag,
 }
 
 /// Whether a file of this name is counted.
-type Counts = fn(&str) -> bool;
+type NameFilter = fn(&str) -> bool;
 
 /// A file or a directory, apart from its names.
 #[derive(Clone, Debug)]
 struct Inode {
-    /// Never used again, unlike its place in the slab.
+    /// Never reused, unlike its key in the slab.
     number: u64,
-    /// Names, pending name changes and open handles that refer to it. It is freed when nothing does.
+    /// The number of names, pending name changes and open handles that refer to it. It is freed at zero.
     references: u32,
-    /// Bytes that it takes on the medium.
+    /// The space that it occupies on the medium.
     allocated_bytes: u64,
     /// Its bytes; `None` for a directory.
     file: Option<FileContent>,
 }
 
-/// One node's disk. Survives its lives.
+/// One node's disk, which persists across boots.
 #[derive(Clone, Debug)]
 pub struct Disk {
     profile: DiskProfile,
     capacity_bytes: u64,
     tag: Tag,
-    /// Operations so far, over all lives.
+    /// The number of operations so far, across all boots.
     operation: u64,
     inode_numbers: u64,
     used_bytes: u64,
@@ -108,20 +112,20 @@ pub struct Disk {
     /// The root directory.
     root: u32,
     inodes: Slab<Inode>,
-    /// Every path that is, or that could be again in a directory that a reader sees.
+    /// The entry of each path that exists or could reappear in a visible directory.
     names: IndexMap<DiskPath, u32, FxBuildHasher>,
     entries: Slab<Entry>,
     /// Pending name changes, by the operations that made them.
     changes: BTreeMap<u64, NameChange>,
     /// How many of them create or remove a directory.
     directory_changes: usize,
-    /// Open files and locks of the current life.
+    /// The open files and locks of the current incarnation.
     handles: BTreeMap<FileHandle, OpenFile>,
     last_handle: u64,
-    /// How names are written on a volume that ignores case; `None` on one that does not.
-    written: Option<case::Written>,
-    /// Which files of which directory are counted, by name.
-    counts: Option<(DiskPath, Counts)>,
+    /// The spellings of names. `None` if the volume is case-sensitive.
+    spellings: Option<ignore_case::Spellings>,
+    /// The directory and name filter set by [`Disk::count_files`].
+    counts: Option<(DiskPath, NameFilter)>,
     /// The source of garbage for torn appends, if that fault is enabled.
     garbage: Option<Draws>,
     eviction: Eviction,
@@ -135,10 +139,10 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// An empty disk with its directories.
+    /// Creates a disk that holds only the configured directories.
     ///
     /// # Panics
-    /// When a directory's parent does not stand before it.
+    /// If a directory is not listed after its parent.
     pub fn new(config: DiskConfig) -> Self {
         let mut disk = Self {
             profile: config.profile,
@@ -156,7 +160,7 @@ impl Disk {
             directory_changes: 0,
             handles: BTreeMap::new(),
             last_handle: 0,
-            written: None,
+            spellings: None,
             counts: None,
             garbage: None,
             eviction: Eviction::Never,
@@ -166,12 +170,13 @@ impl Disk {
             history: History::default(),
         };
         disk.root = disk.new_inode(false);
-        disk.place(&DiskPath::root(), disk.root, disk.root);
+        disk.add_durable_name(&DiskPath::root(), disk.root, disk.root);
         for path in &config.directories {
-            let above =
-                disk.directory_of(path).unwrap_or_else(|_| panic!("the parent of {path} stands before it"));
+            let parent = disk
+                .directory_of(path)
+                .unwrap_or_else(|_| panic!("the parent of {path} must be listed before it"));
             let directory = disk.new_inode(false);
-            disk.place(path, above, directory);
+            disk.add_durable_name(path, parent, directory);
         }
         disk
     }
@@ -187,8 +192,8 @@ impl Disk {
         self.handles.values().filter(|open| open.purpose != Purpose::Lock).map(|open| &open.path)
     }
 
-    /// A new life begins: handles and locks of the old one are dead, and a file system that had turned read-only is
-    /// mounted again.
+    /// Prepares for a new boot: closes old handles and locks, and remounts a read-only file system as
+    /// writable.
     pub fn start_life(&mut self) {
         self.process_crash();
         self.read_only = false;
@@ -210,12 +215,12 @@ impl Disk {
         self.fsync_needs_change = model.fsync_needs_change;
     }
 
-    /// Whether the file system has turned read-only, until the next life.
+    /// Whether a fault has made the file system read-only until the next boot.
     pub const fn is_read_only(&self) -> bool {
         self.read_only
     }
 
-    /// An inode of an empty file, or of a directory.
+    /// Allocates an inode for an empty file or a directory.
     fn new_inode(&mut self, is_file: bool) -> u32 {
         self.inode_numbers += 1;
         self.used_bytes += INODE_BYTES;
@@ -224,11 +229,11 @@ impl Disk {
         self.inodes.insert(Inode { number, references: 0, allocated_bytes: INODE_BYTES, file })
     }
 
-    fn refer(&mut self, inode: u32) {
+    fn add_reference(&mut self, inode: u32) {
         self.inodes[inode].references += 1;
     }
 
-    /// Lets go of one reference to an inode, and of the inode with the last.
+    /// Drops one reference to an inode, and frees the inode if it was the last.
     fn release(&mut self, inode: u32) {
         let references = &mut self.inodes[inode].references;
         *references -= 1;
@@ -242,8 +247,8 @@ impl Disk {
         }
     }
 
-    /// Counts what a file takes on the medium after a change of it.
-    fn recount(&mut self, inode: u32) {
+    /// Updates the space accounting after a file has changed.
+    fn update_used_bytes(&mut self, inode: u32) {
         let inode = &mut self.inodes[inode];
         let Some(content) = &inode.file else { return };
         let allocated = INODE_BYTES + content.allocated_bytes() as u64;

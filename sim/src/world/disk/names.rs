@@ -1,10 +1,12 @@
-//! Names: which path leads to which inode, for a reader and on the medium, and every change in between.
+//! Directory entries: the inode of each path as a reader sees it and on the medium, and the pending changes
+//! between the two.
 //!
-//! Promise: a pending change is either settled, which gives its names their durable value and overtakes whatever came
-//! before it on the same names, or it waits; a rename is never half durable while its old name could still come back.
-//! A name belongs to its directory and not to a path, so that a directory created anew under the path of a removed one starts
-//! empty, and a removed one that a power failure brings back has its own names again. Once nothing can bring it back, its names
-//! are gone with it.
+//! Settling a change makes its entries durable and supersedes earlier changes to them. A rename is never half
+//! durable while its old name could still reappear.
+//!
+//! An entry belongs to a directory's inode, not to its path. A directory that is recreated under the same
+//! path therefore starts empty, and one whose removal a power failure undoes gets its own entries back. The
+//! entries are dropped once the directory can no longer reappear.
 
 use super::{Disk, PENDING_NAMES_MAX};
 use crate::plan::DiskProfile;
@@ -12,61 +14,62 @@ use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
-/// One path.
+/// One name in a directory.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub(super) path: DiskPath,
-    /// The directory that holds it; itself for the root.
+    /// The inode of the containing directory. For the root, the root itself.
     pub(super) directory: u32,
-    /// What a reader finds.
-    pub(super) now: Option<u32>,
-    /// What is on the medium.
-    pub(super) base: Option<u32>,
-    /// Operations whose changes of it are pending, in their order.
+    /// The inode that a reader finds.
+    pub(super) visible: Option<u32>,
+    /// The inode on the medium.
+    pub(super) durable: Option<u32>,
+    /// The operations with pending changes to this entry, oldest first.
     pub(super) changes: SmallVec<[u64; 2]>,
     /// Whether the file under it is counted: see [`Disk::count_files`].
     pub(super) counted: bool,
 }
 
-/// One pending name change, by the operation that made it.
+/// A pending creation, removal or rename.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NameChange {
     pub(super) inode: u32,
-    /// The name that it takes the inode from; `None` for a creation, or once settled.
+    /// The source entry. `None` for a creation, or once that half is settled.
     pub(super) from: Option<u32>,
-    /// The name that it gives the inode to; `None` for a removal, or once settled.
+    /// The target entry. `None` for a removal, or once that half is settled.
     pub(super) to: Option<u32>,
-    /// The directories, by their numbers, of which a flush makes it durable (profile `strict`).
+    /// The inode numbers of the directories whose flush makes it durable (`strict` profile).
     directories: [u64; 2],
     /// The operation that gave the inode to `from`, if that was pending.
     before: Option<u64>,
-    /// A creation, which applies only where the name is free.
+    /// Whether it is a creation, which applies only if the name is free.
     pub(super) creates: bool,
-    /// A flush of it failed: no later flush writes it.
+    /// Whether its flush failed, so that no later flush writes it.
     pub(super) clean: bool,
-    /// A rename that replaced a file.
-    pub(super) over: bool,
+    /// Whether it is a rename that replaced a file.
+    pub(super) replaces: bool,
 }
 
 impl NameChange {
-    /// Whether it still does something where names lead as `leads` says: `None` for a name that nobody looks at.
-    pub(super) fn applies(&self, leads: impl Fn(u32) -> Option<Option<u32>>) -> bool {
+    /// Whether the change can be applied, given the inode that `lookup` returns for each entry. `lookup`
+    /// returns `None` for an entry that is not tracked, which never prevents the change.
+    pub(super) fn applies(&self, lookup: impl Fn(u32) -> Option<Option<u32>>) -> bool {
         match (self.from, self.to) {
-            (Some(from), _) => leads(from).is_none_or(|leads| leads == Some(self.inode)),
-            (None, Some(to)) => !self.creates || leads(to).is_none_or(|leads| leads.is_none()),
+            (Some(from), _) => lookup(from).is_none_or(|target| target == Some(self.inode)),
+            (None, Some(to)) => !self.creates || lookup(to).is_none_or(|target| target.is_none()),
             (None, None) => unreachable!("a settled change is not pending"),
         }
     }
 
-    /// Its names, with what each leads to after it.
-    pub(super) fn leads(&self) -> impl Iterator<Item = (u32, Option<u32>)> + use<> {
+    /// The entries that it changes, each with its new inode.
+    pub(super) fn bindings(&self) -> impl Iterator<Item = (u32, Option<u32>)> + use<> {
         let (from, to, inode) = (self.from, self.to, self.inode);
         from.map(|from| (from, None)).into_iter().chain(to.map(|to| (to, Some(inode))))
     }
 }
 
 /// The path of the directory that holds a path.
-pub(super) fn above(path: &str) -> &str {
+pub(super) fn parent_path(path: &str) -> &str {
     path.rfind('/').map_or("", |at| &path[..at])
 }
 
@@ -75,26 +78,26 @@ impl Disk {
         self.names.get(path).copied()
     }
 
-    /// What a reader finds under a path.
+    /// The inode that a reader finds at a path.
     pub(in crate::world) fn inode_at(&self, path: &DiskPath) -> Option<u32> {
-        self.names.get(path).and_then(|entry| self.entries[*entry].now)
+        self.names.get(path).and_then(|entry| self.entries[*entry].visible)
     }
 
     /// The directory that holds a path.
     pub(super) fn directory_of(&self, path: &DiskPath) -> Result<u32, DiskErrorKind> {
-        self.directory_at(above(path.as_str()))
+        self.directory_at(parent_path(path.as_str()))
     }
 
-    /// The directory of this path, or why there is none.
+    /// The inode of the directory at a path.
     pub(super) fn directory_at(&self, path: &str) -> Result<u32, DiskErrorKind> {
-        match self.entry_id(path).and_then(|entry| self.entries[entry].now) {
+        match self.entry_id(path).and_then(|entry| self.entries[entry].visible) {
             Some(inode) if self.is_directory(inode) => Ok(inode),
             Some(_) => Err(DiskErrorKind::WrongKind),
-            None => self.directory_at(above(path)).and(Err(DiskErrorKind::NotFound)),
+            None => self.directory_at(parent_path(path)).and(Err(DiskErrorKind::NotFound)),
         }
     }
 
-    /// The entry of a path, made where there is none yet.
+    /// Returns the entry of a path, creating it if needed.
     pub(super) fn entry_for(&mut self, path: &DiskPath, directory: u32) -> u32 {
         if let Some(entry) = self.names.get(path) {
             return *entry;
@@ -104,42 +107,42 @@ impl Disk {
             name.is_some_and(|name| !name.contains('/') && counts(name))
         });
         let changes = SmallVec::new();
-        let entry = Entry { path: path.clone(), directory, now: None, base: None, changes, counted };
+        let entry = Entry { path: path.clone(), directory, visible: None, durable: None, changes, counted };
         let id = self.entries.insert(entry);
         self.names.insert(path.clone(), id);
         id
     }
 
     /// Gives a durable name in this directory to an inode.
-    pub(super) fn place(&mut self, path: &DiskPath, directory: u32, inode: u32) {
+    pub(super) fn add_durable_name(&mut self, path: &DiskPath, directory: u32, inode: u32) {
         let id = self.entry_for(path, directory);
-        self.set_now(id, Some(inode));
-        self.set_base(id, Some(inode));
+        self.set_visible(id, Some(inode));
+        self.set_durable(id, Some(inode));
     }
 
-    pub(super) fn set_now(&mut self, entry: u32, inode: Option<u32>) {
-        let old = std::mem::replace(&mut self.entries[entry].now, inode);
-        self.refer_instead(inode, old);
+    pub(super) fn set_visible(&mut self, entry: u32, inode: Option<u32>) {
+        let old = std::mem::replace(&mut self.entries[entry].visible, inode);
+        self.move_reference(inode, old);
     }
 
-    pub(super) fn set_base(&mut self, entry: u32, inode: Option<u32>) {
+    pub(super) fn set_durable(&mut self, entry: u32, inode: Option<u32>) {
         if inode.is_some() {
             self.history.missing.remove(&self.entries[entry].path);
         }
-        let old = std::mem::replace(&mut self.entries[entry].base, inode);
-        self.refer_instead(inode, old);
+        let old = std::mem::replace(&mut self.entries[entry].durable, inode);
+        self.move_reference(inode, old);
     }
 
-    /// One reference more to `new`, and then one less to `old`: they may be the same.
-    fn refer_instead(&mut self, new: Option<u32>, old: Option<u32>) {
-        new.into_iter().for_each(|inode| self.refer(inode));
+    /// Adds a reference to `new` before releasing `old`, because they may be the same inode.
+    fn move_reference(&mut self, new: Option<u32>, old: Option<u32>) {
+        new.into_iter().for_each(|inode| self.add_reference(inode));
         old.into_iter().for_each(|inode| self.release(inode));
     }
 
-    /// Forgets a path that is nowhere.
-    pub(super) fn tidy(&mut self, id: u32) {
-        let Some(Entry { now, base, changes, path, .. }) = self.entries.get(id) else { return };
-        if now.is_none() && base.is_none() && changes.is_empty() {
+    /// Removes an entry that is not visible, not durable and has no pending changes.
+    pub(super) fn remove_entry_if_unused(&mut self, id: u32) {
+        let Some(Entry { visible, durable, changes, path, .. }) = self.entries.get(id) else { return };
+        if visible.is_none() && durable.is_none() && changes.is_empty() {
             if self.names.get(path) == Some(&id) {
                 self.names.swap_remove(path);
             }
@@ -147,10 +150,11 @@ impl Disk {
         }
     }
 
-    /// The operation takes the inode off one name and gives it another. A reader sees that from here on; it waits for a flush.
+    /// Moves an inode between two entries as part of the current operation. The change is visible at once and
+    /// stays pending until a flush.
     pub(super) fn change_names(&mut self, inode: u32, from: Option<u32>, to: Option<u32>) {
-        let over = to.is_some_and(|to| self.entries[to].now.is_some());
-        if over && self.profile == DiskProfile::Ordered {
+        let replaces = to.is_some_and(|to| self.entries[to].visible.is_some());
+        if replaces && self.profile == DiskProfile::Ordered {
             let operation = self.operation;
             self.content_mut(inode).renamed_over.push(operation);
         }
@@ -160,75 +164,83 @@ impl Disk {
             self.inodes[self.entries[entry].directory].number
         });
         let creates = from.is_none();
-        let change = NameChange { inode, from, to, directories, before, creates, clean: false, over };
-        self.refer(inode);
+        let change = NameChange { inode, from, to, directories, before, creates, clean: false, replaces };
+        self.add_reference(inode);
         self.changes.insert(self.operation, change);
         self.directory_changes += usize::from(self.is_directory(inode));
-        for (entry, now) in change.leads() {
+        for (entry, visible) in change.bindings() {
             self.entries[entry].changes.push(self.operation);
-            self.set_now(entry, now);
+            self.set_visible(entry, visible);
         }
     }
 
-    /// What a flush of this directory makes durable: the changes in it (profile `strict`), or all.
+    /// The changes that a flush of this directory makes durable: its own on the `strict` profile, and all on
+    /// `ordered`.
     pub(super) fn unflushed(&self, directory: u32) -> Vec<u64> {
-        let (all, number) = (self.profile == DiskProfile::Ordered, self.inodes[directory].number);
-        let waits = |change: &NameChange| !change.clean && (all || change.directories.contains(&number));
-        self.changes.iter().filter(|(_, change)| waits(change)).map(|(operation, _)| *operation).collect()
+        let all = self.profile == DiskProfile::Ordered;
+        let number = self.inodes[directory].number;
+        let is_covered = |change: &NameChange| !change.clean && (all || change.directories.contains(&number));
+        self.changes
+            .iter()
+            .filter(|(_, change)| is_covered(change))
+            .map(|(operation, _)| *operation)
+            .collect()
     }
 
-    /// A truthful flush: the name changes so far are durable, those of this directory (profile `strict`) or all.
+    /// Makes the changes that [`Disk::unflushed`] lists durable.
     pub(super) fn flush_names(&mut self, directory: u32) {
         let unflushed = self.unflushed(directory);
         unflushed.iter().for_each(|operation| self.write_before_rename(*operation));
-        // The newest first: it settles its names at once, and overtakes what came before it there.
+        // Settle the newest first, because it supersedes the earlier changes to its entries.
         unflushed.into_iter().rev().for_each(|operation| self.settle_change(operation));
     }
 
-    /// A flush that failed: the name changes so far turn clean.
+    /// Marks the directory's pending changes clean without writing them, as a failed flush does.
     pub(super) fn fail_names(&mut self, directory: u32) {
         for operation in self.unflushed(directory) {
             self.changes.entry(operation).and_modify(|change| change.clean = true);
         }
     }
 
-    /// Makes one change durable on both its names, unless it is so already.
+    /// Makes a change durable in both of its entries, if it is still pending.
     fn settle_change(&mut self, operation: u64) {
         let Some(change) = self.changes.get(&operation).copied() else { return };
         self.write_before_rename(operation);
-        for (entry, _) in change.leads() {
+        for (entry, _) in change.bindings() {
             self.settle_entry(entry, operation);
         }
     }
 
-    /// Makes one change durable as the kernel writes back: with every earlier change that it could depend on.
-    pub(super) fn settle_with_past(&mut self, operation: u64) {
-        let mut past = BTreeSet::new();
+    /// Makes a change durable together with every earlier change that it could depend on, as a write-back
+    /// does.
+    pub(super) fn settle_with_dependencies(&mut self, operation: u64) {
+        let mut dependencies = BTreeSet::new();
         let mut work = vec![operation];
         while let Some(operation) = work.pop() {
-            if past.insert(operation) {
-                let names = self.changes[&operation].leads();
+            if dependencies.insert(operation) {
+                let names = self.changes[&operation].bindings();
                 let shared = names.flat_map(|(entry, _)| self.entries[entry].changes.iter().copied());
                 work.extend(shared.filter(|other| *other < operation));
             }
         }
-        past.into_iter().for_each(|operation| self.settle_change(operation));
+        dependencies.into_iter().for_each(|operation| self.settle_change(operation));
     }
 
-    /// A rename over a file writes its data first (profile `ordered`).
+    /// On the `ordered` profile, a rename over a file makes the renamed file's data durable first.
     fn write_before_rename(&mut self, operation: u64) {
-        let NameChange { inode, over, .. } = self.changes[&operation];
-        if over && self.profile == DiskProfile::Ordered {
+        let NameChange { inode, replaces, .. } = self.changes[&operation];
+        if replaces && self.profile == DiskProfile::Ordered {
             let content = self.content_mut(inode);
             content.settle_up_to(operation);
             content.renamed_over.retain(|pending| *pending > operation);
-            self.recount(inode);
+            self.update_used_bytes(inode);
         }
     }
 
-    /// Gives a name the durable value that `operation` left it with. Earlier changes of the name are overtaken. Where an
-    /// inode went on from here to another name, that becomes durable, too, and so does the whole way by which an inode
-    /// came to a durable name, lest an inode have no name or two.
+    /// Makes an entry durable as `operation` left it, superseding its earlier changes.
+    ///
+    /// An inode must not end up with no name or with two. A rename away from this entry is therefore settled
+    /// at its target too, and so is the chain of renames that brought an inode here.
     fn settle_entry(&mut self, entry: u32, operation: u64) {
         let mut work: SmallVec<[(u32, u64); 4]> = SmallVec::from_slice(&[(entry, operation)]);
         let mut touched: SmallVec<[u32; 4]> = SmallVec::new();
@@ -237,9 +249,9 @@ impl Disk {
             let count = changes.iter().take_while(|other| **other <= operation).count();
             let settled: SmallVec<[u64; 4]> = self.entries[entry].changes.drain(..count).collect();
             let Some(last) = settled.last().map(|last| self.changes[last]) else { continue };
-            self.set_base(entry, (last.to == Some(entry)).then_some(last.inode));
+            self.set_durable(entry, (last.to == Some(entry)).then_some(last.inode));
             if last.to == Some(entry) {
-                self.way_here(last.before, &mut work);
+                self.queue_rename_chain(last.before, &mut work);
             }
             for operation in settled {
                 work.extend(self.detach(operation, entry));
@@ -247,41 +259,42 @@ impl Disk {
             touched.push(entry);
         }
         for entry in touched {
-            self.tidy(entry);
+            self.remove_entry_if_unused(entry);
         }
     }
 
-    /// The names by which an inode came to where it is, as far as they are pending.
-    fn way_here(&self, mut before: Option<u64>, work: &mut SmallVec<[(u32, u64); 4]>) {
+    /// Adds the entries of a chain of pending renames to `work`, following it back from operation `before`.
+    fn queue_rename_chain(&self, mut before: Option<u64>, work: &mut SmallVec<[(u32, u64); 4]>) {
         while let Some(operation) = before {
             let Some(change) = self.changes.get(&operation) else { return };
-            work.extend(change.leads().map(|(entry, _)| (entry, operation)));
+            work.extend(change.bindings().map(|(entry, _)| (entry, operation)));
             before = change.before;
         }
     }
 
-    /// Takes a change off one of its names. Gives the name where it must be settled in turn.
+    /// Detaches a change from one of its entries. If that is the source of a rename, returns the target entry
+    /// and the operation, which must be settled next.
     pub(super) fn detach(&mut self, operation: u64, entry: u32) -> Option<(u32, u64)> {
-        let change = self.changes.get_mut(&operation).expect("a name knows its pending changes");
-        let mut turn = None;
+        let change = self.changes.get_mut(&operation).expect("an entry lists only pending changes");
+        let mut next = None;
         if change.from == Some(entry) {
             change.from = None;
-            turn = change.to.map(|to| (to, operation));
+            next = change.to.map(|to| (to, operation));
         } else {
             change.to = None;
         }
-        if let NameChange { inode, from: None, to: None, over, .. } = *change {
+        if let NameChange { inode, from: None, to: None, replaces, .. } = *change {
             self.changes.remove(&operation);
             self.directory_changes -= usize::from(self.is_directory(inode));
-            if over {
+            if replaces {
                 self.content_mut(inode).renamed_over.retain(|pending| *pending != operation);
             }
             self.release(inode);
         }
-        turn
+        next
     }
 
-    /// The kernel does not let name changes wait without end.
+    /// Writes back the older half of the pending name changes once there are too many, as the kernel would.
     pub(super) fn limit_pending_names(&mut self) {
         if self.changes.len() >= PENDING_NAMES_MAX {
             let older = self.changes.keys().copied().take(self.changes.len().div_ceil(2));
@@ -289,45 +302,46 @@ impl Disk {
         }
     }
 
-    /// Puts the names of a directory that is about to be removed out of a reader's sight.
+    /// Hides the entries of a directory that is about to be removed.
     pub(super) fn hide_entries(&mut self, directory: u32) {
         let inside = |id: &u32| {
             let entry = &self.entries[*id];
             entry.directory == directory && !entry.path.as_str().is_empty()
         };
         for id in self.names.values().copied().filter(inside).collect::<Vec<_>>() {
-            assert!(self.entries[id].now.is_none(), "only an empty directory is removed");
+            assert!(self.entries[id].visible.is_none(), "only an empty directory is removed");
             self.names.swap_remove(&self.entries[id].path);
         }
     }
 
-    /// The entry of this path in this directory, whether a reader sees the directory or not.
+    /// The entry of a path in a given directory, even if that directory is no longer visible.
     pub(super) fn entry_in(&self, directory: u32, path: &str) -> Option<u32> {
-        let is_it = |entry: &Entry| entry.directory == directory && entry.path.as_str() == path;
-        let seen = self.entry_id(path).filter(|id| is_it(&self.entries[*id]));
-        seen.or_else(|| self.entries.iter().find(|(_, entry)| is_it(entry)).map(|(id, _)| id))
+        let is_match = |entry: &Entry| entry.directory == directory && entry.path.as_str() == path;
+        let seen = self.entry_id(path).filter(|id| is_match(&self.entries[*id]));
+        seen.or_else(|| self.entries.iter().find(|(_, entry)| is_match(entry)).map(|(id, _)| id))
     }
 
-    /// A directory is gone for good.
+    /// Drops the entries of a directory that can no longer reappear.
     pub(super) fn drop_entries_of(&mut self, directory: u32) {
         let inside = self.entries.iter().filter(|(_, entry)| entry.directory == directory);
         let inside: Vec<u32> = inside.map(|(id, _)| id).collect();
         inside.into_iter().for_each(|id| self.drop_entry(id));
     }
 
-    /// Forgets a name whose directory is gone for good, and its part in changes that another name may still have.
+    /// Drops an entry whose directory can no longer reappear, and detaches it from its pending changes.
     pub(super) fn drop_entry(&mut self, id: u32) {
         for change in std::mem::take(&mut self.entries[id].changes) {
             self.detach(change, id);
         }
-        self.set_now(id, None);
-        self.set_base(id, None);
+        self.set_visible(id, None);
+        self.set_durable(id, None);
         self.entries.remove(id);
     }
 
-    /// After a power failure: names in a directory that was lost are gone, those in one that came back are seen again.
-    pub(super) fn find_names_again(&mut self) {
-        let reachable = self.reachable(&|id| self.entries[id].base);
+    /// Rebuilds `names` after a power failure. Drops the entries of lost directories, and shows those of
+    /// directories that reappeared.
+    pub(super) fn rebuild_name_index(&mut self) {
+        let reachable = self.reachable(&|id| self.entries[id].durable);
         let all: Vec<_> =
             self.entries.iter().map(|(id, entry)| (id, entry.directory, entry.path.clone())).collect();
         self.names.clear();

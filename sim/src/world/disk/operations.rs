@@ -1,8 +1,8 @@
-//! The operations: each takes its full effect at once, in the page cache, and waits there for a flush.
+//! Executes disk operations. Each takes effect in the page cache at once and stays pending until a flush.
 //!
-//! Promise: an operation that fails changes nothing, except a write that ran out of space and a flush that failed. A fault
-//! strikes exactly one operation. A listing shows what a reader sees now, whole and in the order of names; a directory has one
-//! lock. A handle of an earlier life, or one that was closed, is never taken for another.
+//! A failed operation changes nothing, except for a write that runs out of space and a failed flush. A fault
+//! affects exactly one operation. A listing is complete and sorted by name. A directory has one lock. Handles
+//! are never reused, so a closed or stale one cannot refer to another file.
 
 use super::file_io::FlushScope;
 use super::{Disk, INODE_BYTES, Request};
@@ -12,7 +12,7 @@ use groundhog_engine::host::disk::{
     FileRequest, OpenOptions,
 };
 
-/// Whether an operation can change what the next life meets.
+/// Whether an operation can change what the next boot finds.
 pub const fn changes_the_disk(request: &DiskRequest) -> bool {
     !matches!(
         request,
@@ -26,15 +26,16 @@ pub const fn changes_the_disk(request: &DiskRequest) -> bool {
 
 pub(super) type Outcome = Result<DiskAnswer, DiskErrorKind>;
 
-/// What is done to one operation so that it fails, or lies, or damages what it writes. That an operation is slow or stuck is a
-/// matter of time, and a write-back is asked for by itself: those belong to the caller.
+/// A fault that makes one operation fail, lie or damage its data. Slow or stuck operations and write-backs
+/// are the caller's responsibility.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpFault {
-    /// What it does.
+    /// The kind of fault.
     pub kind: DiskFault,
-    /// Which of the sectors that a write touches it strikes, modulo their number.
+    /// The affected sector among those that a write touches, modulo their number.
     pub sector: u32,
-    /// Which of the written bits is flipped, modulo their number; or which sector of the other files is overwritten.
+    /// The flipped bit among those written, or the overwritten sector among those of all other files, modulo
+    /// their number.
     pub place: u64,
 }
 
@@ -44,7 +45,7 @@ impl From<DiskFault> for OpFault {
     }
 }
 
-/// Files that one life may have open at once; one more is refused.
+/// The maximum number of open handles.
 const OPEN_LIMIT: usize = 65_536;
 
 /// What a handle may be used for.
@@ -64,18 +65,18 @@ pub(super) struct OpenFile {
     pub(super) purpose: Purpose,
     /// Opened with `O_DSYNC`.
     pub(super) dsync: bool,
-    /// A flush of the file failed through another handle, and this one has not been told yet.
+    /// Whether this handle has yet to report a flush that failed through another handle.
     pub(super) owes_error: bool,
 }
 
 impl Disk {
-    /// One operation, whole: later operations see its effect. `fault` strikes it.
+    /// Executes one operation completely, with `fault` applied to it.
     ///
     /// # Errors
-    /// [`DiskError`] of the operation.
+    /// The operation's [`DiskError`].
     ///
     /// # Panics
-    /// When the fault cannot strike such an operation: see [`DiskFault::strikes`].
+    /// If the fault does not apply to this kind of operation. See [`DiskFault::strikes`].
     pub fn apply(&mut self, request: &DiskRequest, fault: Option<&OpFault>) -> Result<DiskAnswer, DiskError> {
         self.execute_checked(&Request::Basic(request.clone()), fault)
     }
@@ -119,7 +120,7 @@ impl Disk {
             Some(DiskFault::NoSpace) if request.operation() != DiskOperation::Flush => {
                 Err(DiskErrorKind::NoSpace)
             }
-            // What else is done takes effect within: there each of these is known, or left to the caller.
+            // The operation itself handles these faults, or the caller does.
             None
             | Some(DiskFault::NoSpace | DiskFault::FailedFlush | DiskFault::FailedDirectoryFlush { .. })
             | Some(DiskFault::LyingFlush | DiskFault::BadSector | DiskFault::FlippedBit)
@@ -130,7 +131,7 @@ impl Disk {
             },
         };
         if let (Ok(_), Request::Basic(original)) = (&outcome, original) {
-            self.write_names(original);
+            self.update_spellings(original);
         }
         outcome.map_err(|kind| {
             let (operation, path) =
@@ -178,7 +179,7 @@ impl Disk {
         }
     }
 
-    /// A new file or directory under a path that is free in this directory, where there is room for one inode more.
+    /// Creates a file or directory at an unused path in `directory`, if there is space for its inode.
     fn add(&mut self, path: &DiskPath, directory: u32, is_file: bool) -> Result<u32, DiskErrorKind> {
         if self.used_bytes + INODE_BYTES > self.capacity_bytes {
             return Err(DiskErrorKind::NoSpace);
@@ -207,7 +208,7 @@ impl Disk {
             let operation = self.operation;
             self.content_mut(inode).set_len(operation, 0);
             self.record_truncation(inode, 0);
-            self.recount(inode);
+            self.update_used_bytes(inode);
         }
         Ok(self.handle(inode, path, purpose, options.dsync))
     }
@@ -218,7 +219,7 @@ impl Disk {
         Ok(self.handle(inode, path, Purpose::Reading, false))
     }
 
-    /// The file of this path, or why there is none.
+    /// The inode of the file at a path.
     fn file_at(&self, path: &DiskPath) -> Result<u32, DiskErrorKind> {
         match self.inode_at(path) {
             Some(inode) if self.is_directory(inode) => Err(DiskErrorKind::WrongKind),
@@ -237,14 +238,14 @@ impl Disk {
     }
 
     fn handle(&mut self, inode: u32, path: &DiskPath, purpose: Purpose, dsync: bool) -> DiskAnswer {
-        self.refer(inode);
+        self.add_reference(inode);
         self.last_handle += 1;
         let file = FileHandle(self.last_handle);
         self.handles.insert(file, OpenFile { inode, path: path.clone(), purpose, dsync, owes_error: false });
         DiskAnswer::File(file)
     }
 
-    /// Lets go of a handle. One that is not open in this life is ignored.
+    /// Closes a handle. Does nothing if it is not open.
     pub fn close(&mut self, file: FileHandle) {
         if let Some(open) = self.handles.remove(&file) {
             self.release(open.inode);
@@ -256,9 +257,9 @@ impl Disk {
         open.map(|open| open.inode).ok_or(DiskErrorKind::BadHandle)
     }
 
-    /// The bytes in an open file, as a reader sees it.
+    /// The visible length of an open file.
     pub(crate) fn length(&self, file: FileHandle) -> Result<u64, DiskErrorKind> {
-        Ok(self.content(self.opened(file)?).now.len() as u64)
+        Ok(self.content(self.opened(file)?).visible.len() as u64)
     }
 
     pub(super) fn opened_for(&self, file: FileHandle, purpose: Purpose) -> Result<u32, DiskErrorKind> {
@@ -275,8 +276,8 @@ impl Disk {
         self.directory_of(from)?;
         let directory = self.directory_of(to)?;
         let inode = self.file_at(from)?;
-        let there = self.inode_at(to);
-        if there.is_some_and(|there| self.is_directory(there)) {
+        let target = self.inode_at(to);
+        if target.is_some_and(|target| self.is_directory(target)) {
             return Err(DiskErrorKind::WrongKind);
         }
         self.may_change()?;
@@ -305,8 +306,8 @@ impl Disk {
         self.add(path, directory, false).map(|_| DiskAnswer::Done)
     }
 
-    /// Removes an empty directory. What is still durable or undecided in it is out of a reader's sight, and comes back
-    /// with the directory if a power failure undoes the removal.
+    /// Removes an empty directory. Its durable and pending entries are hidden, and reappear with it if a
+    /// power failure undoes the removal.
     fn remove_directory(&mut self, path: &DiskPath) -> Outcome {
         let inode = self.directory_at(path.as_str())?;
         if path.as_str().is_empty() || self.names_in(path).next().is_some() {
@@ -321,7 +322,7 @@ impl Disk {
     fn list(&self, path: &DiskPath) -> Outcome {
         self.directory_at(path.as_str())?;
         let entry = |(path, inode): (&DiskPath, u32)| {
-            let length = self.inodes[inode].file.as_ref().map(|content| content.now.len() as u64);
+            let length = self.inodes[inode].file.as_ref().map(|content| content.visible.len() as u64);
             let kind = if length.is_some() { EntryKind::File } else { EntryKind::Directory };
             DirectoryEntry { name: self.listed_name(path), kind, length }
         };

@@ -1,6 +1,7 @@
-//! What a file is on the medium: blocks, a size, and sectors that cannot be read.
+//! A file as stored on the medium: its blocks, its size and its bad sectors.
 //!
-//! Promise: blocks and size change apart, as on a disk; a size without its blocks reads as what stood there, or zeros.
+//! Blocks and size change independently, as on a real disk. A size without its blocks exposes old data or
+//! zeros.
 
 use super::choice::Found;
 use super::content::Tag;
@@ -12,7 +13,7 @@ pub const SECTOR_BYTES: usize = 512;
 /// A file on the medium.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Platter {
-    /// What was written, from the file's start. May be shorter or longer than `size`.
+    /// The stored data from offset 0. May be shorter or longer than `size`.
     pub blocks: Bytes,
     pub size: usize,
     /// Sectors that cannot be read, in order.
@@ -35,7 +36,7 @@ impl Platter {
         self.bad.iter().all(|sector| *sector as usize * SECTOR_BYTES >= self.size)
     }
 
-    /// What it holds as a record.
+    /// Parses the file as a record.
     pub fn found(&self, tag: Tag) -> Found {
         let generation = if self.is_readable() { tag(&self.content()) } else { None };
         generation.map_or(Found::Torn, Found::Generation)
@@ -97,14 +98,14 @@ mod tests {
     }
 
     #[test]
-    fn a_size_without_blocks_reads_as_zeros_and_blocks_without_a_size_are_not_seen() {
+    fn content_is_padded_or_truncated_to_the_size() {
         assert_eq!(platter(b"ab", 4).content(), &b"ab\0\0"[..]);
         assert_eq!(platter(b"abcd", 2).content(), &b"ab"[..]);
         assert_eq!(platter(b"", 0).content(), &b""[..]);
     }
 
     #[test]
-    fn old_blocks_show_again_under_a_size_that_was_never_cut() {
+    fn old_blocks_remain_visible_if_the_file_was_not_truncated() {
         let mut after = platter(&[7; 600], 600);
         after.write_sector(0, b"new", false);
         let mut expected = vec![0; 600];
@@ -114,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn cutting_frees_blocks_so_that_growing_again_reads_zeros() {
+    fn truncation_frees_blocks_so_that_growing_again_reads_zeros() {
         let mut platter = platter(&[7; 600], 600);
         platter.truncate(0);
         platter.size = 4;
@@ -122,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_sector_is_cured_by_writing_it_or_by_cutting_it_off() {
+    fn rewriting_or_truncating_a_bad_sector_repairs_it() {
         let mut bad = platter(&[7; 1024], 1024);
         bad.write_sector(1, &[8; 512], true);
         assert!(!bad.is_readable());

@@ -1,6 +1,8 @@
-//! Connections: up while both ends live and are ready, closed when either dies, closes them, or a fault tears them down.
+//! Opens and closes connections. A connection is open while both ends are ready, until either end crashes or
+//! closes it, or a fault drops it.
 //!
-//! Promise: what was in flight on a connection is lost with it, each frame once; the next one is another generation.
+//! Each frame in flight on a closed connection is lost exactly once. The next connection has a new
+//! generation.
 
 use super::Network;
 use super::frame::{Frame, LinkGeneration};
@@ -14,16 +16,16 @@ use crate::units::{NodeId, SimTime};
 pub struct Connection {
     /// The other end.
     pub peer: NodeId,
-    /// Which of the links between the two it is made over.
+    /// The number of its link among those between the two nodes.
     pub number: u8,
-    /// Which connection of the two.
+    /// Distinguishes it from other connections between the two nodes.
     pub generation: LinkGeneration,
-    /// Channels of its pool.
+    /// The number of channels.
     pub channels: u8,
 }
 
 impl Connection {
-    /// Its other end, and how that sees it, `node` being this one.
+    /// Returns the peer, and the connection as the peer sees it. `node` is this end.
     #[must_use]
     pub fn other_end(self, node: NodeId) -> (NodeId, Self) {
         let generation = self.generation.at_other_end(node == self.peer);
@@ -31,59 +33,59 @@ impl Connection {
     }
 }
 
-/// What a death closes.
+/// The connections and frames that a crash ends.
 #[derive(Clone, Debug, Default)]
 pub struct Closed {
-    /// Connections, as the dead end saw them, in order of peers.
+    /// The connections, as the crashed node saw them, sorted by peer.
     pub connections: Vec<Connection>,
-    /// Frames in flight and held, each exactly once, in order of sending, and why each is lost; second deliveries are no
-    /// loss.
+    /// Each frame that was in flight or held, with the cause of its loss, in send order. Duplicates are
+    /// omitted.
     pub lost: Vec<(Frame, LossCause)>,
 }
 
 impl Link {
-    /// Its last connection, as `node` sees it; the first end where both are that node.
+    /// The latest connection, as `node` sees it. On a loopback link, this is the first end.
     fn seen_by(&self, node: NodeId) -> Connection {
         let LinkPlan { a, b, number, channels, .. } = self.plan;
         let peer = if node == a { b } else { a };
         Connection { peer, number, generation: self.generation, channels }
     }
 
-    /// Whether a fault keeps the two from being connected.
+    /// Whether a fault prevents a connection.
     fn is_torn_down(&self) -> bool {
         self.faults.iter().any(|active| active.fault == LinkFault::DropConnection)
     }
 }
 
 impl Network {
-    /// The node's engines are open: connections with every ready peer are made, in order of peers.
+    /// Marks a node as ready and connects it to every ready peer, in order of peer.
     ///
     /// # Panics
-    /// When the node is ready already.
+    /// If the node is already ready.
     pub fn ready(&mut self, node: NodeId) -> Vec<Connection> {
         assert!(!self.ready[node.index()], "{node} is ready already");
         self.ready[node.index()] = true;
         let links = self.peers[node.index()].clone();
-        links.into_iter().filter_map(|(_, index)| self.connect_unasked(node, index)).collect()
+        links.into_iter().filter_map(|(_, index)| self.connect_automatically(node, index)).collect()
     }
 
-    /// Connects every two nodes that are linked, ready and not connected, unless a fault keeps them apart: each new
-    /// connection with one of its ends, as that end sees it.
+    /// Connects all linked nodes that are ready and not connected, unless a fault prevents it. Returns one
+    /// end of each new connection, and the connection as that end sees it.
     pub fn connect_ready(&mut self) -> Vec<(NodeId, Connection)> {
         let links = 0..u32::try_from(self.links.len()).expect("links are bounded by the plan");
         let made = links.filter_map(|index| {
             let node = self.links[index as usize].plan.a;
-            Some((node, self.connect_unasked(node, index)?))
+            Some((node, self.connect_automatically(node, index)?))
         });
         made.collect()
     }
 
-    /// A connection is made over a link, if that needs nobody to ask for it.
-    fn connect_unasked(&mut self, node: NodeId, index: u32) -> Option<Connection> {
+    /// Like [`Network::connect_over`], but skips links that connect only on demand.
+    fn connect_automatically(&mut self, node: NodeId, index: u32) -> Option<Connection> {
         if self.links[index as usize].on_demand { None } else { self.connect_over(node, index) }
     }
 
-    /// A connection is made over a link, if both ends are ready, none stands, and no fault keeps them apart.
+    /// Opens a connection over a link, if both ends are ready, it has none, and no fault prevents it.
     fn connect_over(&mut self, node: NodeId, index: u32) -> Option<Connection> {
         let link = &self.links[index as usize];
         let LinkPlan { a, b, .. } = link.plan;
@@ -97,8 +99,8 @@ impl Network {
         Some(link.seen_by(node))
     }
 
-    /// The node's life has ended: its connections close, and what was in flight and held on them is lost. Nothing closes
-    /// when the node was not ready.
+    /// Closes the connections of a crashed node, losing the frames in flight or held on them. Does nothing if
+    /// the node was not ready.
     pub fn die(&mut self, node: NodeId) -> Closed {
         let mut closed = Closed::default();
         if !std::mem::replace(&mut self.ready[node.index()], false) {
@@ -115,7 +117,7 @@ impl Network {
         closed
     }
 
-    /// The connection of a link closes, if it stands; `node` is one of its ends.
+    /// Closes a link's connection, if it is open. `node` is one of its ends.
     fn close(&mut self, index: u32, node: NodeId, closed: &mut Closed, cause: impl Fn(&Frame) -> LossCause) {
         let link = &mut self.links[index as usize];
         if !std::mem::replace(&mut link.up, false) {
@@ -138,10 +140,10 @@ impl Network {
         }
     }
 
-    /// A connection is closed while both ends live: gives what was in flight and held on it, in order of sending; `None`
-    /// when it does not stand any more.
+    /// Closes a connection between running nodes. Returns the frames that were in flight or held, in send
+    /// order, or `None` if it was already closed.
     pub fn disconnect(&mut self, node: NodeId, connection: &Connection) -> Option<Vec<(Frame, LossCause)>> {
-        let index = self.standing(node, connection.peer, connection.generation)?;
+        let index = self.connected_link(node, connection.peer, connection.generation)?;
         let mut closed = Closed::default();
         let cause = self.disconnection_cause(node, connection.peer);
         self.close(index, node, &mut closed, |_| cause);
@@ -149,16 +151,17 @@ impl Network {
         Some(closed.lost)
     }
 
-    /// A connection between two nodes is made over the first link that has none and can have one; as the first node sees it.
+    /// Connects two nodes over the first link that has no connection and can have one. Returns the connection
+    /// as `node` sees it.
     pub fn connect(&mut self, node: NodeId, peer: NodeId) -> Option<Connection> {
         let links: Vec<u32> = self.between(node, peer).map(|(index, _)| index).collect();
         links.into_iter().find_map(|index| self.connect_over(node, index))
     }
 
-    /// There is a link between two nodes from now on, that connections are made over one by one.
+    /// Adds a link that connects only on request, unless the two nodes are already linked.
     ///
     /// # Panics
-    /// When `plan` is no link of the network's nodes.
+    /// If an end of the link is not a node of the network.
     pub fn on_demand(&mut self, plan: LinkPlan) {
         if !self.are_linked(plan.a, plan.b) {
             self.add(Link { on_demand: true, ..Link::new(plan) });
@@ -188,7 +191,7 @@ impl Network {
             })
     }
 
-    /// The connections that stand between two nodes, as the first sees them, in order of their links.
+    /// The open connections between two nodes, as `from` sees them, in order of link number.
     pub fn connections(&self, from: NodeId, to: NodeId) -> impl Iterator<Item = Connection> + '_ {
         self.between(from, to).filter(|(_, link)| link.up).map(move |(_, link)| link.seen_by(from))
     }

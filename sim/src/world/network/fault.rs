@@ -1,20 +1,20 @@
-//! Faults of links: several at once compose, each ends, and at quiescence nothing is left on.
+//! Starts and ends link faults. Simultaneous faults combine, and none remains after quiescence.
 //!
-//! Promise: what a fault slowed or held is scheduled anew when the fault ends, never later than it was due before; so
-//! that no fault outlasts its end by a queue.
+//! When a fault ends, the frames that it slowed or held are rescheduled, never for later than before. A
+//! backlog therefore cannot prolong the fault.
 
 use super::Network;
 use super::frame::{Frame, Frames, Scheduled};
-use super::link::{ActiveFault, Direction, Effective, MAX_CHANNELS};
+use super::link::{ActiveFault, Conditions, Direction, MAX_CHANNELS};
 use crate::plan::LinkFault;
 use crate::units::{FaultId, NodeId, SimTime};
 
 impl Network {
-    /// A fault begins, of the link of this number or of all between two nodes; with `one_way` only `from -> to` is touched.
-    /// Frames already on their way keep their times.
+    /// Starts a fault on link `number` between two nodes, or on all their links if it is `None`. With
+    /// `one_way`, only `from -> to` is affected. Frames in flight keep their delivery times.
     ///
     /// # Panics
-    /// When there is no such link, or the fault is on already.
+    /// If there is no such link, or the fault is already active.
     pub fn begin_fault(
         &mut self,
         id: FaultId,
@@ -26,7 +26,7 @@ impl Network {
         let links = self.between(from, to);
         let named = links.filter(|(_, link)| number.is_none_or(|number| number == link.plan.number));
         let links: Vec<u32> = named.map(|(index, _)| index).collect();
-        assert!(!links.is_empty(), "a plan is checked: its link faults name links that it has");
+        assert!(!links.is_empty(), "a valid plan has faults only on existing links");
         for index in &links {
             let link = &mut self.links[*index as usize];
             let mut touches = [true; 2];
@@ -42,8 +42,8 @@ impl Network {
         assert!(self.faults.insert(id, links).is_none(), "a fault begins once");
     }
 
-    /// A fault ends: deliveries that it held or slowed are to be scheduled at the times given. One that is not on ends
-    /// without effect.
+    /// Ends a fault, if it is active. Returns new delivery times for the frames that it held or slowed, which
+    /// the caller must schedule.
     pub fn end_fault(&mut self, now: SimTime, id: FaultId) -> Vec<Scheduled> {
         let mut scheduled = Vec::new();
         for index in self.faults.remove(&id).unwrap_or_default() {
@@ -52,7 +52,8 @@ impl Network {
             for end in [link.plan.a, link.plan.b] {
                 self.faults_at[end.index()] -= 1;
             }
-            // Both directions come to the faults that are still on. What is due earlier by that is scheduled anew.
+            // Recompute both directions from the remaining faults, and reschedule frames that now arrive
+            // earlier.
             for side in [0, 1] {
                 let effective = link.effective(side);
                 let direction = &mut link.directions[side];
@@ -63,14 +64,14 @@ impl Network {
                 if before.delay_ns != effective.delay_ns
                     || before.bandwidth_bytes_per_s != effective.bandwidth_bytes_per_s
                 {
-                    scheduled.extend(hasten(direction, frames, link.plan.ordered, now));
+                    scheduled.extend(reschedule_in_flight(direction, frames, link.plan.ordered, now));
                 }
             }
         }
         scheduled
     }
 
-    /// Whether the receiver of a frame is stalled behind its transport, which has the frame.
+    /// Whether a fault stalls the receiver of a frame that its transport has already accepted.
     pub fn is_receiver_stalled(&self, frame: &Frame) -> bool {
         let direction = &self.links[frame.link as usize].directions[frame.side];
         direction.effective.receiver_stalled >> frame.sent.channel & 1 == 1
@@ -87,11 +88,11 @@ impl Network {
                 .any(|active| !is_stall(active.fault))
     }
 
-    /// Whether every link is as the plan has it, and nothing is held.
+    /// Whether no fault is active and no frame is held.
     pub fn is_healed(&self) -> bool {
         self.faults.is_empty()
             && self.links.iter().all(|link| {
-                let base = Effective::of_plan(&link.plan);
+                let base = Conditions::of_plan(&link.plan);
                 link.faults.is_empty()
                     && link.directions.iter().all(|direction| {
                         direction.effective == base
@@ -101,7 +102,7 @@ impl Network {
     }
 }
 
-/// Schedules what channels that no longer stall held, in order of sending.
+/// Schedules the held frames of channels that are no longer stalled, in send order.
 fn release_held(direction: &Direction, frames: &mut Frames, now: SimTime) -> Vec<Scheduled> {
     let mut scheduled = Vec::new();
     for slot in direction.slots() {
@@ -115,10 +116,16 @@ fn release_held(direction: &Direction, frames: &mut Frames, now: SimTime) -> Vec
     scheduled
 }
 
-/// Works out anew when each frame in flight is due: bytes not yet sent go at the bandwidth of now, a delay that has ended
-/// no longer counts. A frame half sent is sent from its start.
-fn hasten(direction: &mut Direction, frames: &mut Frames, ordered: bool, now: SimTime) -> Vec<Scheduled> {
-    let (effective, mut scheduled) = (direction.effective, Vec::new());
+/// Recomputes the delivery time of each frame in flight with the current bandwidth and delay. A frame that is
+/// partly transmitted is counted from its start. No frame is postponed.
+fn reschedule_in_flight(
+    direction: &mut Direction,
+    frames: &mut Frames,
+    ordered: bool,
+    now: SimTime,
+) -> Vec<Scheduled> {
+    let effective = direction.effective;
+    let mut scheduled = Vec::new();
     let mut slots: Vec<u32> = direction.channels.iter().flat_map(|channel| &channel.chain).copied().collect();
     slots.sort_unstable_by_key(|slot| frames.at(*slot).frame.number);
     let mut busy_until = now;

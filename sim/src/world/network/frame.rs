@@ -1,7 +1,7 @@
 //! Frames, and the slab that holds those in flight.
 //!
-//! Promise: a frame in flight stands in exactly one chain, in the order of sending, and leaves it once. A handle to a
-//! frame that has left, or that was scheduled anew, finds nothing.
+//! Each frame in flight is in exactly one [`Chain`], in send order, and is removed once. Its handle becomes
+//! stale when it is removed or rescheduled.
 
 use crate::draw::Identity;
 pub use crate::units::REPLAYED;
@@ -12,23 +12,23 @@ use std::any::Any;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Which connection of two nodes: counted up each time that one is made, from 1. A frame never outlives its connection.
+/// Numbers the connections between two nodes, from 1. A frame never outlives its connection.
 ///
-/// Where a node is connected to itself, each of the two ends has a generation of its own: an even one, and the next.
+/// If a node is connected to itself, each end has its own generation: an even number and the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkGeneration(pub u32);
 
 impl LinkGeneration {
-    /// What the other end knows the connection by.
+    /// The generation by which the other end knows the connection.
     pub(super) const fn at_other_end(self, is_loop: bool) -> Self {
         Self(self.0 ^ is_loop as u32)
     }
 }
 
-/// What the sender knows about a frame and the network only carries; whoever sent it finds its own type behind it.
+/// The sender's metadata for a frame. The network only carries it, and the protection downcasts it.
 pub type Carried = Arc<dyn Any + Send + Sync>;
 
-/// What a sender hands to a channel.
+/// A frame to send.
 #[derive(Clone, Debug)]
 pub struct Outgoing {
     /// The sending end.
@@ -37,28 +37,29 @@ pub struct Outgoing {
     pub to: NodeId,
     /// The lane that it travels on.
     pub lane: Lane,
-    /// The channel of the pool, below its size.
+    /// The index of the connection's channel.
     pub channel: u8,
-    /// The connection as the sender knows it; in a frame that has arrived, as its receiver does.
+    /// The connection as the sender knows it, or as the receiver does once the frame has arrived.
     pub generation: LinkGeneration,
-    /// The message of the workload.
+    /// The workload message that it carries, if any.
     pub message: Option<MessageId>,
-    /// Which copy of its message, from 0; [`REPLAYED`] for one that an adversary sends again.
+    /// Which copy of its message it is, from 0, or [`REPLAYED`] for an attacker's replay.
     pub copy: u32,
-    /// What tells it from every other frame of a run, its ends included: its draws are keyed by it.
+    /// The key for its random values. It must distinguish the frame from all others in the run, including by
+    /// its endpoints.
     pub identity: [u64; 4],
-    /// See [`Carried`].
+    /// The sender's metadata.
     pub carried: Carried,
     /// The bytes on the wire.
     pub bytes: Bytes,
 }
 
-/// A frame on its way.
+/// A frame in flight.
 #[derive(Clone, Debug)]
 pub struct Frame {
     /// Its number in the run.
     pub number: FrameNumber,
-    /// What the sender handed over.
+    /// The frame as it was sent.
     pub sent: Outgoing,
     pub(super) link: u32,
     /// The direction of the link.
@@ -66,7 +67,7 @@ pub struct Frame {
     pub(super) identity: Identity,
 }
 
-/// What a receiver needs to send credit or notice back: small, and kept after the frame is gone.
+/// What a receiver needs to return credit or a delivery notice. It is small and outlives the frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReturnPath {
     /// The end that sent the frame, to which a signal returns.
@@ -82,7 +83,7 @@ pub struct ReturnPath {
 }
 
 impl Frame {
-    /// The way back of its credit and its delivery notice.
+    /// The path for its credit and its delivery notice.
     pub const fn return_path(&self) -> ReturnPath {
         ReturnPath {
             origin_end: self.sent.from,
@@ -95,14 +96,15 @@ impl Frame {
     }
 }
 
-/// A frame in flight, for the driver's heap. Eight bytes; stale once the frame has left or was scheduled anew.
+/// An eight-byte reference to a frame in flight, for the event queue. It becomes stale when the frame is
+/// removed or rescheduled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FrameHandle {
     slot: u32,
     stamp: u32,
 }
 
-/// A delivery to put into the driver's heap.
+/// A delivery to add to the event queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scheduled {
     /// The frame.
@@ -117,24 +119,24 @@ pub(super) struct Transit {
     pub frame: Frame,
     /// When its last byte leaves the sender.
     pub transmitted_at: SimTime,
-    /// Drawn latency, without the delay of faults.
+    /// The sampled latency, without delays from faults.
     pub latency_ns: u64,
     pub deliver_at: SimTime,
-    /// Due, and held by a stalled channel: no delivery of it is scheduled.
+    /// Whether it is due but held by a stalled channel, so that no delivery is scheduled.
     pub held: bool,
-    /// A second delivery.
+    /// Whether this is the second delivery of the frame.
     pub duplicate: bool,
     /// Whether a second delivery follows this one.
     pub twice: bool,
 }
 
-/// Frames of one channel and direction, by their slots, in the order of sending.
+/// The slots of the frames in one channel and direction, in send order.
 pub(super) type Chain = VecDeque<u32>;
 
-/// Every frame in flight. Slots are used again; no allocation once the run is warm.
+/// All frames in flight. Slots are reused, so a run stops allocating once it has warmed up.
 #[derive(Debug)]
 pub(super) struct Frames {
-    /// Each with the stamp that its handle has.
+    /// Each frame, with the stamp of its current handle.
     slab: Slab<(Transit, u32)>,
     stamps: u32,
 }
@@ -170,19 +172,19 @@ impl Frames {
         &mut self.slab[slot].0
     }
 
-    /// A new handle to the frame; every earlier one is stale from now on.
+    /// Returns a new handle to the frame, and makes all earlier ones stale.
     pub fn restamp(&mut self, slot: u32) -> FrameHandle {
         let stamp = self.next_stamp();
         self.slab[slot].1 = stamp;
         FrameHandle { slot, stamp }
     }
 
-    /// Takes a frame out of its chain, near whose head it stands.
+    /// Removes a frame. It is usually at or near the front of its chain.
     #[inline]
     pub fn remove(&mut self, chain: &mut Chain, slot: u32) -> Transit {
         if chain.pop_front_if(|head| *head == slot).is_none() {
-            let place = chain.iter().position(|other| *other == slot).expect("the frame stands in its chain");
-            chain.remove(place);
+            let position = chain.iter().position(|other| *other == slot).expect("the frame is in its chain");
+            chain.remove(position);
         }
         self.slab.remove(slot).0
     }

@@ -1,35 +1,36 @@
-//! One link: its two directions, its channels, and what the faults that are on make of it.
+//! The state of one link: its two directions, its channels and its active faults.
 
 use super::frame::{Chain, LinkGeneration};
 use crate::draw::Identity;
 use crate::plan::{LinkFault, LinkPlan};
 use crate::units::{FaultId, NodeId, SimTime};
 
-/// The most channels of a pool.
+/// The maximum number of channels in a connection.
 pub const MAX_CHANNELS: u8 = 4;
 
-/// What one direction of a link is like now: the plan's figures with every fault that is on.
+/// The current behaviour of one direction of a link: the plan's settings combined with all active faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Effective {
+pub(super) struct Conditions {
     pub partition: bool,
     pub loss_per_mille: u16,
     pub duplicate_per_mille: u16,
     pub delay_ns: u64,
     /// 0 is unlimited.
     pub bandwidth_bytes_per_s: u64,
-    /// One bit a channel.
+    /// One bit for each stalled channel.
     pub stalled: u8,
-    /// The same, behind the receiver's transport.
+    /// One bit for each channel whose receiver is stalled after the transport has accepted its frames.
     pub receiver_stalled: u8,
 }
 
-impl Effective {
+impl Conditions {
     pub fn of_plan(plan: &LinkPlan) -> Self {
         let LinkPlan { loss_per_mille, duplicate_per_mille, bandwidth_bytes_per_s, .. } = *plan;
         Self { loss_per_mille, duplicate_per_mille, bandwidth_bytes_per_s, ..Self::default() }
     }
 
-    /// With one more fault. Chances are those of independent causes, delays add up, the lowest bandwidth holds.
+    /// Adds one fault. Probabilities combine as independent causes, delays add up, and the lowest bandwidth
+    /// applies.
     #[must_use]
     fn with(mut self, fault: &LinkFault) -> Self {
         match *fault {
@@ -50,7 +51,7 @@ impl Effective {
             }
             LinkFault::StallChannel { channel } => self.stalled |= 1 << channel,
             LinkFault::StallReceiver { channel } => self.receiver_stalled |= 1 << channel,
-            // Of the connection: while this is on there is none.
+            // This fault affects the connection, not its frames.
             LinkFault::DropConnection => {}
         }
         self
@@ -71,7 +72,7 @@ impl Effective {
     }
 }
 
-/// The chance of one of two independent causes, in thousandths, rounded up.
+/// The probability that at least one of two independent events occurs, in thousandths, rounded up.
 fn either(a: u16, b: u16) -> u16 {
     let (a, b) = (u32::from(a.min(1_000)), u32::from(b.min(1_000)));
     let neither = (1_000 - a) * (1_000 - b) / 1_000;
@@ -80,35 +81,34 @@ fn either(a: u16, b: u16) -> u16 {
 
 #[derive(Debug, Default)]
 pub(super) struct Channel {
-    /// Latest delivery due in an ordered channel.
+    /// The latest scheduled delivery, if the channel is ordered.
     pub last_deliver_at: SimTime,
     pub chain: Chain,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Direction {
-    pub effective: Effective,
-    /// When the last byte handed over so far leaves the sender.
+    pub effective: Conditions,
+    /// When the last queued byte leaves the sender.
     pub busy_until: SimTime,
     pub channels: [Channel; MAX_CHANNELS as usize],
-    /// Second deliveries: they keep no order and hold nothing up.
+    /// Duplicate deliveries, which are unordered and delay no other frame.
     pub duplicates: Chain,
 }
 
 impl Direction {
-    /// Frames in flight and held, by their slots: channel by channel, then second deliveries.
+    /// The slots of all frames in flight or held: each channel in turn, then the duplicates.
     pub fn slots(&self) -> impl Iterator<Item = u32> + '_ {
         let chains = self.channels.iter().map(|channel| &channel.chain);
         chains.chain([&self.duplicates]).flatten().copied()
     }
 
-    /// Frames in flight and held, without second deliveries.
+    /// The number of frames in flight or held, without duplicates.
     pub fn length(&self) -> usize {
         self.channels.iter().map(|channel| channel.chain.len()).sum()
     }
 }
 
-/// A fault that is on.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ActiveFault {
     pub id: FaultId,
@@ -120,10 +120,10 @@ pub(super) struct ActiveFault {
 #[derive(Debug)]
 pub(super) struct Link {
     pub plan: LinkPlan,
-    /// Of the connection that stands, or of the last one that stood, as its first end knows it; 0 before the first.
+    /// The generation of the current or latest connection, as its first end knows it. 0 before the first.
     pub generation: LinkGeneration,
     pub up: bool,
-    /// Whether its connections are made and closed one by one, and not by both ends being ready.
+    /// Whether it connects only on request, rather than whenever both ends are ready.
     pub on_demand: bool,
     /// 0 is `a -> b`, 1 is `b -> a`.
     pub directions: [Direction; 2],
@@ -132,7 +132,7 @@ pub(super) struct Link {
 
 impl Link {
     pub fn new(plan: LinkPlan) -> Self {
-        let effective = Effective::of_plan(&plan);
+        let effective = Conditions::of_plan(&plan);
         let directions = [(); 2].map(|()| Direction { effective, ..Direction::default() });
         Self { plan, generation: LinkGeneration(0), up: false, on_demand: false, directions, faults: vec![] }
     }
@@ -142,19 +142,19 @@ impl Link {
         self.plan.a == self.plan.b
     }
 
-    /// Whether the connection stands that one of its ends knows by this generation.
-    pub fn stands(&self, generation: LinkGeneration) -> bool {
+    /// Whether the connection that either end knows by this generation is open.
+    pub fn is_open(&self, generation: LinkGeneration) -> bool {
         self.up && [generation, generation.at_other_end(self.is_loop())].contains(&self.generation)
     }
 
-    /// The direction in which an end sends that knows its connection by this generation.
+    /// The index of the direction in which `from` sends. On a loopback link, `generation` identifies the end.
     pub fn side(&self, from: NodeId, generation: LinkGeneration) -> usize {
         assert!(from == self.plan.a || from == self.plan.b);
         usize::from(if self.is_loop() { generation.0 & 1 == 1 } else { from == self.plan.b })
     }
 
-    /// Whom a frame's draws are for: its sender tells it from all others but the same on another link, or on its way back
-    /// to the node that it came from.
+    /// The key for a frame's random values on this link. It extends the sender's key to distinguish parallel
+    /// links, and the two directions of a loopback link.
     pub fn identity(&self, of_frame: Identity, side: usize) -> Identity {
         let way = u64::from(self.plan.number) << 1 | u64::from(self.is_loop() && side == 1);
         if way == 0 { of_frame } else { of_frame.with(way) }
@@ -168,15 +168,15 @@ impl Link {
         SimTime::from_us(self.plan.jitter_us).0
     }
 
-    /// The longest that a frame or signal without faults travels, both ways.
+    /// The longest round trip without faults.
     pub const fn round_trip_ns(&self) -> u64 {
         self.latency_ns().saturating_add(self.jitter_ns()).saturating_mul(2)
     }
 
-    /// What a side is like with the faults that are on.
-    pub fn effective(&self, side: usize) -> Effective {
+    /// The conditions in one direction under the active faults.
+    pub fn effective(&self, side: usize) -> Conditions {
         let touching = self.faults.iter().filter(|active| active.touches[side]);
-        touching.fold(Effective::of_plan(&self.plan), |effective, active| effective.with(&active.fault))
+        touching.fold(Conditions::of_plan(&self.plan), |effective, active| effective.with(&active.fault))
     }
 }
 
@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_chances_are_those_of_independent_causes() {
+    fn probabilities_combine_as_independent_events() {
         let table = [(0, 0, 0), (0, 1_000, 1_000), (1_000, 1_000, 1_000), (500, 500, 750), (100, 0, 100)];
         for (a, b, together) in table {
             assert_eq!(either(a, b), together);

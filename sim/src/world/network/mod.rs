@@ -1,10 +1,12 @@
-//! The network: links of the plan, connections over them, frames in flight.
+//! The simulated network: links, the connections over them, and frames in flight.
 //!
-//! Promise: each frame handed over is delivered once (and once more if duplicated) or lost once with one cause. An
-//! ordered channel never reorders. A frame's latency, loss and duplication are drawn from what it carries, so that
-//! cutting one message moves no other's. Nothing costs more with more nodes than its own links do.
+//! Each frame is either delivered once (twice if duplicated) or lost once with one cause. An ordered channel
+//! never reorders. A frame's latency, loss and duplication are derived from its identity, so removing one
+//! message does not change them for any other. A node's cost depends on its own links, not on the size of the
+//! network.
 //!
-//! The network schedules nothing: it answers when a delivery is due, and the driver asks again at that time.
+//! The network schedules nothing itself. It returns the time of each delivery, and the driver calls it again
+//! then.
 
 mod connection;
 mod fault;
@@ -27,29 +29,30 @@ use frame::{Frames, Transit};
 use link::{Direction, Link};
 use std::collections::BTreeMap;
 
-/// The most frames in flight and held in one direction of a link; one more is lost as [`LossCause::LANE_FULL`].
+/// The maximum number of frames in flight or held in one direction of a link. Further frames are lost as
+/// [`LossCause::LANE_FULL`].
 pub const MAX_FRAMES_PER_DIRECTION: u32 = 65_536;
 
-/// What became of a frame that was handed over.
+/// The result of sending a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sent {
-    /// It is on its way.
+    /// The frame is in flight.
     InFlight {
-        /// Its delivery, for the heap.
+        /// The delivery to schedule.
         scheduled: Scheduled,
-        /// What was drawn for it alone: latency and jitter, no queueing, no fault.
+        /// The sampled latency including jitter, without queueing or faults.
         latency_ns: u64,
     },
-    /// It is lost.
+    /// The frame is lost.
     Lost {
-        /// Why.
+        /// The cause of the loss.
         cause: LossCause,
-        /// When the sender's transport gives it up, so that its lane's window slides.
+        /// When the sender's transport gives up on it, which advances the lane's window.
         given_up_at: SimTime,
     },
 }
 
-/// What became of a delivery that was due.
+/// The result of a delivery that was due.
 #[derive(Clone, Debug)]
 pub enum Delivery {
     /// The receiver's transport has the frame.
@@ -58,23 +61,24 @@ pub enum Delivery {
         frame: Frame,
         /// Whether it was delivered before.
         duplicate: bool,
-        /// Its second delivery, for the heap.
+        /// A duplicate delivery to schedule.
         again: Option<Scheduled>,
     },
-    /// Its channel is stalled. The end of the fault schedules it; nothing is left to do.
+    /// The channel is stalled. The frame is rescheduled when the fault ends.
     Held,
-    /// An earlier frame of its ordered channel is due at the same time: ask again then, after that one.
+    /// An earlier frame in its ordered channel must be delivered first. Retry at this time, after that frame.
     Postponed(SimTime),
     /// It met a partition on arrival.
     Lost {
         /// The frame.
         frame: Frame,
-        /// Why.
+        /// The cause of the loss.
         cause: LossCause,
-        /// When the sender's transport gives it up.
+        /// When the sender's transport gives up on it.
         given_up_at: SimTime,
     },
-    /// Nothing is left of it: its connection closed, it was scheduled anew, or it was a second delivery that was lost.
+    /// There is nothing to deliver: the connection closed, the frame was rescheduled, or it was a duplicate
+    /// that was lost.
     Gone,
 }
 
@@ -95,7 +99,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// The network of a plan with `nodes` nodes. No node is ready, so no connection stands.
+    /// Creates the network of a plan with `nodes` nodes. None is ready or connected yet.
     pub fn new(seed: u64, nodes: usize, plan: &[LinkPlan]) -> Self {
         let mut network = Self {
             draws: Draws::new(seed),
@@ -117,15 +121,15 @@ impl Network {
         let index = u32::try_from(self.links.len()).expect("links are bounded by the plan");
         for (node, peer) in [(a, b), (b, a)] {
             let links = &mut self.peers[node.index()];
-            // A link of a node with itself has one place, and not one for each end.
-            if let Err(place) = links.binary_search_by_key(&(peer, number), |(link, _)| *link) {
-                links.insert(place, ((peer, number), index));
+            // A loopback link is listed once, not once per end.
+            if let Err(position) = links.binary_search_by_key(&(peer, number), |(link, _)| *link) {
+                links.insert(position, ((peer, number), index));
             }
         }
         self.links.push(link);
     }
 
-    /// Who receives a frame in flight; `None` once it is gone.
+    /// The receiver of a frame in flight, or `None` if the handle is stale.
     pub fn receiver(&self, handle: FrameHandle) -> Option<NodeId> {
         self.frames.find(handle).map(|slot| self.frames.at(slot).frame.sent.to)
     }
@@ -135,7 +139,7 @@ impl Network {
         self.between(one, other).next().is_some()
     }
 
-    /// The links between two nodes, in order of their numbers, each with its place among all links.
+    /// The links between two nodes in order of number, each with its index in `links`.
     fn between(&self, one: NodeId, other: NodeId) -> impl Iterator<Item = (u32, &Link)> + '_ {
         let links = &self.peers[one.index()];
         let first = links.partition_point(|((peer, _), _)| *peer < other);
@@ -143,27 +147,30 @@ impl Network {
         links.map(|(_, index)| (*index, &self.links[*index as usize]))
     }
 
-    /// The link over which a connection stands that `node` knows by this generation.
-    fn standing(&self, node: NodeId, peer: NodeId, generation: LinkGeneration) -> Option<u32> {
-        self.between(node, peer).find(|(_, link)| link.stands(generation)).map(|(index, _)| index)
+    /// The index of the link with the open connection that `node` knows by this generation.
+    fn connected_link(&self, node: NodeId, peer: NodeId, generation: LinkGeneration) -> Option<u32> {
+        self.between(node, peer).find(|(_, link)| link.is_open(generation)).map(|(index, _)| index)
     }
 
-    /// Hands one frame to its channel. Gives its number, and what became of it.
+    /// Sends a frame. Returns its number, and whether it is in flight or lost.
     ///
     /// # Panics
-    /// When the channel is not of the pool of a connection that stands.
+    /// If the connection is open but has no such channel.
     pub fn send(&mut self, now: SimTime, outgoing: Outgoing) -> (FrameNumber, Sent) {
         let number = FrameNumber(self.next_number);
         self.next_number += 1;
         let lost = |cause, given_up_at| (number, Sent::Lost { cause, given_up_at });
-        let Some(index) = self.standing(outgoing.from, outgoing.to, outgoing.generation) else {
+        let Some(index) = self.connected_link(outgoing.from, outgoing.to, outgoing.generation) else {
             return lost(self.disconnection_cause(outgoing.from, outgoing.to), now);
         };
         let link = &mut self.links[index as usize];
-        assert!(outgoing.channel < link.plan.channels, "the channel is of the pool");
-        let (side, round_trip_ns) = (link.side(outgoing.from, outgoing.generation), link.round_trip_ns());
+        assert!(outgoing.channel < link.plan.channels, "the connection has this channel");
+        let side = link.side(outgoing.from, outgoing.generation);
+        let round_trip_ns = link.round_trip_ns();
         let identity = link.identity(self.draws.identity(outgoing.identity), side);
-        let (base_ns, jitter_ns, ordered) = (link.latency_ns(), link.jitter_ns(), link.plan.ordered);
+        let base_ns = link.latency_ns();
+        let jitter_ns = link.jitter_ns();
+        let ordered = link.plan.ordered;
         let direction = &mut link.directions[side];
         let effective = direction.effective;
         if effective.partition {
@@ -195,10 +202,10 @@ impl Network {
         (number, Sent::InFlight { scheduled: Scheduled { handle, deliver_at }, latency_ns })
     }
 
-    /// Takes the delivery of a frame that is due.
+    /// Attempts to deliver a frame that is due.
     ///
     /// # Panics
-    /// When it is not due yet.
+    /// If the frame is not due yet.
     pub fn deliver(&mut self, now: SimTime, handle: FrameHandle) -> Delivery {
         let Some(slot) = self.frames.find(handle) else { return Delivery::Gone };
         let transit = self.frames.at(slot);
@@ -207,8 +214,10 @@ impl Network {
         let channel = transit.frame.sent.channel;
         let link = &mut self.links[transit.frame.link as usize];
         assert!(link.up, "a frame never outlives its connection");
-        let (is_loop, ordered) = (link.is_loop(), link.plan.ordered);
-        let (one_way_ns, round_trip_ns) = (link.latency_ns(), link.round_trip_ns());
+        let is_loop = link.is_loop();
+        let ordered = link.plan.ordered;
+        let one_way_ns = link.latency_ns();
+        let round_trip_ns = link.round_trip_ns();
         let direction = &mut link.directions[side];
         if direction.effective.stalls(channel) {
             self.frames.at_mut(slot).held = true;
@@ -216,7 +225,7 @@ impl Network {
         }
         let Direction { effective, channels, duplicates, .. } = direction;
         let chain = if duplicate { &mut *duplicates } else { &mut channels[usize::from(channel)].chain };
-        let head = *chain.front().expect("the frame stands in its chain");
+        let head = *chain.front().expect("the frame is in its chain");
         if ordered && !duplicate && head != slot {
             let earlier = self.frames.at(head);
             assert!(earlier.frame.number < number);

@@ -1,4 +1,4 @@
-//! How a node's clocks really ran.
+//! Records the history of a node's clocks.
 
 use crate::ledger::effects::ClockSpan;
 use crate::units::SimTime;

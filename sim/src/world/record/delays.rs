@@ -1,4 +1,4 @@
-//! Until when faults have really held up a node's work or the frames of a link.
+//! Records until when faults have delayed a node's work or a link's frames.
 
 use crate::units::{NodeId, SimTime};
 use std::collections::BTreeMap;

@@ -111,7 +111,7 @@ impl World {
         fault: Option<FaultId>,
         edit: impl FnOnce(&mut Disk) -> T,
     ) -> T {
-        self.disk_changed_unasked();
+        self.invalidate_probe_cache();
         self.with_effects(node, self.stamp(node, fault), |disk| disk.record_tampering(edit))
     }
 

@@ -1,4 +1,4 @@
-//! Executes a node's disk operations on the record.
+//! Executes a node's disk operations and adds their effects to the fault record.
 
 use crate::plan::DiskFault;
 use crate::world::World;
@@ -7,7 +7,7 @@ use crate::world::disk_calls::DiskCallMeta;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind};
 
 impl World {
-    /// Executes an operation whose time has come, and records what its fault did and what it has read.
+    /// Executes an operation that is due, and records what its fault did and what it read.
     pub(in crate::world) fn execute_recorded(&mut self, key: SlotKey) -> Result<DiskAnswer, DiskError> {
         let call = self.disk_answers.meta(key).expect("the slot is open");
         let &mut DiskCallMeta { node, struck_by, .. } = call;

@@ -1,4 +1,4 @@
-//! What a node really read from its disk.
+//! Records what a node read from its disk, and which damage it encountered.
 
 use crate::ledger::effects::{Effect, FileVersion, LoadedRecord};
 use crate::plan::DiskOperation;

@@ -1,4 +1,4 @@
-//! Random operations, and every image that a power failure could leave after them.
+//! Property tests that apply random operations and then try every outcome of a power failure.
 
 use super::reference::{Image, Reference, parent, runs};
 use super::*;
@@ -12,7 +12,7 @@ const NAMES: [&str; 6] = ["d/a", "d/b", "d/t", "d/e/x", "d/e/y", "d/e/f/z"];
 /// Directories that are created and removed, the second below the first.
 const DIRECTORIES: [&str; 2] = ["d/e", "d/e/f"];
 
-/// More pending choices than this are not enumerated here, so no operation adds to them.
+/// The tests stop adding operations once more choices than this are pending, to keep enumeration feasible.
 const CHOICES_MAX: usize = 10;
 
 #[derive(Clone, Debug)]
@@ -35,7 +35,7 @@ enum Act {
     Rename(usize, usize),
     Remove(usize),
     FlushDirectory(usize),
-    /// The rest only the disk itself can do.
+    /// The reference model does not support this variant or the following ones.
     Fault(OpFault, usize),
     WriteBack(u64),
     Partly(u64, usize),
@@ -78,8 +78,8 @@ fn any_act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// Acts that throw no coin, so that they do the same whatever the operations are numbered.
-fn steady_act() -> impl Strategy<Value = Act> {
+/// Actions without random choices, whose result does not depend on operation numbers.
+fn deterministic_act() -> impl Strategy<Value = Act> {
     any_act().prop_map(|act| if let Act::WriteBack(_) | Act::Partly(..) = act { Act::Crash } else { act })
 }
 
@@ -87,21 +87,21 @@ fn profile() -> impl Strategy<Value = DiskProfile> {
     prop_oneof![Just(DiskProfile::Strict), Just(DiskProfile::Ordered)]
 }
 
-/// A coin for each choice, thrown by its name.
+/// A pseudo-random decision that depends only on `bits` and the choice's identity.
 fn coin(bits: u64, choice: Choice) -> bool {
-    let place = match choice {
+    let index = match choice {
         Choice::Name { operation } | Choice::Effect { operation } => operation,
         Choice::Size { operation, .. } => operation + 7,
         Choice::Sector { operation, sector, .. } => operation + 13 + u64::from(sector),
     };
-    bits.rotate_left((place % 64) as u32) & 1 == 1
+    bits.rotate_left((index % 64) as u32) & 1 == 1
 }
 
-/// The disk and, as far as it can follow, the reference.
+/// The disk under test and the reference model, which follows only the fault-free actions.
 struct Pair {
     disk: Disk,
     reference: Reference,
-    /// Open files: the handle, and the reference's number of the file.
+    /// Each open file's handle, and its inode number in the reference model.
     files: Vec<(FileHandle, u64)>,
     across_directories: bool,
 }
@@ -116,23 +116,23 @@ impl Pair {
         (!self.files.is_empty()).then(|| self.files[index % self.files.len()])
     }
 
-    /// Does what can be done, on both.
-    fn act(&mut self, act: &Act) {
+    /// Applies an action to both, if it is possible in the current state.
+    fn apply(&mut self, act: &Act) {
         let parent_is_there = |name: &str| self.reference.has(parent(name));
         match *act {
             Act::Create(name) if parent_is_there(NAMES[name]) => {
                 self.files.push((self.disk.create(NAMES[name]), self.reference.create(NAMES[name])));
             }
-            Act::CreateDirectory(place) => {
-                let name = DIRECTORIES[place];
+            Act::CreateDirectory(index) => {
+                let name = DIRECTORIES[index];
                 if parent_is_there(name) && !self.reference.has(name) {
-                    self.disk.does(DiskRequest::CreateDirectory { path: path(name) });
+                    self.disk.must_succeed(DiskRequest::CreateDirectory { path: path(name) });
                     self.reference.create_directory(name);
                 }
             }
-            Act::RemoveDirectory(place) => {
-                let name = DIRECTORIES[place];
-                let removed = self.disk.ask(DiskRequest::RemoveDirectory { path: path(name) }, None);
+            Act::RemoveDirectory(index) => {
+                let name = DIRECTORIES[index];
+                let removed = self.disk.try_request(DiskRequest::RemoveDirectory { path: path(name) }, None);
                 if !self.reference.has(name) {
                     assert_eq!(removed, Err(DiskErrorKind::NotFound));
                 } else if !self.reference.is_empty(name) {
@@ -141,7 +141,7 @@ impl Pair {
                     assert_eq!(removed, Ok(DiskAnswer::Done));
                     return self.reference.remove(name);
                 }
-                self.reference.pass();
+                self.reference.skip_operation();
             }
             Act::Write { file, offset, length, fill } => {
                 self.write(file, offset, vec![fill; length].into());
@@ -155,7 +155,7 @@ impl Pair {
             }
             Act::Rename(from, to) => self.rename(NAMES[from], NAMES[to]),
             Act::Remove(name) if self.reference.has(NAMES[name]) => {
-                self.disk.does(DiskRequest::Remove { path: path(NAMES[name]) });
+                self.disk.must_succeed(DiskRequest::Remove { path: path(NAMES[name]) });
                 self.reference.remove(NAMES[name]);
             }
             Act::FlushDirectory(depth) => {
@@ -171,7 +171,7 @@ impl Pair {
     fn write(&mut self, file: usize, offset: usize, bytes: Bytes) {
         if let Some((handle, inode)) = self.file(file) {
             self.reference.write(inode, offset, &bytes);
-            self.disk.does(DiskRequest::Write { file: handle, offset: offset as u64, bytes });
+            self.disk.must_succeed(DiskRequest::Write { file: handle, offset: offset as u64, bytes });
         }
     }
 
@@ -184,8 +184,8 @@ impl Pair {
         }
     }
 
-    /// What only the disk can do.
-    fn act_alone(&mut self, act: &Act) {
+    /// Like `apply`, but also supports the actions that apply only to the disk under test.
+    fn apply_any(&mut self, act: &Act) {
         match *act {
             Act::Fault(fault, file) => self.fault(fault, file),
             Act::WriteBack(bits) => self.disk.write_back(&mut |choice| coin(bits, choice)),
@@ -200,7 +200,7 @@ impl Pair {
                 self.disk.start_life();
                 self.files.clear();
             }
-            ref plain => self.act(plain),
+            ref plain => self.apply(plain),
         }
     }
 
@@ -214,11 +214,11 @@ impl Pair {
             DiskRequest::RemoveDirectory { path: path("d/e") },
         ];
         for request in requests.into_iter().filter(|request| fault.kind.strikes(request.into())) {
-            let _ = self.disk.ask(request, Some(fault));
+            let _ = self.disk.try_request(request, Some(fault));
         }
     }
 
-    fn is_crowded(&self) -> bool {
+    fn has_too_many_choices(&self) -> bool {
         self.disk.pending_choices().len() > CHOICES_MAX
     }
 }
@@ -240,8 +240,8 @@ fn survivors(disk: &Disk) -> Vec<Disk> {
     all.map(|kept| {
         let mut survivor = disk.clone();
         survivor.power_failure(&mut |choice| {
-            let place = choices.iter().position(|other| *other == choice);
-            kept >> place.expect("every choice was announced") & 1 == 1
+            let index = choices.iter().position(|other| *other == choice);
+            kept >> index.expect("`pending_choices` lists every choice") & 1 == 1
         });
         survivor
     })
@@ -252,29 +252,29 @@ fn images(disk: &Disk) -> BTreeSet<Image> {
     survivors(disk).iter().map(image).collect()
 }
 
-/// What `certain` and `surviving` say agrees with every disk that could be left.
+/// Checks `certain` and `surviving` against every outcome of a power failure.
 fn check_certainty(disk: &Disk) -> Result<(), TestCaseError> {
     let survivors = survivors(disk);
     for name in NAMES.into_iter().chain(["d/none"]) {
         let name = path(name);
         let found: BTreeSet<Found> = survivors.iter().map(|survivor| survivor.visible_found(&name)).collect();
-        let said: BTreeSet<Found> = disk.certain(name.as_str()).into_iter().collect();
-        prop_assert_eq!(&said, &found, "{:?}", name);
+        let reported: BTreeSet<Found> = disk.certain(name.as_str()).into_iter().collect();
+        prop_assert_eq!(&reported, &found, "{:?}", name);
         let contents: BTreeSet<_> = survivors.iter().map(|survivor| seen(survivor, &name)).collect();
-        let said: BTreeSet<_> = disk.surviving(&name).iter().map(short).collect();
-        prop_assert_eq!(&said, &contents, "{:?}", name);
+        let reported: BTreeSet<_> = disk.surviving(&name).iter().map(short).collect();
+        prop_assert_eq!(&reported, &contents, "{:?}", name);
     }
     Ok(())
 }
 
-/// Names that are deleted unread, in some of the tests.
+/// The names that some tests treat as deleted unread.
 const UNREAD: [&str; 3] = ["d/t", "d/e/y", "d/e/f/z"];
 
 fn states(disk: &Disk, unread: Unread<'_>) -> BTreeSet<State> {
     survivors(disk).iter().map(|survivor| survivor.state(unread)).collect()
 }
 
-/// The images are complete, each once, and each comes about as it says.
+/// Checks that `images` lists every state once, and that the listed survivors reproduce it.
 fn check_images(disk: &Disk, unread: Unread<'_>) -> Result<(), TestCaseError> {
     let Images { images, complete } = disk.images(unread, 65_536);
     prop_assert!(complete);
@@ -287,16 +287,18 @@ fn check_images(disk: &Disk, unread: Unread<'_>) -> Result<(), TestCaseError> {
         prop_assert_eq!(*of as usize, choices.len());
         let mut survivor = disk.clone();
         survivor.power_failure(&mut |choice| {
-            let place =
-                choices.iter().position(|other| *other == choice).expect("every choice was announced");
-            kept.contains(&(place as u32))
+            let index = choices
+                .iter()
+                .position(|other| *other == choice)
+                .expect("`pending_choices` lists every choice");
+            kept.contains(&(index as u32))
         });
         prop_assert_eq!(survivor.state(unread), state, "{:?}", survivors);
     }
     Ok(())
 }
 
-/// What a reader gets: `None` where no file is, `Some(None)` where it cannot be read.
+/// The result of reading a file: `None` if it is missing, `Some(None)` if it is unreadable.
 fn seen(disk: &Disk, name: &DiskPath) -> Option<Option<String>> {
     let mut disk = disk.clone();
     disk.visible(name)?;
@@ -311,11 +313,11 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_survives_is_what_the_reference_says(profile in profile(), acts in prop::collection::vec(plain_act(), 1..24)) {
+    fn crash_states_match_the_reference_model(profile in profile(), acts in prop::collection::vec(plain_act(), 1..24)) {
         let mut pair = Pair::new(profile, false);
         for act in &acts {
-            pair.act(act);
-            if pair.is_crowded() {
+            pair.apply(act);
+            if pair.has_too_many_choices() {
                 break;
             }
         }
@@ -326,11 +328,11 @@ proptest! {
     }
 
     #[test]
-    fn certainty_is_what_every_survivor_agrees_on(profile in profile(), acts in prop::collection::vec(any_act(), 1..24)) {
+    fn certain_and_surviving_match_brute_force(profile in profile(), acts in prop::collection::vec(any_act(), 1..24)) {
         let mut pair = Pair::new(profile, true);
         for act in &acts {
-            pair.act_alone(act);
-            if pair.is_crowded() {
+            pair.apply_any(act);
+            if pair.has_too_many_choices() {
                 break;
             }
         }
@@ -340,57 +342,57 @@ proptest! {
     }
 
     #[test]
-    fn the_images_walked_are_those_of_every_way_to_decide(profile in profile(), acts in prop::collection::vec(any_act(), 1..24), littered in any::<bool>()) {
+    fn enumerated_images_match_brute_force(profile in profile(), acts in prop::collection::vec(any_act(), 1..24), has_unread_names in any::<bool>()) {
         let mut pair = Pair::new(profile, true);
         for act in &acts {
-            pair.act_alone(act);
-            if pair.is_crowded() {
+            pair.apply_any(act);
+            if pair.has_too_many_choices() {
                 break;
             }
         }
         let mut disk = pair.disk;
         disk.process_crash();
         if disk.pending_choices().len() <= CHOICES_MAX {
-            check_images(&disk, &|path| littered && UNREAD.contains(&path.as_str()))?;
+            check_images(&disk, &|path| has_unread_names && UNREAD.contains(&path.as_str()))?;
         }
     }
 
     #[test]
-    fn disks_of_one_state_have_one_future(
+    fn disks_with_equal_digests_have_equal_crash_states_later(
         profile in profile(),
-        acts in prop::collection::vec(steady_act(), 1..16),
+        acts in prop::collection::vec(deterministic_act(), 1..16),
         cut in 0_usize..12,
-        later in prop::collection::vec((steady_act(), 0_usize..NAMES.len()), 1..8),
+        later in prop::collection::vec((deterministic_act(), 0_usize..NAMES.len()), 1..8),
     ) {
-        // The same in another order of operations and inodes: something is done and undone in between.
+        // The second disk also creates and removes a file, which shifts its operation and inode numbers.
         let mut pairs = [Pair::new(profile, true), Pair::new(profile, true)];
         for pair in &mut pairs {
             let file = pair.disk.durable("d/kept", record(5, 5));
             pair.disk.close(file);
         }
-        for (place, act) in acts.iter().enumerate() {
-            if pairs[0].is_crowded() {
+        for (index, act) in acts.iter().enumerate() {
+            if pairs[0].has_too_many_choices() {
                 break;
             }
-            pairs[0].act_alone(act);
-            pairs[1].act_alone(act);
-            if place == cut {
+            pairs[0].apply_any(act);
+            pairs[1].apply_any(act);
+            if index == cut {
                 let file = pairs[1].disk.create("d/u");
                 pairs[1].disk.close(file);
-                pairs[1].disk.does(DiskRequest::Remove { path: path("d/u") });
+                pairs[1].disk.must_succeed(DiskRequest::Remove { path: path("d/u") });
             }
         }
         let unread = |path: &DiskPath| path.as_str() == "d/u" || UNREAD.contains(&path.as_str());
         prop_assert_eq!(pairs[0].disk.state(&unread), pairs[1].disk.state(&unread));
-        pairs.iter_mut().for_each(|pair| pair.act_alone(&Act::Crash));
+        pairs.iter_mut().for_each(|pair| pair.apply_any(&Act::Crash));
         for (act, name) in &later {
-            if pairs.iter().any(Pair::is_crowded) {
+            if pairs.iter().any(Pair::has_too_many_choices) {
                 break;
             }
             for pair in &mut pairs {
                 pair.files.push((pair.disk.create(NAMES[0]), pair.reference.create(NAMES[0])));
-                pair.act_alone(act);
-                pair.act_alone(&Act::Remove(*name));
+                pair.apply_any(act);
+                pair.apply_any(&Act::Remove(*name));
             }
         }
         pairs.iter_mut().for_each(|pair| pair.disk.process_crash());
@@ -409,8 +411,8 @@ proptest! {
     ) {
         let mut pair = Pair::new(profile, true);
         for act in &acts {
-            pair.act(act);
-            if pair.is_crowded() {
+            pair.apply(act);
+            if pair.has_too_many_choices() {
                 break;
             }
         }
@@ -420,7 +422,7 @@ proptest! {
         let (before, seen) = (images(&pair.disk), image(&pair.disk));
         prop_assert!(before.contains(&seen), "what a reader sees may survive");
         for act in [Act::WriteBack(bits), Act::FlushDirectory(inner), Act::Flush(0), Act::Crash] {
-            pair.act_alone(&act);
+            pair.apply_any(&act);
             prop_assert!(images(&pair.disk).is_subset(&before), "{:?}", act);
             prop_assert_eq!(&image(&pair.disk), &seen);
         }
@@ -430,20 +432,20 @@ proptest! {
     }
 
     #[test]
-    fn a_file_flushed_then_renamed_then_named_durably_always_survives(
+    fn a_flushed_file_survives_once_its_rename_is_flushed(
         profile in profile(),
         before in prop::collection::vec(any_act(), 0..20),
         after in prop::collection::vec(any_act(), 0..12),
         bits in any::<u64>(),
     ) {
         let mut pair = Pair::new(profile, true);
-        before.iter().for_each(|act| pair.act_alone(act));
+        before.iter().for_each(|act| pair.apply_any(act));
         let file = pair.disk.flushed("d/fresh", record(7, 1_300));
         pair.disk.close(file);
         pair.disk.rename("d/fresh", "d/kept");
         pair.disk.flush_directory("d");
         prop_assert_eq!(certain(&pair.disk, "d/kept"), generation(7));
-        after.iter().for_each(|act| pair.act_alone(act));
+        after.iter().for_each(|act| pair.apply_any(act));
         prop_assert_eq!(certain(&pair.disk, "d/kept"), generation(7));
         pair.disk.power_failure(&mut |choice| coin(bits, choice));
         prop_assert_eq!(pair.disk.visible(&path("d/kept")), Some(record(7, 1_300)));
@@ -452,7 +454,7 @@ proptest! {
     #[test]
     fn ordered_names_survive_as_a_prefix(acts in prop::collection::vec(plain_act(), 1..24), bits in any::<u64>()) {
         let mut pair = Pair::new(DiskProfile::Ordered, true);
-        acts.iter().for_each(|act| pair.act(act));
+        acts.iter().for_each(|act| pair.apply(act));
         let names: Vec<Choice> = pair.disk.pending_choices().into_iter().filter(|choice| is_name(*choice)).collect();
         let kept = names.iter().take_while(|choice| coin(bits, **choice)).count();
         let report = pair.disk.power_failure(&mut |choice| coin(bits, choice));
@@ -460,9 +462,9 @@ proptest! {
     }
 
     #[test]
-    fn nothing_is_left_in_memory_that_nothing_leads_to(profile in profile(), acts in prop::collection::vec(any_act(), 1..60), bits in any::<u64>()) {
+    fn a_power_failure_leaks_no_inodes_entries_or_space(profile in profile(), acts in prop::collection::vec(any_act(), 1..60), bits in any::<u64>()) {
         let mut pair = Pair::new(profile, true);
-        acts.iter().for_each(|act| pair.act_alone(act));
+        acts.iter().for_each(|act| pair.apply_any(act));
         pair.disk.power_failure(&mut |choice| coin(bits, choice));
         // The root and `d`, and what a reader sees.
         prop_assert_eq!(pair.disk.inode_count(), 2 + image(&pair.disk).len());

@@ -1,6 +1,6 @@
 //! The effects that the disk records for faults.
 
-use super::{BOTH, Speak, disk, is_name, path, record};
+use super::{DiskExt, PROFILES, disk, is_name, path, record};
 use crate::invariants::{EffectCause, EffectKind, FileChange, FileVersion};
 use crate::plan::{DiskFault, DiskProfile};
 use crate::world::disk::Disk;
@@ -33,7 +33,8 @@ fn replace(disk: &mut Disk, name: &str, generation: u8) {
 }
 
 fn lie_about_directory(disk: &mut Disk) {
-    disk.ask(DiskRequest::FlushDirectory { path: path("d") }, Some(DiskFault::LyingFlush.into())).unwrap();
+    disk.try_request(DiskRequest::FlushDirectory { path: path("d") }, Some(DiskFault::LyingFlush.into()))
+        .unwrap();
 }
 
 #[test]
@@ -54,7 +55,7 @@ fn a_lying_flush_is_the_cause_only_of_the_changes_that_it_covered() {
 
 #[test]
 fn a_later_honest_flush_ends_the_effect_of_a_lie() {
-    for profile in BOTH {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         replace(&mut disk, "d/a", 1);
         lie_about_directory(&mut disk);
@@ -72,7 +73,7 @@ fn a_lie_about_content_is_not_the_cause_of_a_lost_rename() {
         disk.durable("d/a", record(1, 9));
         let file = disk.create("d/new");
         disk.write(file, record(2, 9));
-        disk.ask(DiskRequest::Flush { file }, Some(DiskFault::LyingFlush.into())).unwrap();
+        disk.try_request(DiskRequest::Flush { file }, Some(DiskFault::LyingFlush.into())).unwrap();
         disk.rename("d/new", "d/a");
         disk.record_power_failure(|disk| disk.power_failure(&mut |choice| keeps_names && is_name(choice)));
         assert_eq!(effects(&mut disk, "d/a")[0].0, cause);
@@ -84,7 +85,7 @@ fn damage_follows_a_rename_and_ends_with_a_durable_rewrite() {
     let mut disk = disk(DiskProfile::Strict);
     let file = disk.create("d/new");
     let write = DiskRequest::Write { file, offset: 0, bytes: record(1, 9) };
-    disk.ask(write, Some(DiskFault::FlippedBit.into())).unwrap();
+    disk.try_request(write, Some(DiskFault::FlippedBit.into())).unwrap();
     assert_eq!(effects(&mut disk, "d/new")[0].2, content(1), "the intended content is the lost version");
     disk.flush(file).unwrap();
     disk.rename("d/new", "d/a");
@@ -102,7 +103,7 @@ fn a_misdirected_write_damages_both_files() {
     disk.durable("d/victim", record(1, 9));
     let file = disk.create("d/a");
     let write = DiskRequest::Write { file, offset: 0, bytes: record(2, 9) };
-    disk.ask(write, Some(DiskFault::MisdirectedWrite.into())).unwrap();
+    disk.try_request(write, Some(DiskFault::MisdirectedWrite.into())).unwrap();
     assert_eq!(lasting(&disk, "d/a"), [MisdirectedWrite]);
     assert_eq!(
         effects(&mut disk, "d/victim"),
@@ -116,7 +117,7 @@ fn tampering_is_recorded_only_for_the_files_that_it_changes() {
     disk.durable("d/a", record(1, 9));
     disk.durable("d/b", record(1, 9));
     disk.record_tampering(|disk| {
-        disk.does(DiskRequest::Remove { path: path("d/a") });
+        disk.must_succeed(DiskRequest::Remove { path: path("d/a") });
         assert!(!disk.flip_bit(&path("d/none"), 0));
     });
     assert_eq!(lasting(&disk, "d/a"), [Operator]);

@@ -1,4 +1,4 @@
-//! What a flush makes durable, and what it does not.
+//! Tests of what each kind of flush makes durable.
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn a_file_flush_makes_bytes_and_size_durable_but_not_the_name() {
 
 #[test]
 fn a_directory_flush_makes_the_name_durable_but_not_the_bytes() {
-    for profile in BOTH {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         let file = disk.create("d/a");
         disk.write(file, record(1, 1_300));
@@ -23,7 +23,7 @@ fn a_directory_flush_makes_the_name_durable_but_not_the_bytes() {
 }
 
 #[test]
-fn any_flush_commits_earlier_names_in_ordered_alone() {
+fn a_file_flush_commits_earlier_names_only_on_the_ordered_profile() {
     let survives = |profile| {
         let mut disk = disk(profile);
         disk.create("d/a");
@@ -35,8 +35,8 @@ fn any_flush_commits_earlier_names_in_ordered_alone() {
 }
 
 #[test]
-fn a_flush_of_one_directory_leaves_another_s_names_to_chance_in_strict_alone() {
-    for profile in BOTH {
+fn a_directory_flush_covers_other_directories_only_on_the_ordered_profile() {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         disk.durable("a", record(1, 10));
         disk.create("d/b");
@@ -46,16 +46,17 @@ fn a_flush_of_one_directory_leaves_another_s_names_to_chance_in_strict_alone() {
 }
 
 #[test]
-fn a_size_without_its_data_reads_as_zeros_or_old_bytes_in_strict_alone() {
+fn a_size_can_survive_without_its_data_only_on_the_strict_profile() {
     let mut disk = disk(DiskProfile::Strict);
     let file = disk.durable("d/a", record(1, 600));
-    disk.does(DiskRequest::Write { file, offset: 0, bytes: record(2, 1_200) });
-    let only_size = after(&disk, "d/a", |choice| matches!(choice, Choice::Size { .. })).expect("it is there");
+    disk.must_succeed(DiskRequest::Write { file, offset: 0, bytes: record(2, 1_200) });
+    let only_size =
+        after(&disk, "d/a", |choice| matches!(choice, Choice::Size { .. })).expect("the file exists");
     assert_eq!((&only_size[..600], &only_size[600..]), (&record(1, 600)[..], &[0; 600][..]));
 
     let mut disk = super::disk(DiskProfile::Ordered);
     let file = disk.durable("d/a", record(1, 600));
-    disk.does(DiskRequest::Write { file, offset: 0, bytes: record(2, 1_200) });
+    disk.must_succeed(DiskRequest::Write { file, offset: 0, bytes: record(2, 1_200) });
     assert_eq!(
         after(&disk, "d/a", |choice| matches!(choice, Choice::Size { .. })),
         Some(record(2, 1_200)),
@@ -64,13 +65,13 @@ fn a_size_without_its_data_reads_as_zeros_or_old_bytes_in_strict_alone() {
 }
 
 #[test]
-fn each_sector_survives_by_itself() {
-    for profile in BOTH {
+fn sectors_survive_independently() {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         let file = disk.durable("d/a", record(1, 1_024));
         disk.write(file, record(2, 1_024));
         let torn = after(&disk, "d/a", |choice| matches!(choice, Choice::Sector { sector: 1, .. }));
-        let torn = torn.expect("it is there");
+        let torn = torn.expect("the file exists");
         assert_eq!((torn[0], torn[511], torn[512], torn[1_023]), (1, 1, 2, 2));
     }
 }
@@ -89,7 +90,7 @@ fn a_truncated_file_may_be_empty_old_or_new() {
 
 #[test]
 fn a_rename_over_a_name_leaves_the_old_or_the_new_file_and_never_neither() {
-    for profile in BOTH {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         disk.durable("d/a", record(1, 600));
         disk.flushed("d/t", record(2, 600));
@@ -104,7 +105,7 @@ fn a_rename_over_a_name_leaves_the_old_or_the_new_file_and_never_neither() {
 }
 
 #[test]
-fn a_rename_over_a_file_writes_its_data_first_in_ordered_and_one_onto_a_free_name_does_not() {
+fn only_a_replacing_rename_on_the_ordered_profile_writes_data_first() {
     let unflushed = |profile, over: bool| {
         let mut disk = disk(profile);
         if over {
@@ -122,7 +123,7 @@ fn a_rename_over_a_file_writes_its_data_first_in_ordered_and_one_onto_a_free_nam
 
 #[test]
 fn a_missing_directory_flush_can_lose_the_name() {
-    for profile in BOTH {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         disk.flushed("d/t", record(1, 600));
         disk.rename("d/t", "d/a");
@@ -131,10 +132,10 @@ fn a_missing_directory_flush_can_lose_the_name() {
 }
 
 #[test]
-fn an_unflushed_ancestor_takes_everything_below_it_along() {
+fn losing_an_unflushed_directory_loses_everything_below_it() {
     let mut disk = disk(DiskProfile::Strict);
-    disk.does(DiskRequest::CreateDirectory { path: path("d/e") });
-    disk.does(DiskRequest::CreateDirectory { path: path("d/e/f") });
+    disk.must_succeed(DiskRequest::CreateDirectory { path: path("d/e") });
+    disk.must_succeed(DiskRequest::CreateDirectory { path: path("d/e/f") });
     disk.durable("d/e/f/a", record(1, 600));
     let count = disk.inode_count();
     assert!(certain(&disk, "d/e/f/a").len() > 1);
@@ -144,7 +145,7 @@ fn an_unflushed_ancestor_takes_everything_below_it_along() {
     lost.power_failure(&mut |_| false);
     assert_eq!((lost.visible(&path("d/e/f/a")), lost.inode_count()), (None, count - 3));
     lost.start_life();
-    lost.does(DiskRequest::CreateDirectory { path: path("d/e") });
+    lost.must_succeed(DiskRequest::CreateDirectory { path: path("d/e") });
     disk.flush_directory("d");
     assert_eq!(certain(&disk, "d/e/f/a"), generation(1));
     assert_eq!(after(&disk, "d/e/f/a", |_| false), Some(record(1, 600)));
@@ -165,7 +166,7 @@ fn ordered_never_keeps_a_later_name_change_after_losing_an_earlier_one() {
 }
 
 #[test]
-fn a_change_whose_premise_was_lost_does_nothing() {
+fn a_rename_has_no_effect_if_the_creation_of_its_source_is_lost() {
     let mut disk = disk(DiskProfile::Strict);
     disk.durable("d/a", record(1, 10));
     disk.flushed("d/t", record(2, 10));
@@ -189,9 +190,9 @@ fn a_rename_between_directories_is_durable_once_either_is_flushed() {
 }
 
 #[test]
-fn a_file_that_moved_on_has_one_name_once_its_last_is_durable() {
+fn a_repeatedly_renamed_file_has_one_name_once_the_last_rename_is_durable() {
     let mut disk = disk(DiskProfile::Strict);
-    disk.does(DiskRequest::CreateDirectory { path: path("e") });
+    disk.must_succeed(DiskRequest::CreateDirectory { path: path("e") });
     disk.flush_directory("");
     disk.durable("d/a", record(1, 10));
     for (from, to) in [("d/a", "d/b"), ("d/b", "e/x"), ("e/x", "d/b")] {
@@ -203,10 +204,10 @@ fn a_file_that_moved_on_has_one_name_once_its_last_is_durable() {
 }
 
 #[test]
-fn write_back_brings_along_what_it_depends_on() {
+fn write_back_includes_the_changes_that_a_change_depends_on() {
     let mut disk = disk(DiskProfile::Strict);
     disk.durable("d/a", record(1, 10));
-    disk.does(DiskRequest::Remove { path: path("d/a") });
+    disk.must_succeed(DiskRequest::Remove { path: path("d/a") });
     disk.create("d/a");
     let creation = disk.operations();
     disk.write_back(&mut |choice| choice == Choice::Name { operation: creation });
@@ -214,8 +215,8 @@ fn write_back_brings_along_what_it_depends_on() {
 }
 
 #[test]
-fn write_back_makes_durable_what_it_names_and_nothing_else() {
-    for profile in BOTH {
+fn write_back_persists_only_the_chosen_changes() {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         disk.create("d/a");
         let first = disk.operations();

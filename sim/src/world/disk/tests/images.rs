@@ -1,4 +1,4 @@
-//! The distinct images of small situations, counted by hand.
+//! Tests the number of distinct crash images in small cases with known answers.
 
 use super::*;
 
@@ -19,7 +19,7 @@ fn count(disk: &Disk) -> usize {
     images.images.len()
 }
 
-/// A temporary of this record, flushed, under a durable name, beside a durable record.
+/// A disk with one unrelated record and, for each name, a record and a newer temporary file, all durable.
 fn with_temporaries(profile: DiskProfile, names: &[&str]) -> Disk {
     let mut disk = disk(profile);
     disk.durable("d/other", record(9, 600));
@@ -31,7 +31,7 @@ fn with_temporaries(profile: DiskProfile, names: &[&str]) -> Disk {
 }
 
 #[test]
-fn two_pending_renames_leave_four_images_and_a_journal_three() {
+fn two_pending_renames_leave_four_images_if_strict_and_three_if_ordered() {
     for (profile, expected) in [(DiskProfile::Strict, 4), (DiskProfile::Ordered, 3)] {
         let mut disk = with_temporaries(profile, &["a", "b"]);
         assert_eq!(count(&disk), 1);
@@ -44,8 +44,8 @@ fn two_pending_renames_leave_four_images_and_a_journal_three() {
 }
 
 #[test]
-fn a_temporarys_torn_sectors_and_its_name_are_one_image() {
-    for profile in BOTH {
+fn pending_changes_to_temporary_files_add_no_images() {
+    for profile in PROFILES {
         let mut disk = with_temporaries(profile, &["a"]);
         for temporary in 0..40 {
             let file = disk.create(&format!("d/{temporary}.tmp"));
@@ -57,7 +57,7 @@ fn a_temporarys_torn_sectors_and_its_name_are_one_image() {
 }
 
 #[test]
-fn that_a_directory_holds_temporaries_alone_is_seen_and_how_many_is_not() {
+fn only_the_presence_of_temporary_files_in_an_otherwise_empty_directory_matters() {
     let mut disk = disk(DiskProfile::Strict);
     for temporary in 0..40 {
         disk.create(&format!("d/{temporary}.tmp"));
@@ -76,18 +76,18 @@ fn an_unflushed_file_that_is_renamed_leaves_every_torn_content() {
     disk.write(file, record(3, 1_100));
     assert_eq!(count(&disk), 1);
     disk.rename("d/new.tmp", "d/a");
-    // The old one; without its size the new one is empty, and with it each of three sectors is there or zeros.
+    // The old file, the new one without its size, or the new one with any subset of its three sectors.
     assert_eq!(count(&disk), 1 + 1 + 8);
     let whole = images(&disk).images.into_values().map(|survivors| survivors.kept.len()).max();
     assert_eq!(whole, Some(6), "two names, a size and three sectors");
 }
 
 #[test]
-fn a_name_and_the_name_before_it_survive_only_together() {
+fn a_rename_survives_only_with_the_creation_of_its_source() {
     let mut disk = with_temporaries(DiskProfile::Strict, &["a"]);
     disk.flushed("d/new.tmp", record(3, 1_100));
     disk.rename("d/new.tmp", "d/a");
-    assert_eq!(count(&disk), 2, "old, or new by two survivors of two");
+    assert_eq!(count(&disk), 2, "the old file, or the new one if both changes survive");
     let kept: Vec<usize> = images(&disk).images.values().map(|survivors| survivors.kept.len()).collect();
     assert!(kept.contains(&0) && kept.contains(&2), "{kept:?}");
 }
@@ -103,22 +103,22 @@ fn equal_bytes_under_one_name_are_one_image() {
 }
 
 #[test]
-fn a_bound_that_is_hit_is_told() {
+fn reaching_the_limit_marks_the_images_as_incomplete() {
     let mut disk = disk(DiskProfile::Strict);
     for name in 0..12 {
         disk.create(&format!("d/{name}"));
     }
     assert_eq!(count(&disk), 1 << 12);
-    let few = disk.clone().images_of_a_dead_life(100);
+    let few = disk.clone().images_after_crash(100);
     assert!(!few.complete && few.images.len() <= 100);
 }
 
-trait Dead {
-    fn images_of_a_dead_life(&self, most: usize) -> Images;
+trait AfterCrash {
+    fn images_after_crash(&self, most: usize) -> Images;
 }
 
-impl Dead for Disk {
-    fn images_of_a_dead_life(&self, most: usize) -> Images {
+impl AfterCrash for Disk {
+    fn images_after_crash(&self, most: usize) -> Images {
         let mut disk = self.clone();
         disk.process_crash();
         disk.images(&unread, most)
@@ -126,12 +126,12 @@ impl Dead for Disk {
 }
 
 #[test]
-fn a_state_names_what_is_pending_and_not_how_it_came_about() {
+fn the_state_digest_covers_pending_changes_but_not_history() {
     let pending = |churn: usize, flush: bool| {
         let mut disk = with_temporaries(DiskProfile::Strict, &["a"]);
         for _ in 0..churn {
             disk.create("d/churn.tmp");
-            disk.does(DiskRequest::Remove { path: path("d/churn.tmp") });
+            disk.must_succeed(DiskRequest::Remove { path: path("d/churn.tmp") });
         }
         disk.rename("d/a.tmp", "d/a");
         if flush {

@@ -40,7 +40,11 @@ impl Database {
     }
 
     fn fill(&mut self, file: FileHandle, offset: usize, byte: u8, length: usize) {
-        self.disk.does(DiskRequest::Write { file, offset: offset as u64, bytes: vec![byte; length].into() });
+        self.disk.must_succeed(DiskRequest::Write {
+            file,
+            offset: offset as u64,
+            bytes: vec![byte; length].into(),
+        });
     }
 
     fn set_len(&mut self, length: usize) {
@@ -71,7 +75,7 @@ const fn is_size(choice: Choice) -> bool {
 
 #[test]
 fn a_truncation_can_be_lost_until_it_is_flushed() {
-    for profile in BOTH {
+    for profile in PROFILES {
         let mut db = Database::new(profile, 2_000);
         db.set_len(700);
         db.set_len(900);
@@ -91,7 +95,7 @@ fn set_len_respects_the_size_limit() {
 
 #[test]
 fn dsync_covers_only_its_own_write_and_can_fail_like_a_flush() {
-    for profile in BOTH {
+    for profile in PROFILES {
         let mut db = Database::new(profile, 1_024);
         db.fill(db.file, 0, 2, 512);
         db.fill(db.dsync, 512, 3, 512);
@@ -195,7 +199,7 @@ fn a_torn_append_holds_garbage_only_if_enabled() {
     };
     assert_eq!(torn(DiskProfile::Strict, false), runs(&[(1, 100), (0, 900)]));
     assert_eq!(torn(DiskProfile::Ordered, false), runs(&[(1, 100), (2, 900)]));
-    for profile in BOTH {
+    for profile in PROFILES {
         let bytes = torn(profile, true);
         assert_eq!(bytes[..100], [1; 100]);
         assert!(bytes[100..].iter().filter(|byte| **byte > 2).count() > 850);
@@ -249,7 +253,7 @@ fn a_power_failure_lists_what_it_lost() {
     db.set_len(9);
     db.disk.create("d/new");
     db.disk.rename(NAME, "d/moved");
-    db.disk.does(DiskRequest::Remove { path: path("d/old") });
+    db.disk.must_succeed(DiskRequest::Remove { path: path("d/old") });
     db.disk.power_failure(&mut |choice| matches!(choice, Choice::Sector { sector: 0 | 2, .. }));
     let lost: Vec<_> = db.disk.lost_operations().iter().map(ToString::to_string).collect();
     let expected = [
@@ -315,7 +319,7 @@ fn random_updates_never_lose_durable_bytes() {
         let evict_failed_pages = *dice.pick(&Eviction::ALL).unwrap();
         let model =
             DiskModel { garbage_appends: dice.per_mille(500), evict_failed_pages, ..DiskModel::default() };
-        let mut db = Database::with_model(*dice.pick(&BOTH).unwrap(), base + 700, &model);
+        let mut db = Database::with_model(*dice.pick(&PROFILES).unwrap(), base + 700, &model);
         let mut durable = vec![Some(1); 700];
         let mut has_failed = false;
         for _ in 0..20 {

@@ -1,14 +1,14 @@
-//! What the disk is held to. Here: a small language to speak to it in.
+//! Tests of the disk, and the helpers that they share.
 
 mod brute_force;
-mod deaths;
+mod crashes;
 mod effects;
 mod faults;
 mod flushes;
 mod images;
 mod in_place;
 mod reference;
-mod room;
+mod space;
 
 use super::{Choice, Disk, DiskConfig, Found, Images, OpFault, State};
 use crate::plan::DiskFault;
@@ -16,14 +16,14 @@ use crate::plan::DiskProfile;
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskPath, DiskRequest, FileHandle};
 
-/// A whole record of `generation`, `length` bytes long and at least 3.
+/// A complete record of `generation`. `length` must be at least 3.
 pub(super) fn record(generation: u8, length: usize) -> Bytes {
     let mut bytes = vec![generation; length];
     bytes[1..3].copy_from_slice(&(length as u16).to_be_bytes());
     bytes.into()
 }
 
-/// The generation of a whole record.
+/// The generation of a record, if it is complete.
 pub(super) fn tag(bytes: &[u8]) -> Option<u64> {
     let generation = *bytes.first()?;
     (bytes.len() >= 3 && bytes == record(generation, bytes.len())).then_some(u64::from(generation))
@@ -37,70 +37,70 @@ pub(super) fn config(profile: DiskProfile) -> DiskConfig {
     DiskConfig { profile, capacity_bytes: None, directories: vec![path("d")], tag }
 }
 
-/// A disk with the durable directory `d`, in its first life.
+/// A new disk with the durable directory `d`.
 pub(super) fn disk(profile: DiskProfile) -> Disk {
     Disk::new(config(profile))
 }
 
-pub(super) const BOTH: [DiskProfile; 2] = [DiskProfile::Strict, DiskProfile::Ordered];
+pub(super) const PROFILES: [DiskProfile; 2] = [DiskProfile::Strict, DiskProfile::Ordered];
 
 type Outcome = Result<DiskAnswer, DiskErrorKind>;
 
-/// One operation, with its error's kind alone.
-pub(super) trait Speak {
-    fn ask(&mut self, request: DiskRequest, fault: Option<OpFault>) -> Outcome;
+/// Shorthands for disk operations. Errors are reduced to their kind.
+pub(super) trait DiskExt {
+    fn try_request(&mut self, request: DiskRequest, fault: Option<OpFault>) -> Outcome;
 
-    fn does(&mut self, request: DiskRequest) {
-        self.ask(request, None).expect("nothing is in its way");
+    fn must_succeed(&mut self, request: DiskRequest) {
+        self.try_request(request, None).expect("no fault is injected");
     }
 
     fn create(&mut self, name: &str) -> FileHandle {
-        match self.ask(DiskRequest::Create { path: path(name) }, None) {
+        match self.try_request(DiskRequest::Create { path: path(name) }, None) {
             Ok(DiskAnswer::File(file)) => file,
             other => panic!("create {name}: {other:?}"),
         }
     }
 
     fn open(&mut self, name: &str) -> FileHandle {
-        match self.ask(DiskRequest::Open { path: path(name) }, None) {
+        match self.try_request(DiskRequest::Open { path: path(name) }, None) {
             Ok(DiskAnswer::File(file)) => file,
             other => panic!("open {name}: {other:?}"),
         }
     }
 
     fn write(&mut self, file: FileHandle, bytes: Bytes) {
-        self.does(DiskRequest::Write { file, offset: 0, bytes });
+        self.must_succeed(DiskRequest::Write { file, offset: 0, bytes });
     }
 
     fn flush(&mut self, file: FileHandle) -> Outcome {
-        self.ask(DiskRequest::Flush { file }, None)
+        self.try_request(DiskRequest::Flush { file }, None)
     }
 
     fn read(&mut self, name: &str) -> Result<Bytes, DiskErrorKind> {
         let file = self.open(name);
-        match self.ask(DiskRequest::Read { file }, None)? {
+        match self.try_request(DiskRequest::Read { file }, None)? {
             DiskAnswer::Bytes(bytes) => Ok(bytes),
             other => panic!("read {name}: {other:?}"),
         }
     }
 
     fn rename(&mut self, from: &str, to: &str) {
-        self.does(DiskRequest::Rename { from: path(from), to: path(to) });
+        self.must_succeed(DiskRequest::Rename { from: path(from), to: path(to) });
     }
 
     fn flush_directory(&mut self, name: &str) {
-        self.does(DiskRequest::FlushDirectory { path: path(name) });
+        self.must_succeed(DiskRequest::FlushDirectory { path: path(name) });
     }
 
-    /// A file of this content, written and flushed, its name not.
+    /// Creates a file with durable content whose name is still pending.
     fn flushed(&mut self, name: &str, bytes: Bytes) -> FileHandle {
         let file = self.create(name);
         self.write(file, bytes);
-        self.flush(file).expect("nothing is in its way");
+        self.flush(file).expect("no fault is injected");
         file
     }
 
-    /// A durable file of this content.
+    /// Creates a file whose content and name are durable.
     fn durable(&mut self, name: &str, bytes: Bytes) -> FileHandle {
         let file = self.flushed(name, bytes);
         self.flush_directory(name.rsplit_once('/').map_or("", |(parent, _)| parent));
@@ -108,24 +108,24 @@ pub(super) trait Speak {
     }
 }
 
-impl Speak for Disk {
-    fn ask(&mut self, request: DiskRequest, fault: Option<OpFault>) -> Outcome {
+impl DiskExt for Disk {
+    fn try_request(&mut self, request: DiskRequest, fault: Option<OpFault>) -> Outcome {
         self.apply(&request, fault.as_ref()).map_err(|error| error.kind)
     }
 }
 
 impl Disk {
-    /// Files and directories that take memory, reachable by a reader or not.
+    /// The number of allocated inodes, visible or not.
     pub(super) fn inode_count(&self) -> usize {
         self.inodes.iter().count()
     }
 
-    /// Name changes that wait for a flush.
+    /// The number of unflushed name changes.
     pub(super) fn pending_names(&self) -> usize {
         self.changes.len()
     }
 
-    /// What a reader finds in the file now, as a record.
+    /// The visible content of a file, parsed as a record.
     pub(super) fn visible_found(&self, path: &DiskPath) -> Found {
         match self.readable(path) {
             None => Found::Absent,
@@ -142,7 +142,7 @@ pub(super) fn generation(generation: u64) -> Vec<Found> {
     vec![Found::Generation(generation)]
 }
 
-/// What is in a file after a power failure of a copy of the disk; `None` where there is none.
+/// A file's content after a power failure on a copy of the disk, or `None` if the file is lost.
 pub(super) fn after(disk: &Disk, name: &str, mut choose: impl FnMut(Choice) -> bool) -> Option<Bytes> {
     let mut copy = disk.clone();
     copy.power_failure(&mut choose);

@@ -1,13 +1,13 @@
-//! A second disk, as slow and as plain as the semantics can be written down: a list of effects that no flush has taken
-//! yet, each of which survives or not, applied in order to what is durable.
+//! A slow, simple reference model of the disk. It keeps a list of unflushed effects, and a power failure
+//! applies a subset of them in order to the durable state.
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a reader finds: each path with its bytes, as [`runs`] writes them; `None` for a directory.
+/// The content of each visible path, formatted by [`runs`]. Directories map to `None`.
 pub(super) type Image = BTreeMap<String, Option<String>>;
 
-/// Bytes, so short that a person can read them: `2x512 0x88`.
+/// Formats bytes in run-length encoding, such as `2x512 0x88`.
 pub(super) fn runs(bytes: &[u8]) -> String {
     let runs: Vec<String> =
         bytes.chunk_by(|a, b| a == b).map(|run| format!("{}x{}", run[0], run.len())).collect();
@@ -20,20 +20,20 @@ const SECTOR: usize = 512;
 const D: u64 = 0;
 
 /// A name in a directory.
-type Place = (u64, String);
+type EntryKey = (u64, String);
 
 #[derive(Clone, Debug, Default)]
 struct State {
-    names: BTreeMap<Place, u64>,
+    names: BTreeMap<EntryKey, u64>,
     blocks: BTreeMap<u64, Vec<u8>>,
     sizes: BTreeMap<u64, usize>,
 }
 
 #[derive(Clone, Debug)]
-enum What {
-    Create { at: Place, inode: u64 },
-    Remove { at: Place, inode: u64 },
-    Rename { from: Place, to: Place, inode: u64, over: bool },
+enum Change {
+    Create { at: EntryKey, inode: u64 },
+    Remove { at: EntryKey, inode: u64 },
+    Rename { from: EntryKey, to: EntryKey, inode: u64, replaces: bool },
     Size { inode: u64, size: usize },
     Sector { inode: u64, sector: usize, bytes: Vec<u8> },
 }
@@ -41,22 +41,24 @@ enum What {
 #[derive(Clone, Debug)]
 struct Effect {
     operation: u64,
-    what: What,
+    change: Change,
 }
 
 impl Effect {
     /// The directory, for a name change.
     fn directory(&self) -> Option<u64> {
-        match &self.what {
-            What::Create { at, .. } | What::Remove { at, .. } | What::Rename { to: at, .. } => Some(at.0),
-            What::Size { .. } | What::Sector { .. } => None,
+        match &self.change {
+            Change::Create { at, .. } | Change::Remove { at, .. } | Change::Rename { to: at, .. } => {
+                Some(at.0)
+            }
+            Change::Size { .. } | Change::Sector { .. } => None,
         }
     }
 
     /// The file, for a change of its bytes.
     fn content_of(&self) -> Option<u64> {
-        match self.what {
-            What::Size { inode, .. } | What::Sector { inode, .. } => Some(inode),
+        match self.change {
+            Change::Size { inode, .. } | Change::Sector { inode, .. } => Some(inode),
             _ => None,
         }
     }
@@ -68,29 +70,29 @@ pub(super) fn parent(name: &str) -> &str {
 }
 
 impl State {
-    fn apply(&mut self, what: &What) {
-        match what {
-            What::Create { at, inode } => {
+    fn apply(&mut self, change: &Change) {
+        match change {
+            Change::Create { at, inode } => {
                 self.names.entry(at.clone()).or_insert(*inode);
             }
-            What::Remove { at, inode } => {
+            Change::Remove { at, inode } => {
                 if self.names.get(at) == Some(inode) {
                     self.names.remove(at);
                 }
             }
-            What::Rename { from, to, inode, .. } => {
+            Change::Rename { from, to, inode, .. } => {
                 if self.names.get(from) == Some(inode) {
                     self.names.remove(from);
                     self.names.insert(to.clone(), *inode);
                 }
             }
-            What::Size { inode, size } => {
+            Change::Size { inode, size } => {
                 self.sizes.insert(*inode, *size);
                 if *size == 0 {
                     self.blocks.insert(*inode, Vec::new());
                 }
             }
-            What::Sector { inode, sector, bytes } => {
+            Change::Sector { inode, sector, bytes } => {
                 let blocks = self.blocks.entry(*inode).or_default();
                 let start = sector * SECTOR;
                 blocks.resize(blocks.len().max(start + SECTOR), 0);
@@ -111,8 +113,8 @@ impl State {
         if path == "d" {
             return Some(D);
         }
-        let (above, name) = path.rsplit_once('/').expect("every path is below `d`");
-        self.names.get(&(self.find(above)?, name.to_owned())).copied()
+        let (directory, name) = path.rsplit_once('/').expect("every path is below `d`");
+        self.names.get(&(self.find(directory)?, name.to_owned())).copied()
     }
 
     fn image(&self, directories: &BTreeSet<u64>) -> Image {
@@ -122,7 +124,7 @@ impl State {
     }
 
     fn add_below(&self, directory: u64, path: &str, directories: &BTreeSet<u64>, image: &mut Image) {
-        for ((_, name), inode) in self.names.iter().filter(|((above, _), _)| *above == directory) {
+        for ((_, name), inode) in self.names.iter().filter(|((owner, _), _)| *owner == directory) {
             let path = format!("{path}/{name}");
             if directories.contains(inode) {
                 self.add_below(*inode, &path, directories, image);
@@ -134,7 +136,7 @@ impl State {
     }
 }
 
-/// The second disk. It takes only requests that succeed, and renames within a directory.
+/// The reference model. It supports only successful requests, and only renames within a directory.
 #[derive(Clone, Debug)]
 pub(super) struct Reference {
     profile: DiskProfile,
@@ -155,41 +157,41 @@ impl Reference {
         self.now.find(path).is_some()
     }
 
-    /// Whether nothing is in a directory.
+    /// Whether a directory is empty.
     pub(super) fn is_empty(&self, directory: &str) -> bool {
         let inode = self.inode(directory);
-        self.now.names.keys().all(|(above, _)| *above != inode)
+        self.now.names.keys().all(|(owner, _)| *owner != inode)
     }
 
     fn inode(&self, path: &str) -> u64 {
-        self.now.find(path).expect("it is there")
+        self.now.find(path).expect("the file exists")
     }
 
-    fn place(&self, path: &str) -> Place {
-        let (above, name) = path.rsplit_once('/').expect("every path is below `d`");
-        (self.inode(above), name.to_owned())
+    fn entry_key(&self, path: &str) -> EntryKey {
+        let (directory, name) = path.rsplit_once('/').expect("every path is below `d`");
+        (self.inode(directory), name.to_owned())
     }
 
-    /// An operation that failed.
-    pub(super) fn pass(&mut self) {
+    /// Counts a failed operation.
+    pub(super) fn skip_operation(&mut self) {
         self.operation += 1;
     }
 
-    fn issue(&mut self, what: What) {
-        self.now.apply(&what);
-        self.unflushed.push(Effect { operation: self.operation, what });
+    fn issue(&mut self, change: Change) {
+        self.now.apply(&change);
+        self.unflushed.push(Effect { operation: self.operation, change });
     }
 
     pub(super) fn create(&mut self, name: &str) -> u64 {
         self.operation += 1;
         if let Some(inode) = self.now.find(name) {
             if !self.now.content(inode).is_empty() {
-                self.issue(What::Size { inode, size: 0 });
+                self.issue(Change::Size { inode, size: 0 });
             }
             return inode;
         }
         let inode = self.operation;
-        self.issue(What::Create { at: self.place(name), inode });
+        self.issue(Change::Create { at: self.entry_key(name), inode });
         inode
     }
 
@@ -205,24 +207,24 @@ impl Reference {
         now.resize(old.max(offset + bytes.len()), 0);
         now[offset..offset + bytes.len()].copy_from_slice(bytes);
         if now.len() > old {
-            self.issue(What::Size { inode, size: now.len() });
+            self.issue(Change::Size { inode, size: now.len() });
         }
         for sector in offset / SECTOR..(offset + bytes.len()).div_ceil(SECTOR) {
             let bytes = now[sector * SECTOR..now.len().min((sector + 1) * SECTOR)].to_vec();
-            self.issue(What::Sector { inode, sector, bytes });
+            self.issue(Change::Sector { inode, sector, bytes });
         }
     }
 
     pub(super) fn remove(&mut self, name: &str) {
         self.operation += 1;
         let inode = self.inode(name);
-        self.issue(What::Remove { at: self.place(name), inode });
+        self.issue(Change::Remove { at: self.entry_key(name), inode });
     }
 
     pub(super) fn rename(&mut self, from: &str, to: &str) {
         self.operation += 1;
-        let (inode, over) = (self.inode(from), self.has(to));
-        self.issue(What::Rename { from: self.place(from), to: self.place(to), inode, over });
+        let (inode, replaces) = (self.inode(from), self.has(to));
+        self.issue(Change::Rename { from: self.entry_key(from), to: self.entry_key(to), inode, replaces });
     }
 
     pub(super) fn flush(&mut self, inode: u64) {
@@ -242,10 +244,10 @@ impl Reference {
         }
     }
 
-    /// All names are durable, and with a rename over a file what was written to it before.
+    /// Commits the journal: all name changes, and the data written before each rename over a file.
     fn commit(&mut self) {
-        let renames = self.unflushed.iter().filter_map(|effect| match effect.what {
-            What::Rename { inode, over: true, .. } => Some((inode, effect.operation)),
+        let renames = self.unflushed.iter().filter_map(|effect| match effect.change {
+            Change::Rename { inode, replaces: true, .. } => Some((inode, effect.operation)),
             _ => None,
         });
         for (inode, operation) in renames.collect::<Vec<_>>() {
@@ -258,7 +260,7 @@ impl Reference {
         let (taken, left) = std::mem::take(&mut self.unflushed).into_iter().partition(|effect| takes(effect));
         self.unflushed = left;
         let taken: Vec<Effect> = taken;
-        taken.iter().for_each(|effect| self.base.apply(&effect.what));
+        taken.iter().for_each(|effect| self.base.apply(&effect.change));
     }
 
     pub(super) fn visible(&self) -> Image {
@@ -272,7 +274,7 @@ impl Reference {
         all.map(|kept| {
             let mut state = self.base.clone();
             let survivors = self.unflushed.iter().enumerate().filter(|(index, _)| kept >> index & 1 == 1);
-            survivors.for_each(|(_, effect)| state.apply(&effect.what));
+            survivors.for_each(|(_, effect)| state.apply(&effect.change));
             state.image(&self.directories)
         })
         .collect()
@@ -290,14 +292,14 @@ impl Reference {
             })
         };
         let mut journal_ended = false;
-        effects().all(|(index, effect)| match effect.what {
-            What::Size { inode, .. } => !survives(index) || whole(inode, effect.operation),
-            What::Sector { .. } => true,
-            What::Create { .. } | What::Remove { .. } | What::Rename { .. } => {
+        effects().all(|(index, effect)| match effect.change {
+            Change::Size { inode, .. } => !survives(index) || whole(inode, effect.operation),
+            Change::Sector { .. } => true,
+            Change::Create { .. } | Change::Remove { .. } | Change::Rename { .. } => {
                 let gap = journal_ended && survives(index);
                 journal_ended |= !survives(index);
-                let unwritten = match effect.what {
-                    What::Rename { inode, over: true, .. } => {
+                let unwritten = match effect.change {
+                    Change::Rename { inode, replaces: true, .. } => {
                         survives(index) && !whole(inode, effect.operation)
                     }
                     _ => false,

@@ -1,8 +1,8 @@
-//! Fault by fault: that it changes an outcome while it is on, and that it ends.
+//! Tests that each link fault has its effect while it is active, and that the effect ends.
 
 use super::*;
 
-/// Sends one frame each way at 0 ms (fault on), and again at 100 ms, with the fault ended at 50 ms.
+/// Sends one frame each way at 0 ms under the fault, ends it at 50 ms, and sends again at 100 ms.
 fn on_and_after(fault: LinkFault, one_way: bool) -> Run {
     let mut run = Run::new(2, &[plain(0, 1)]);
     run.begin(0, 0, 1, one_way, fault);
@@ -36,7 +36,7 @@ fn a_one_way_partition_lets_the_other_way_pass() {
 }
 
 #[test]
-fn a_partition_loses_what_is_in_flight_when_it_arrives_within() {
+fn a_partition_loses_frames_in_flight_that_arrive_during_it() {
     let mut run = Run::new(2, &[plain(0, 1)]);
     run.send(SimTime(0), 0, 1, 0, 0);
     run.send(at_ms(5), 0, 1, 0, 1);
@@ -49,7 +49,7 @@ fn a_partition_loses_what_is_in_flight_when_it_arrives_within() {
 }
 
 #[test]
-fn loss_loses_until_it_ends() {
+fn a_loss_fault_drops_frames_until_it_ends() {
     let run = on_and_after(LinkFault::Loss { per_mille: 1_000 }, false);
     assert_eq!(run.arrived(), AFTER);
     assert!(run.lost.iter().all(|(_, cause)| *cause == LossCause::LINK_LOSS));
@@ -57,7 +57,7 @@ fn loss_loses_until_it_ends() {
 }
 
 #[test]
-fn duplication_delivers_a_second_time_later_and_marked_until_it_ends() {
+fn duplication_delivers_a_marked_copy_later_until_it_ends() {
     let run = on_and_after(LinkFault::Duplicate { per_mille: 1_000 }, true);
     let of_first: Vec<&Arrival> =
         run.arrivals.iter().filter(|arrival| arrival.frame.number == FrameNumber(0)).collect();
@@ -71,7 +71,7 @@ fn duplication_delivers_a_second_time_later_and_marked_until_it_ends() {
 fn a_delay_holds_frames_up_until_it_ends() {
     let run = on_and_after(LinkFault::Delay { us: 20_000 }, true);
     assert_eq!(run.arrived(), [[(1, 10), (0, 30)].as_slice(), &AFTER].concat());
-    // What is still on its way when the fault ends is due then, in order.
+    // Frames still in flight when the fault ends are rescheduled, in order.
     let mut run = Run::new(2, &[plain(0, 1)]);
     run.begin(0, 0, 1, false, LinkFault::Delay { us: 3_600_000_000 });
     run.begin(1, 0, 1, false, LinkFault::Delay { us: 7_000 });
@@ -115,7 +115,7 @@ fn a_stalled_channel_holds_its_frames_and_no_others_until_it_ends() {
     assert_eq!(run.arrived(), [(10, 10), (20, 10), (11, 11), (21, 11), (12, 12), (22, 12)]);
     assert_eq!(run.network.in_flight(), 3);
     run.send(at_ms(50), 0, 1, 1, 3);
-    // Due exactly when the stall ends: still behind those that were held.
+    // A frame that is due exactly when the stall ends still arrives after the held ones.
     run.run_until(SimTime(60 * MS - 1));
     run.end(at_ms(60), 0);
     run.finish();
@@ -136,7 +136,7 @@ fn a_stall_holds_second_deliveries_too() {
 }
 
 #[test]
-fn faults_compose_and_each_ends_by_itself() {
+fn faults_combine_and_end_independently() {
     let mut run = Run::new(2, &[plain(0, 1)]);
     run.begin(0, 0, 1, false, LinkFault::StallChannel { channel: 0 });
     run.begin(1, 1, 0, false, LinkFault::StallChannel { channel: 0 });
@@ -168,8 +168,8 @@ const EVERY_KIND: [LinkFault; 8] = [
 ];
 
 #[test]
-fn quiescence_leaves_nothing_on() {
-    // A match without a rest: a new kind of fault does not compile until it stands in the table above.
+fn quiescence_ends_every_combination_of_faults() {
+    // The exhaustive match fails to compile for a new kind of fault, as a reminder to add it to `EVERY_KIND`.
     for fault in EVERY_KIND {
         match fault {
             LinkFault::Partition
@@ -185,10 +185,10 @@ fn quiescence_leaves_nothing_on() {
     let links = [plain(0, 1), plain(1, 2), LinkPlan { ordered: false, ..plain(0, 2) }];
     for kinds in 1u32..256 {
         let mut run = Run::new(3, &links);
-        for (place, fault) in (0u32..).zip(EVERY_KIND).filter(|(place, _)| kinds >> place & 1 == 1) {
-            run.begin(10 * place, 0, 1, true, fault);
-            run.begin(10 * place + 1, 2, 1, false, fault);
-            run.begin(10 * place + 2, 0, 2, false, fault);
+        for (index, fault) in (0u32..).zip(EVERY_KIND).filter(|(index, _)| kinds >> index & 1 == 1) {
+            run.begin(10 * index, 0, 1, true, fault);
+            run.begin(10 * index + 1, 2, 1, false, fault);
+            run.begin(10 * index + 2, 0, 2, false, fault);
         }
         for sequence in 0..20 {
             run.send(at_ms(sequence), 0, 1, 0, sequence);
@@ -199,7 +199,7 @@ fn quiescence_leaves_nothing_on() {
         let scheduled = run.network.heal_all(at_ms(500));
         run.schedule(scheduled);
         assert!(run.network.is_healed());
-        // All that was on its way arrives within one latency, and what is sent now passes as if nothing had been.
+        // Frames in flight arrive within one latency, and new frames are unaffected.
         run.arrivals.retain(|arrival| !arrival.duplicate);
         let (before, lost) = (run.arrivals.len(), run.lost.len());
         for (from, to) in [(0, 1), (1, 0), (1, 2), (2, 1), (0, 2), (2, 0)] {
@@ -216,7 +216,7 @@ fn quiescence_leaves_nothing_on() {
 }
 
 #[test]
-fn a_signal_passes_once_the_partition_or_delay_in_its_way_has_ended() {
+fn a_signal_arrives_once_a_partition_or_delay_ends() {
     for (fault, retries) in [(LinkFault::Partition, 3), (LinkFault::Delay { us: 3_600_000_000 }, 4)] {
         let mut run = Run::new(2, &[plain(0, 1)]);
         run.send(SimTime(0), 0, 1, 0, 0);
@@ -226,7 +226,7 @@ fn a_signal_passes_once_the_partition_or_delay_in_its_way_has_ended() {
         let path = run.arrivals[0].frame.return_path();
         let (signal, mut due) = run.network.signal(at_ms(10), SignalKind::Credit, &path).unwrap();
         assert_eq!(due, at_ms(20));
-        let mut asked = 0;
+        let mut attempts = 0;
         let arrived_at = loop {
             if due >= at_ms(500) {
                 run.end(at_ms(500), 0);
@@ -236,13 +236,13 @@ fn a_signal_passes_once_the_partition_or_delay_in_its_way_has_ended() {
                 SignalArrival::Retry(later) => {
                     assert!(later > due);
                     due = later;
-                    asked += 1;
+                    attempts += 1;
                 }
-                SignalArrival::Gone => panic!("the connection stands"),
+                SignalArrival::Gone => panic!("the connection is open"),
             }
         };
         assert!(arrived_at < SimTime(500 * MS + RETRY_NS), "{arrived_at}");
-        assert!(asked >= 3 && asked <= retries, "{asked}");
+        assert!(attempts >= 3 && attempts <= retries, "{attempts}");
     }
 }
 

@@ -1,8 +1,8 @@
-//! Tests of the network, over a driver of a few lines.
+//! Tests of the network, and the minimal driver that they share.
 
 mod connections;
+mod delivery;
 mod faults;
-mod passage;
 mod properties;
 
 use super::*;
@@ -15,11 +15,11 @@ const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
 
 impl Network {
-    /// Every fault ends (quiescence).
+    /// Ends all faults, as quiescence does.
     fn heal_all(&mut self, now: SimTime) -> Vec<Scheduled> {
         let on: Vec<FaultId> = self.faults.keys().copied().collect();
         let scheduled = on.into_iter().flat_map(|id| self.end_fault(now, id)).collect();
-        assert!(self.is_healed(), "quiescence leaves no fault on");
+        assert!(self.is_healed(), "no fault is active after quiescence");
         scheduled
     }
 
@@ -64,15 +64,15 @@ struct Arrival {
 
 impl PartialEq for Arrival {
     fn eq(&self, other: &Self) -> bool {
-        let told = |this: &Self| {
+        let key = |this: &Self| {
             let Frame { number, sent, .. } = &this.frame;
             (this.at, this.duplicate, *number, sequence_of(sent), sent.bytes.clone())
         };
-        told(self) == told(other)
+        key(self) == key(other)
     }
 }
 
-/// A network and the driver's heap.
+/// A network and its event queue.
 struct Run {
     network: Network,
     heap: std::collections::BTreeMap<(SimTime, u64), FrameHandle>,
@@ -82,7 +82,7 @@ struct Run {
 }
 
 impl Run {
-    /// Every node is ready.
+    /// Creates a network in which every node is ready.
     fn new(nodes: u16, links: &[LinkPlan]) -> Self {
         let mut network = Network::new(7, usize::from(nodes), links);
         for id in 0..nodes {
@@ -99,22 +99,22 @@ impl Run {
         }
     }
 
-    /// Sends a frame with this sequence over the first connection of two nodes; its lane names its channel.
+    /// Sends a frame over the first connection between two nodes. The lane selects the channel.
     fn send(&mut self, now: SimTime, from: u16, to: u16, lane: u8, sequence: u64) -> Sent {
         let first = self.network.connections(node(from), node(to)).next();
         match first {
-            Some(connection) => self.send_by(now, from, connection, lane, sequence),
-            None => self.hand_over(now, outgoing(from, to, lane, 0, LinkGeneration(0), sequence)),
+            Some(connection) => self.send_over(now, from, connection, lane, sequence),
+            None => self.send_frame(now, outgoing(from, to, lane, 0, LinkGeneration(0), sequence)),
         }
     }
 
-    /// The same over a connection as its sender sees it.
-    fn send_by(&mut self, now: SimTime, from: u16, by: Connection, lane: u8, sequence: u64) -> Sent {
+    /// Like `send`, over a given connection as the sender sees it.
+    fn send_over(&mut self, now: SimTime, from: u16, by: Connection, lane: u8, sequence: u64) -> Sent {
         let channel = lane % by.channels;
-        self.hand_over(now, outgoing(from, by.peer.0, lane, channel, by.generation, sequence))
+        self.send_frame(now, outgoing(from, by.peer.0, lane, channel, by.generation, sequence))
     }
 
-    fn hand_over(&mut self, now: SimTime, outgoing: Outgoing) -> Sent {
+    fn send_frame(&mut self, now: SimTime, outgoing: Outgoing) -> Sent {
         let (number, sent) = self.network.send(now, outgoing);
         match sent {
             Sent::InFlight { scheduled, .. } => self.schedule([scheduled]),
@@ -123,7 +123,7 @@ impl Run {
         sent
     }
 
-    /// Takes every delivery that is due by `until`.
+    /// Processes every delivery that is due by `until`.
     fn run_until(&mut self, until: SimTime) {
         while let Some(entry) = self.heap.first_entry() {
             let (at, _) = *entry.key();

@@ -1,4 +1,4 @@
-//! What holds for every schedule of sends, faults, deaths and boots.
+//! Property tests over random sequences of sends, faults, crashes and boots.
 
 use super::*;
 use proptest::prelude::*;
@@ -61,19 +61,19 @@ fn any_link(a: u16, b: u16, number: u8) -> impl Strategy<Value = LinkPlan> {
         })
 }
 
-/// Plays the steps, ends every fault, and takes what is left; says how many frames were sent.
+/// Executes the steps, ends all faults and delivers the remaining frames. Returns the number of frames sent.
 fn play(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
     let (mut now, mut sent, mut begun) = (SimTime(0), 0u64, 0);
     let mut alive = [true; NODES as usize];
     for step in steps {
         match *step {
             Step::Send { from, to, nth, lane } if alive[usize::from(from)] => {
-                // Where a node is connected to itself, the second is the other end of the first.
+                // On a loopback link, count the other end as a second connection.
                 let itself = |connection: Connection| (from == to).then(|| connection.other_end(node(to)).1);
                 let connections = run.network.connections(node(from), node(to));
                 let by = connections.flat_map(|one| std::iter::once(one).chain(itself(one))).nth(nth);
                 match by {
-                    Some(by) => run.send_by(now, from, by, lane, sent),
+                    Some(by) => run.send_over(now, from, by, lane, sent),
                     None => run.send(now, from, to, lane, sent),
                 };
                 sent += 1;
@@ -162,7 +162,7 @@ proptest! {
     }
 
     #[test]
-    fn cutting_one_message_moves_no_other(
+    fn removing_one_message_does_not_change_other_arrivals(
         mut sends in proptest::collection::vec((0u64..50_000, any_lane(), any::<bool>()), 2..60),
         cut: prop::sample::Index,
         loss_per_mille in 0u16..500,
@@ -191,7 +191,7 @@ proptest! {
     }
 
     #[test]
-    fn cutting_one_message_moves_no_draw_of_another_in_ordered_and_narrow_links(
+    fn removing_one_message_does_not_change_other_latencies_on_an_ordered_slow_link(
         count in 2u64..40, cut: prop::sample::Index, jitter_us in 0u64..50_000,
     ) {
         let link = LinkPlan {

@@ -1,27 +1,27 @@
-//! What a reader sees, and what would be left: for the invariants alone, which no engine can ask.
+//! Inspects what a reader sees now and what a power failure could leave. Invariants use this; engines cannot.
 //!
-//! Promise: looking changes nothing, and costs in proportion to what is pending of the one path looked at.
+//! Inspection changes nothing. The cost of inspecting a path is proportional to its pending changes.
 
 use super::Disk;
 use super::choice::Found;
 use super::content::FileContent;
-use super::names::{NameChange, above};
+use super::names::{NameChange, parent_path};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
 impl Disk {
-    /// What the path holds, as a record, over all states that a power failure now could leave: each once, in order. What is
-    /// alone is certain.
+    /// The distinct records that the path could hold after a power failure now, sorted. A single result is
+    /// certain to survive.
     ///
-    /// Of a file with more than ten undecided sizes and sectors only the images of a flush after each operation are
-    /// looked at, and a torn one is assumed besides.
+    /// If a file has more than ten pending sizes and sectors, only the states after each whole operation are
+    /// examined, and a torn state is assumed to be possible too.
     pub fn certain(&self, path: &str) -> SmallVec<[Found; 4]> {
         let mut found = SmallVec::new();
         self.each_survivor(path, &mut |inode, whole_up_to| match inode {
             None => found.push(Found::Absent),
-            Some(inode) => self.find_in(inode, whole_up_to, &mut found),
+            Some(inode) => self.add_surviving_records(inode, whole_up_to, &mut found),
         });
         found.sort_unstable();
         found.dedup();
@@ -29,8 +29,8 @@ impl Disk {
         found
     }
 
-    /// Every distinct content that the path could have after a power failure now, in order: `None` where no file has
-    /// that name, `Some(None)` where it cannot be read. Enumerated as [`Disk::certain`] does.
+    /// The distinct contents that the path could have after a power failure now, sorted. `None` is a missing
+    /// file and `Some(None)` an unreadable one. The limit of [`Disk::certain`] applies.
     pub fn surviving(&self, path: &DiskPath) -> Vec<Option<Option<Bytes>>> {
         self.surviving_at(path.as_str())
     }
@@ -51,30 +51,32 @@ impl Disk {
         contents
     }
 
-    /// The file's bytes as a reader sees them now, bad sectors aside; `None` where no file has that name.
+    /// The file's bytes as a reader sees them now, ignoring bad sectors. `None` if there is no such file.
     pub fn visible(&self, path: &DiskPath) -> Option<Bytes> {
-        self.visible_file(path.as_str()).map(|content| content.now.clone())
+        self.visible_file(path.as_str()).map(|content| content.visible.clone())
     }
 
-    /// From now on, names that `counts` says yes to are counted where they come up in the directory.
+    /// Makes [`Disk::counted_files`] include files created in `directory` from now on whose names `counts`
+    /// accepts.
     pub fn count_files(&mut self, directory: DiskPath, counts: fn(&str) -> bool) {
         self.counts = Some((directory, counts));
     }
 
-    /// How many of the counted files a reader sees now, and their bytes together.
+    /// The number and total length of the counted files that are visible now.
     pub fn counted_files(&self) -> (u64, u64) {
-        let seen = self.entries.iter().filter(|(_, entry)| entry.counted).filter_map(|(_, entry)| entry.now);
+        let seen =
+            self.entries.iter().filter(|(_, entry)| entry.counted).filter_map(|(_, entry)| entry.visible);
         let seen = seen.filter_map(|inode| self.inodes[inode].file.as_ref());
-        seen.fold((0, 0), |(files, bytes), content| (files + 1, bytes + content.now.len() as u64))
+        seen.fold((0, 0), |(files, bytes), content| (files + 1, bytes + content.visible.len() as u64))
     }
 
-    /// What a reader gets of the file now: `None` where no file has that name, `Some(None)` where it cannot be read.
+    /// The result of reading the file now: `None` if it is missing, `Some(None)` if it is unreadable.
     pub fn readable(&self, path: &DiskPath) -> Option<Option<Bytes>> {
         self.readable_at(path.as_str())
     }
 
     pub(crate) fn readable_at(&self, path: &str) -> Option<Option<Bytes>> {
-        self.visible_file(path).map(|content| content.is_readable().then(|| content.now.clone()))
+        self.visible_file(path).map(|content| content.is_readable().then(|| content.visible.clone()))
     }
 
     /// The paths in a directory that a reader sees now, with their kinds, in no order.
@@ -97,7 +99,7 @@ impl Disk {
     }
 
     fn visible_file(&self, path: &str) -> Option<&FileContent> {
-        self.inodes[self.entries[self.entry_id(path)?].now?].file.as_ref()
+        self.inodes[self.entries[self.entry_id(path)?].visible?].file.as_ref()
     }
 
     /// The paths in a directory that a reader sees now, in no order.
@@ -106,18 +108,18 @@ impl Disk {
         self.names.iter().filter_map(move |(path, id)| {
             let entry = &self.entries[*id];
             let inside = Some(entry.directory) == inode && !path.as_str().is_empty();
-            entry.now.filter(|_| inside).map(|now| (path, now))
+            entry.visible.filter(|_| inside).map(|visible| (path, visible))
         })
     }
 
-    /// Gives `each` every inode that the path could lead to, and up to which operation the file is whole if it does;
-    /// some more than once.
+    /// Calls `each` with every inode that the path could refer to after a power failure, and the operation up
+    /// to which that file's writes would then be intact. An inode may be reported more than once.
     fn each_survivor(&self, path: &str, each: &mut dyn FnMut(Option<u32>, u64)) {
         if self.directory_changes == 0 || !self.may_lose_directory(path) {
             return self.each_survivor_of(self.entry_id(path), each);
         }
         let mut directories: SmallVec<[Option<u32>; 4]> = SmallVec::new();
-        self.each_survivor(above(path), &mut |inode, _| {
+        self.each_survivor(parent_path(path), &mut |inode, _| {
             let directory = inode.filter(|inode| self.is_directory(*inode));
             if !directories.contains(&directory) {
                 directories.push(directory);
@@ -131,11 +133,11 @@ impl Disk {
         }
     }
 
-    /// The same of one name in a directory that survives.
+    /// Like [`Disk::each_survivor`], for one entry of a directory that survives.
     fn each_survivor_of(&self, entry: Option<u32>, each: &mut dyn FnMut(Option<u32>, u64)) {
         let Some(id) = entry else { return each(None, 0) };
         let entry = &self.entries[id];
-        each(entry.base, 0);
+        each(entry.durable, 0);
         for operation in &entry.changes {
             let NameChange { inode, to, .. } = self.changes[operation];
             if to != Some(id) {
@@ -143,7 +145,7 @@ impl Disk {
                 continue;
             }
             let renamed_over = self.inodes[inode].file.iter().flat_map(|content| &content.renamed_over);
-            let whole_up_to = renamed_over.copied().filter(|over| over <= operation).max();
+            let whole_up_to = renamed_over.copied().filter(|rename| rename <= operation).max();
             each(Some(inode), whole_up_to.unwrap_or(0));
         }
     }
@@ -159,10 +161,11 @@ impl Disk {
         false
     }
 
-    fn find_in(&self, inode: u32, whole_up_to: u64, found: &mut SmallVec<[Found; 4]>) {
+    /// Adds the records that an inode could hold after a power failure to `found`.
+    fn add_surviving_records(&self, inode: u32, whole_up_to: u64, found: &mut SmallVec<[Found; 4]>) {
         let Some(content) = &self.inodes[inode].file else { return found.push(Found::Torn) };
         if content.changes.is_empty() {
-            return found.push(content.base_found);
+            return found.push(content.durable_record);
         }
         if !content.images(whole_up_to, &mut |platter| found.push(platter.found(self.tag))) {
             found.push(Found::Torn);

@@ -1,6 +1,6 @@
-//! Damage at rest: to what is durable, whoever is or is not at work.
+//! Damage to durable data, independent of any operation on the damaged file.
 //!
-//! Promise: a reader sees the damage where the page cache has nothing newer, and it ends when the place is written again.
+//! Readers see the damage unless the page cache has newer data. Rewriting the sector repairs it.
 
 use super::content::{FileContent, flip};
 use super::{Disk, SECTOR_BYTES};
@@ -8,37 +8,38 @@ use crate::ledger::effects::{EffectCause, EffectKind};
 use groundhog_engine::host::disk::DiskPath;
 
 impl Disk {
-    /// Flips one bit of the durable content of the file under this path, modulo its number of bits. Gives whether there
-    /// was one.
+    /// Flips a bit of a file's durable content. `bit` is taken modulo the number of bits. Returns `false` if
+    /// the file is missing or has no durable data.
     pub fn flip_bit(&mut self, path: &DiskPath, bit: u64) -> bool {
         let Some(inode) = self.visible_file_inode(path) else { return false };
         let content = self.content_mut(inode);
         let before = content.version();
-        if content.base.blocks.is_empty() {
+        if content.durable.blocks.is_empty() {
             return false;
         }
-        let bit = bit % (content.base.blocks.len() as u64 * 8);
-        content.base.blocks = flip(&content.base.blocks, bit);
+        let bit = bit % (content.durable.blocks.len() as u64 * 8);
+        content.durable.blocks = flip(&content.durable.blocks, bit);
         let sector = (bit / 8) as u32 / SECTOR_BYTES as u32;
-        content.show(sector);
+        content.expose_sector(sector);
         self.record_media_damage(inode, sector, (EffectCause::Operator, EffectKind::Corrupted), before);
         true
     }
 
-    /// Makes one sector of the file under this path unreadable, modulo its number of sectors. Gives whether there was one.
+    /// Makes a sector of a file unreadable. `sector` is taken modulo the number of sectors. Returns `false`
+    /// if the file is missing or has no durable sectors.
     pub fn break_sector(&mut self, path: &DiskPath, sector: u32) -> bool {
         let Some(inode) = self.visible_file_inode(path) else { return false };
         let content = self.content_mut(inode);
         let before = content.version();
-        let sectors = content.base.size.div_ceil(SECTOR_BYTES) as u32;
+        let sectors = content.durable.size.div_ceil(SECTOR_BYTES) as u32;
         if sectors == 0 {
             return false;
         }
         let sector = sector % sectors;
-        if let Err(place) = content.base.bad.binary_search(&sector) {
-            content.base.bad.insert(place, sector);
+        if let Err(index) = content.durable.bad.binary_search(&sector) {
+            content.durable.bad.insert(index, sector);
         }
-        content.found_anew();
+        content.refresh_record();
         self.record_media_damage(inode, sector, (EffectCause::Operator, EffectKind::Unreadable), before);
         true
     }
@@ -47,42 +48,42 @@ impl Disk {
         self.inode_at(path).filter(|inode| !self.is_directory(*inode))
     }
 
-    /// Overwrites one durable sector of another file than `inode`, as a misdirected write does: `place` says which, modulo their
-    /// number. Nothing where no other file has any.
-    pub(super) fn overwrite_elsewhere(&mut self, inode: u32, place: u64, bytes: &[u8]) {
-        let sectors = |content: &FileContent| content.base.blocks.len().div_ceil(SECTOR_BYTES) as u64;
+    /// Overwrites a durable sector of a file other than `inode`, as a misdirected write does. `index` selects
+    /// among the sectors of all other files, modulo their number. Does nothing if there are none.
+    pub(super) fn overwrite_elsewhere(&mut self, inode: u32, index: u64, bytes: &[u8]) {
+        let sectors = |content: &FileContent| content.durable.blocks.len().div_ceil(SECTOR_BYTES) as u64;
         let others = self.inodes.iter().filter(|(id, _)| *id != inode);
         let others = others.filter_map(|(id, other)| Some((id, sectors(other.file.as_ref()?))));
         let others: Vec<(u32, u64)> = others.collect();
         let all: u64 = others.iter().map(|(_, sectors)| sectors).sum();
-        let Some(mut place) = place.checked_rem(all) else { return };
+        let Some(mut index) = index.checked_rem(all) else { return };
         for (other, sectors) in others {
-            if place < sectors {
+            if index < sectors {
                 let content = self.content_mut(other);
                 let before = content.version();
-                content.base.write_sector(place as u32, bytes, false);
+                content.durable.write_sector(index as u32, bytes, false);
                 // The sector may reach beyond the end of the file, which shows if the file grows.
-                content.loses = true;
-                content.show(place as u32);
+                content.may_diverge = true;
+                content.expose_sector(index as u32);
                 return self.record_media_damage(
                     other,
-                    place as u32,
+                    index as u32,
                     (EffectCause::MisdirectedWrite, EffectKind::Corrupted),
                     before,
                 );
             }
-            place -= sectors;
+            index -= sectors;
         }
     }
 
-    /// Every fault ends (quiescence): each sector is readable again, with what was written there, and nobody is told any
-    /// more of a flush that failed before. What was damaged otherwise stays so.
+    /// Ends the disk's faults at quiescence. Bad sectors become readable again with the data last written to
+    /// them, and earlier flush errors are no longer reported. Other damage remains.
     pub fn heal(&mut self) {
         self.handles.values_mut().for_each(|open| open.owes_error = false);
         for content in self.inodes.values_mut().filter_map(|inode| inode.file.as_mut()) {
-            if !content.base.bad.is_empty() {
-                content.base.bad = Vec::new();
-                content.found_anew();
+            if !content.durable.bad.is_empty() {
+                content.durable.bad = Vec::new();
+                content.refresh_record();
                 self.history.mend_sectors(content.number);
             }
         }

@@ -91,10 +91,10 @@ impl Disk {
     /// Records the unflushed changes of files that lose their only name. Call this once `changes` are decided, while
     /// the names from before the power failure are still visible.
     pub(super) fn record_lost_files<'c>(&mut self, changes: impl Iterator<Item = &'c NameChange>) {
-        let names: BTreeSet<u32> = changes.flat_map(NameChange::leads).map(|(entry, _)| entry).collect();
-        let kept: BTreeSet<u32> = names.iter().filter_map(|entry| self.entries[*entry].base).collect();
+        let names: BTreeSet<u32> = changes.flat_map(NameChange::bindings).map(|(entry, _)| entry).collect();
+        let kept: BTreeSet<u32> = names.iter().filter_map(|entry| self.entries[*entry].durable).collect();
         for entry in names {
-            if let Some(inode) = self.entries[entry].now
+            if let Some(inode) = self.entries[entry].visible
                 && !kept.contains(&inode)
                 && !self.is_directory(inode)
             {

@@ -1,9 +1,11 @@
-//! The state of a disk as its next life meets it, named by a digest, when whoever opens it deletes some names unread.
+//! A digest of the disk state that the next boot finds.
 //!
-//! Promise: two disks with one digest read alike, and whatever is done to both from here on, a power failure can leave the
-//! same of both. What is deleted unread, and how the state came about (numbers of inodes and operations), is not in it: a name
-//! that is deleted unread counts only where a change could still move its file to a name that is read, and where it is all that a
-//! directory holds: that it is there is seen, what it leads to is not.
+//! Two disks with equal digests read the same, and after any identical operations a power failure can leave
+//! the same states on both. The digest omits history, such as inode and operation numbers.
+//!
+//! It also omits *unread* names, which a boot deletes without reading them, with two exceptions. An unread
+//! name matters if a pending rename could move its file to a name that is read. And if a directory holds only
+//! unread names, the digest records that it is not empty, but not what the files contain.
 
 use super::change::{ContentChange, Part};
 use super::content::FileContent;
@@ -19,76 +21,79 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// Tells which paths are deleted unread.
+/// Returns whether a boot deletes a path without reading it.
 pub type Unread<'a> = &'a dyn Fn(&DiskPath) -> bool;
 
-/// The names and changes of one disk that count.
+/// The entries that can affect the next boot.
 pub(super) struct Scope {
-    /// Names that are read.
+    /// The entries that a boot reads.
     pub(super) read: BTreeSet<u32>,
-    /// These, and names that count although they are deleted unread.
-    pub(super) counting: BTreeSet<u32>,
-    /// Directories in which a name that is read is certain to survive: in others it counts whether anything at all does.
-    pub(super) furnished: BTreeSet<u32>,
+    /// `read`, plus the unread entries that still matter.
+    pub(super) relevant: BTreeSet<u32>,
+    /// Directories in which a name that is read is certain to survive. In the others, it matters whether any
+    /// name survives.
+    pub(super) with_read_names: BTreeSet<u32>,
 }
 
 impl Scope {
-    /// Of a disk as it is now.
     pub(super) fn of(disk: &Disk, unread: Unread<'_>) -> Self {
         let is_read = |path: &DiskPath| path.as_str().is_empty() || !unread(path);
-        let (mut read, mut unread, mut furnished) = (BTreeSet::new(), Vec::new(), BTreeSet::new());
+        let mut read = BTreeSet::new();
+        let mut unread = Vec::new();
+        let mut with_read_names = BTreeSet::new();
         for (id, entry) in disk.entries.iter() {
             if !is_read(&entry.path) {
                 unread.push((id, entry.directory));
                 continue;
             }
             read.insert(id);
-            if entry.base.is_some() && entry.changes.is_empty() && !entry.path.as_str().is_empty() {
-                furnished.insert(entry.directory);
+            if entry.durable.is_some() && entry.changes.is_empty() && !entry.path.as_str().is_empty() {
+                with_read_names.insert(entry.directory);
             }
         }
-        unread.retain(|(_, directory)| !furnished.contains(directory));
-        let counting = read.iter().copied().chain(unread.iter().map(|(id, _)| *id)).collect();
-        let mut scope = Self { read, counting, furnished };
+        unread.retain(|(_, directory)| !with_read_names.contains(directory));
+        let relevant = read.iter().copied().chain(unread.iter().map(|(id, _)| *id)).collect();
+        let mut scope = Self { read, relevant, with_read_names };
         scope.add_sources(disk);
         scope
     }
 
-    /// Where a file comes from that a change gives to a name that counts, that counts, too.
+    /// Marks the source of each pending rename to a relevant entry as relevant too, transitively.
     fn add_sources(&mut self, disk: &Disk) {
         loop {
-            let before = self.counting.len();
+            let before = self.relevant.len();
             for change in disk.changes.values() {
                 if let (Some(from), Some(to)) = (change.from, change.to)
-                    && self.counting.contains(&to)
+                    && self.relevant.contains(&to)
                 {
-                    self.counting.insert(from);
+                    self.relevant.insert(from);
                 }
             }
-            if self.counting.len() == before {
+            if self.relevant.len() == before {
                 return;
             }
         }
     }
 
-    /// Whether a change touches a name that counts.
+    /// Whether a change involves a relevant entry.
     pub(super) fn touches(&self, change: &NameChange) -> bool {
-        change.leads().any(|(entry, _)| self.counting.contains(&entry))
+        change.bindings().any(|(entry, _)| self.relevant.contains(&entry))
     }
 
-    /// Whether a name that counts leads to the file, or could.
-    fn leads_to(&self, disk: &Disk, inode: u32) -> bool {
+    /// Whether a relevant entry refers to the inode, or could after a power failure.
+    fn refers_to(&self, disk: &Disk, inode: u32) -> bool {
         let named = |id: &u32| {
             let entry = &disk.entries[*id];
-            entry.now == Some(inode) || entry.base == Some(inode)
+            entry.visible == Some(inode) || entry.durable == Some(inode)
         };
         let moved = |change: &NameChange| change.inode == inode && self.touches(change);
-        self.counting.iter().any(named) || disk.changes.values().any(moved)
+        self.relevant.iter().any(named) || disk.changes.values().any(moved)
     }
 }
 
-/// Names one state: a sum of what its names and its pending changes hash to, so that images differing in one name are told
-/// apart at the price of that name. It guards against accident, where 128 bits are plenty.
+/// The digest of a disk state. It is the sum of the hashes of the names and pending changes, so a state that
+/// differs in one name costs only one more hash. 128 bits are enough, because collisions can only be
+/// accidental.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State(pub u128);
 
@@ -126,32 +131,32 @@ fn digest(kind: u8, parts: &[&[u8]]) -> u128 {
     u128::from_le_bytes(*hash.finalize().first_chunk().expect("a digest has 32 bytes"))
 }
 
-/// What a name that leads to a directory adds to a state.
+/// The term that a directory adds to a [`State`].
 pub(super) fn directory_part(path: &DiskPath) -> u128 {
     digest(b'd', &[path.as_str().as_bytes()])
 }
 
-/// What a directory that holds nothing but names that are deleted unread adds to a state.
-pub(super) fn bare_part(path: &str) -> u128 {
+/// The term that a directory holding only unread names adds to a [`State`].
+pub(super) fn unread_only_part(path: &str) -> u128 {
     digest(b'b', &[path.as_bytes()])
 }
 
-/// What a name that leads to a file of this content adds to a state.
+/// The term that a file with this content digest adds to a [`State`].
 pub(super) fn file_part(path: &DiskPath, content: u128) -> u128 {
     digest(b'f', &[path.as_str().as_bytes(), &content.to_le_bytes()])
 }
 
-/// A file's content after a power failure.
+/// The digest of a file's content after a power failure.
 pub(super) fn platter_content(platter: &Platter) -> u128 {
     let seen = |sector: &u32| (*sector as usize) * SECTOR_BYTES < platter.size;
     content(&platter.content(), platter.bad.iter().copied().filter(seen))
 }
 
-/// A file's content as a reader sees it.
+/// The digest of a file's content as a reader sees it.
 fn visible_content(file: &FileContent) -> u128 {
     let unreadable =
-        |sector: &u32| (*sector as usize) * SECTOR_BYTES < file.now.len() && !file.is_cached(*sector);
-    content(&file.now, file.base.bad.iter().copied().filter(unreadable))
+        |sector: &u32| (*sector as usize) * SECTOR_BYTES < file.visible.len() && !file.is_cached(*sector);
+    content(&file.visible, file.durable.bad.iter().copied().filter(unreadable))
 }
 
 fn content(bytes: &[u8], bad: impl Iterator<Item = u32>) -> u128 {
@@ -160,58 +165,59 @@ fn content(bytes: &[u8], bad: impl Iterator<Item = u32>) -> u128 {
 }
 
 impl Disk {
-    /// The state that the next life would meet if this one ended now.
+    /// The digest of the state that the next boot would find if the process crashed now.
     pub fn state(&self, unread: Unread<'_>) -> State {
         let scope = Scope::of(self, unread);
         let mut state = State::default();
-        let (mut furnished, mut bare) = (BTreeSet::new(), BTreeSet::new());
+        let (mut with_read_names, mut with_unread_names) = (BTreeSet::new(), BTreeSet::new());
         for (path, id) in &self.names {
             let entry = &self.entries[*id];
-            let Some(inode) = entry.now.filter(|_| !path.as_str().is_empty()) else { continue };
+            let Some(inode) = entry.visible.filter(|_| !path.as_str().is_empty()) else { continue };
             if !scope.read.contains(id) {
-                bare.insert(entry.directory);
+                with_unread_names.insert(entry.directory);
                 continue;
             }
-            furnished.insert(entry.directory);
+            with_read_names.insert(entry.directory);
             state = state.with(match &self.inodes[inode].file {
                 None => directory_part(path),
                 Some(content) => file_part(path, visible_content(content)),
             });
         }
-        for directory in bare.difference(&furnished) {
-            state = state.with(bare_part(self.path_of(*directory, &|id| self.entries[id].now)));
+        for directory in with_unread_names.difference(&with_read_names) {
+            state = state.with(unread_only_part(self.path_of(*directory, &|id| self.entries[id].visible)));
         }
-        let pending = Pending::of(self, &scope);
+        let pending = PendingEncoder::encode(self, &scope);
         if pending.is_empty() { state } else { state.with(digest(b'p', &[&pending])) }
     }
 
-    /// Whether it could make a difference for the next life if this operation took effect now.
-    pub(super) fn counts(&self, unread: Unread<'_>, request: &Request) -> bool {
+    /// Whether executing this operation now could affect the next boot.
+    pub(super) fn affects_next_boot(&self, unread: Unread<'_>, request: &Request) -> bool {
         let Request::Basic(request) = request else { return request.changes_the_disk() };
         let scope = Scope::of(self, unread);
-        let counts = |path: &DiskPath| match self.entry_id(path.as_str()) {
-            Some(entry) => scope.counting.contains(&entry),
+        let is_relevant = |path: &DiskPath| match self.entry_id(path.as_str()) {
+            Some(entry) => scope.relevant.contains(&entry),
             None => {
-                !unread(path) || self.directory_of(path).is_ok_and(|above| !scope.furnished.contains(&above))
+                !unread(path)
+                    || self.directory_of(path).is_ok_and(|parent| !scope.with_read_names.contains(&parent))
             }
         };
         match request {
             DiskRequest::Write { file, .. } | DiskRequest::Flush { file } => {
-                self.handles.get(file).is_some_and(|open| scope.leads_to(self, open.inode))
+                self.handles.get(file).is_some_and(|open| scope.refers_to(self, open.inode))
             }
-            DiskRequest::Create { path } | DiskRequest::Remove { path } => counts(path),
-            DiskRequest::Rename { from, to } => counts(from) || counts(to),
+            DiskRequest::Create { path } | DiskRequest::Remove { path } => is_relevant(path),
+            DiskRequest::Rename { from, to } => is_relevant(from) || is_relevant(to),
             _ => changes_the_disk(request),
         }
     }
 
-    /// Directories that names lead to from the root, where `leads` tells what a name leads to.
-    pub(super) fn reachable(&self, leads: &dyn Fn(u32) -> Option<u32>) -> BTreeSet<u32> {
+    /// The directories that are reachable from the root. `lookup` returns the inode of an entry.
+    pub(super) fn reachable(&self, lookup: &dyn Fn(u32) -> Option<u32>) -> BTreeSet<u32> {
         let mut reachable = BTreeSet::from([self.root]);
         let mut work = vec![self.root];
-        while let Some(above) = work.pop() {
+        while let Some(parent) = work.pop() {
             for (id, entry) in self.entries.iter() {
-                let Some(inode) = leads(id).filter(|_| entry.directory == above) else { continue };
+                let Some(inode) = lookup(id).filter(|_| entry.directory == parent) else { continue };
                 if self.is_directory(inode) && reachable.insert(inode) {
                     work.push(inode);
                 }
@@ -220,32 +226,32 @@ impl Disk {
         reachable
     }
 
-    /// The path of a directory, where `leads` tells what a name leads to.
-    pub(super) fn path_of(&self, directory: u32, leads: &dyn Fn(u32) -> Option<u32>) -> &str {
-        let found = self.entries.iter().find(|(id, _)| leads(*id) == Some(directory));
+    /// The path of a directory. `lookup` returns the inode of an entry.
+    pub(super) fn path_of(&self, directory: u32, lookup: &dyn Fn(u32) -> Option<u32>) -> &str {
+        let found = self.entries.iter().find(|(id, _)| lookup(*id) == Some(directory));
         found.map_or("", |(_, entry)| entry.path.as_str())
     }
 }
 
-/// Writes down what is pending and counts, with inodes numbered as they are met.
-struct Pending<'a> {
+/// Encodes the relevant pending changes for hashing. Inodes are renumbered in order of first appearance.
+struct PendingEncoder<'a> {
     disk: &'a Disk,
     bytes: Vec<u8>,
-    met: IndexSet<u32, FxBuildHasher>,
+    seen: IndexSet<u32, FxBuildHasher>,
 }
 
-impl<'a> Pending<'a> {
-    fn of(disk: &'a Disk, scope: &Scope) -> Vec<u8> {
-        let mut pending = Self { disk, bytes: Vec::new(), met: IndexSet::default() };
+impl<'a> PendingEncoder<'a> {
+    fn encode(disk: &'a Disk, scope: &Scope) -> Vec<u8> {
+        let mut pending = Self { disk, bytes: Vec::new(), seen: IndexSet::default() };
         let changes = disk.changes.iter().filter(|(_, change)| scope.touches(change));
         let changes: Vec<_> = changes.map(|(operation, change)| (*operation, *change)).collect();
         let entries = unsettled(disk, scope);
         changes.iter().for_each(|(_, change)| pending.change(change));
         entries.iter().for_each(|entry| pending.entry(*entry));
-        let mut place = 0;
-        while let Some(inode) = pending.met.get_index(place).copied() {
+        let mut index = 0;
+        while let Some(inode) = pending.seen.get_index(index).copied() {
             pending.inode(inode, &changes);
-            place += 1;
+            index += 1;
         }
         pending.bytes
     }
@@ -259,9 +265,9 @@ impl<'a> Pending<'a> {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// An inode by its place among those met, from 1; 0 for none.
-    fn refer(&mut self, inode: Option<u32>) {
-        let number = inode.map_or(0, |inode| 1 + self.met.insert_full(inode).0);
+    /// Encodes an inode as its position in `seen`, from 1, or 0 for none.
+    fn inode_reference(&mut self, inode: Option<u32>) {
+        let number = inode.map_or(0, |inode| 1 + self.seen.insert_full(inode).0);
         self.number(number as u64);
     }
 
@@ -270,7 +276,7 @@ impl<'a> Pending<'a> {
         match entry {
             Some(entry) => {
                 self.text(disk.entries[entry].path.as_str().as_bytes());
-                self.refer(Some(disk.entries[entry].directory));
+                self.inode_reference(Some(disk.entries[entry].directory));
             }
             None => self.text(b"/"),
         }
@@ -280,34 +286,34 @@ impl<'a> Pending<'a> {
         self.bytes.push(b'n');
         self.name(change.from);
         self.name(change.to);
-        self.refer(Some(change.inode));
-        self.bytes.extend([change.creates, change.clean, change.over].map(u8::from));
+        self.inode_reference(Some(change.inode));
+        self.bytes.extend([change.creates, change.clean, change.replaces].map(u8::from));
     }
 
     fn entry(&mut self, entry: u32) {
-        let (base, now) = (self.disk.entries[entry].base, self.disk.entries[entry].now);
+        let (durable, visible) = (self.disk.entries[entry].durable, self.disk.entries[entry].visible);
         self.bytes.push(b'e');
         self.name(Some(entry));
-        self.refer(base);
-        self.refer(now);
+        self.inode_reference(durable);
+        self.inode_reference(visible);
     }
 
     fn inode(&mut self, inode: u32, changes: &[(u64, NameChange)]) {
         let disk = self.disk;
         let Some(file) = &disk.inodes[inode].file else { return self.bytes.push(b'd') };
         self.bytes.push(b'f');
-        self.text(&file.now);
-        self.text(&file.base.blocks);
-        self.number(file.base.size as u64);
-        self.number(file.base.bad.len() as u64);
-        file.base.bad.iter().for_each(|sector| self.number((*sector).into()));
+        self.text(&file.visible);
+        self.text(&file.durable.blocks);
+        self.number(file.durable.size as u64);
+        self.number(file.durable.bad.len() as u64);
+        file.durable.bad.iter().for_each(|sector| self.number((*sector).into()));
         self.number(file.changes.len() as u64);
         file.changes.iter().for_each(|change| self.content_change(change));
-        for (place, (operation, change)) in changes.iter().enumerate() {
+        for (index, (operation, change)) in changes.iter().enumerate() {
             if change.inode == inode && file.renamed_over.contains(operation) {
-                // What was written before the rename is whole where the rename survives.
+                // If the rename survives, so does everything written before it.
                 let before = file.changes.iter().filter(|change| change.operation <= *operation).count();
-                self.number(place as u64);
+                self.number(index as u64);
                 self.number(before as u64);
             }
         }
@@ -332,15 +338,15 @@ impl<'a> Pending<'a> {
     }
 }
 
-/// Names that count and of which something is not durable, in the order of their paths.
+/// The relevant entries that are not fully durable, sorted by path.
 fn unsettled(disk: &Disk, scope: &Scope) -> Vec<u32> {
     let is_pending =
         |inode: u32| disk.inodes[inode].file.as_ref().is_some_and(|content| !content.changes.is_empty());
     let unsettled = |id: &u32| {
         let entry = &disk.entries[*id];
-        !entry.changes.is_empty() || entry.base != entry.now || entry.now.is_some_and(is_pending)
+        !entry.changes.is_empty() || entry.durable != entry.visible || entry.visible.is_some_and(is_pending)
     };
-    let mut names: Vec<u32> = scope.counting.iter().copied().filter(unsettled).collect();
+    let mut names: Vec<u32> = scope.relevant.iter().copied().filter(unsettled).collect();
     names.sort_by_key(|id| (&disk.entries[*id].path, disk.inodes[disk.entries[*id].directory].number));
     names
 }

@@ -1,10 +1,10 @@
-//! How a life ends, and what the next one finds.
+//! Tests of crashes and of what the next boot finds.
 
 use super::*;
 
 #[test]
-fn a_process_crash_keeps_everything_and_a_power_failure_in_a_later_life_may_take_it() {
-    for profile in BOTH {
+fn unflushed_data_survives_a_process_crash_but_a_later_power_failure_can_lose_it() {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         let file = disk.create("d/a");
         disk.write(file, record(1, 1_300));
@@ -20,34 +20,34 @@ fn a_process_crash_keeps_everything_and_a_power_failure_in_a_later_life_may_take
 }
 
 #[test]
-fn a_flush_in_a_later_life_makes_an_earlier_life_s_bytes_durable() {
+fn a_flush_makes_data_from_an_earlier_boot_durable() {
     let mut disk = disk(DiskProfile::Strict);
     let file = disk.create("d/a");
     disk.write(file, record(1, 1_300));
     disk.process_crash();
     disk.start_life();
     let file = disk.open("d/a");
-    disk.flush(file).expect("nothing is in its way");
+    disk.flush(file).expect("no fault is injected");
     disk.flush_directory("d");
     assert_eq!(certain(&disk, "d/a"), generation(1));
 }
 
 #[test]
-fn handles_and_locks_of_a_dead_life_do_nothing() {
+fn handles_and_locks_are_invalid_after_a_crash() {
     let mut disk = disk(DiskProfile::Strict);
     let file = disk.create("d/a");
     let lock = DiskRequest::LockDirectory { path: path("d") };
-    disk.does(lock.clone());
-    assert_eq!(disk.ask(lock.clone(), None), Err(DiskErrorKind::Locked));
+    disk.must_succeed(lock.clone());
+    assert_eq!(disk.try_request(lock.clone(), None), Err(DiskErrorKind::Locked));
     disk.process_crash();
     disk.start_life();
     let write = DiskRequest::Write { file, offset: 0, bytes: record(1, 10) };
-    assert_eq!(disk.ask(write.clone(), None), Err(DiskErrorKind::BadHandle));
-    disk.does(lock.clone());
+    assert_eq!(disk.try_request(write.clone(), None), Err(DiskErrorKind::BadHandle));
+    disk.must_succeed(lock.clone());
     disk.close(file);
     disk.apply_partly(&write, &mut |_| true);
     assert_eq!(
-        disk.ask(lock, None),
+        disk.try_request(lock, None),
         Err(DiskErrorKind::Locked),
         "the old handle does not close the new lock"
     );
@@ -58,14 +58,14 @@ fn handles_and_locks_of_a_dead_life_do_nothing() {
 fn a_lock_ends_with_its_handle() {
     let mut disk = disk(DiskProfile::Strict);
     let lock = DiskRequest::LockDirectory { path: path("d") };
-    let Ok(DiskAnswer::File(held)) = disk.ask(lock.clone(), None) else { panic!("nobody holds it") };
+    let Ok(DiskAnswer::File(held)) = disk.try_request(lock.clone(), None) else { panic!("the lock is free") };
     disk.close(held);
-    disk.does(lock);
+    disk.must_succeed(lock);
 }
 
 #[test]
-fn after_a_power_failure_reader_and_medium_agree() {
-    for profile in BOTH {
+fn nothing_is_pending_after_a_power_failure() {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         disk.durable("d/a", record(1, 1_300));
         let file = disk.create("d/a");
@@ -80,18 +80,18 @@ fn after_a_power_failure_reader_and_medium_agree() {
 }
 
 #[test]
-fn a_write_cut_short_leaves_any_subset_of_its_sectors() {
+fn an_interrupted_write_leaves_any_subset_of_its_sectors() {
     let mut disk = disk(DiskProfile::Strict);
     let file = disk.durable("d/a", record(1, 1_536));
     let write = DiskRequest::Write { file, offset: 0, bytes: record(2, 1_536) };
     disk.apply_partly(&write, &mut |choice| matches!(choice, Choice::Sector { sector: 1, .. }));
-    let torn = disk.read("d/a").expect("it can be read");
+    let torn = disk.read("d/a").expect("the file is readable");
     assert_eq!((torn[0], torn[512], torn[1_023], torn[1_024]), (1, 2, 2, 1));
     assert_eq!(after(&disk, "d/a", |_| false), Some(record(1, 1_536)), "and is still unflushed");
 }
 
 #[test]
-fn another_operation_cut_short_takes_effect_or_not() {
+fn an_interrupted_rename_is_atomic() {
     let mut disk = disk(DiskProfile::Strict);
     disk.durable("d/a", record(1, 10));
     let rename = DiskRequest::Rename { from: path("d/a"), to: path("d/b") };
@@ -102,7 +102,7 @@ fn another_operation_cut_short_takes_effect_or_not() {
 }
 
 #[test]
-fn choices_keep_their_names_whatever_happens_beside_them() {
+fn choice_identities_are_stable_and_never_reused() {
     let mut disk = disk(DiskProfile::Strict);
     let file = disk.create("d/a");
     disk.write(file, record(1, 600));
@@ -120,28 +120,28 @@ fn choices_keep_their_names_whatever_happens_beside_them() {
 }
 
 fn create_directory(disk: &mut Disk, name: &str) {
-    disk.does(DiskRequest::CreateDirectory { path: path(name) });
+    disk.must_succeed(DiskRequest::CreateDirectory { path: path(name) });
 }
 
 fn remove_directory(disk: &mut Disk, name: &str) {
-    disk.does(DiskRequest::RemoveDirectory { path: path(name) });
+    disk.must_succeed(DiskRequest::RemoveDirectory { path: path(name) });
 }
 
-/// A disk with the durable file `d/e/a`, removed, and its directory removed: both visibly, neither durably.
+/// A disk on which the durable file `d/e/a` and its directory have been removed without a flush.
 fn removed(profile: DiskProfile) -> Disk {
     let mut disk = disk(profile);
     create_directory(&mut disk, "d/e");
     disk.flush_directory("d");
     let file = disk.durable("d/e/a", record(1, 10));
     disk.close(file);
-    disk.does(DiskRequest::Remove { path: path("d/e/a") });
+    disk.must_succeed(DiskRequest::Remove { path: path("d/e/a") });
     remove_directory(&mut disk, "d/e");
     disk
 }
 
 #[test]
 fn a_removed_directory_comes_back_with_its_names_unless_its_parent_was_flushed() {
-    for profile in BOTH {
+    for profile in PROFILES {
         let mut disk = removed(profile);
         assert_eq!(after(&disk, "d/e/a", |_| false), Some(record(1, 10)));
         assert_eq!(after(&disk, "d/e/a", |_| true), None);
@@ -152,12 +152,12 @@ fn a_removed_directory_comes_back_with_its_names_unless_its_parent_was_flushed()
 }
 
 #[test]
-fn a_directory_created_anew_has_none_of_the_old_one_s_names() {
-    for profile in BOTH {
+fn a_recreated_directory_starts_empty() {
+    for profile in PROFILES {
         let mut disk = removed(profile);
         create_directory(&mut disk, "d/e");
         let list = DiskRequest::List { path: path("d/e") };
-        assert_eq!(disk.ask(list.clone(), None), Ok(DiskAnswer::Entries(Vec::new())));
+        assert_eq!(disk.try_request(list.clone(), None), Ok(DiskAnswer::Entries(Vec::new())));
         disk.flushed("d/e/b", record(2, 10));
         if profile == DiskProfile::Strict {
             // The old directory may come back, with the old names, and the new one is then lost with the new ones.
@@ -172,38 +172,38 @@ fn a_directory_created_anew_has_none_of_the_old_one_s_names() {
 }
 
 #[test]
-fn a_lock_on_a_removed_directory_is_none_on_the_new_one() {
+fn a_lock_on_a_removed_directory_does_not_lock_its_replacement() {
     let mut disk = disk(DiskProfile::Strict);
     let lock = DiskRequest::LockDirectory { path: path("d/e") };
     create_directory(&mut disk, "d/e");
-    let Ok(DiskAnswer::File(old)) = disk.ask(lock.clone(), None) else { panic!("nobody holds it") };
+    let Ok(DiskAnswer::File(old)) = disk.try_request(lock.clone(), None) else { panic!("the lock is free") };
     remove_directory(&mut disk, "d/e");
-    assert_eq!(disk.ask(lock.clone(), None), Err(DiskErrorKind::NotFound));
+    assert_eq!(disk.try_request(lock.clone(), None), Err(DiskErrorKind::NotFound));
     create_directory(&mut disk, "d/e");
-    disk.does(lock.clone());
+    disk.must_succeed(lock.clone());
     disk.close(old);
     assert_eq!(
-        disk.ask(lock, None),
+        disk.try_request(lock, None),
         Err(DiskErrorKind::Locked),
         "the old handle does not close the new lock"
     );
 }
 
 #[test]
-fn a_directory_whose_flush_failed_is_durable_only_once_it_was_removed_and_created_anew() {
-    for profile in BOTH {
+fn a_directory_whose_flush_failed_must_be_recreated_to_become_durable() {
+    for profile in PROFILES {
         let mut disk = disk(profile);
         create_directory(&mut disk, "d/e");
         let flush = DiskRequest::FlushDirectory { path: path("d") };
         let fault = DiskFault::FailedDirectoryFlush { read_only: false }.into();
-        assert_eq!(disk.ask(flush, Some(fault)), Err(DiskErrorKind::Io));
+        assert_eq!(disk.try_request(flush, Some(fault)), Err(DiskErrorKind::Io));
         let believed = {
             let mut disk = disk.clone();
             disk.durable("d/e/a", record(1, 10));
             disk.flush_directory("d");
             certain(&disk, "d/e/a")
         };
-        assert!(believed.len() > 1, "{profile:?}: a later flush writes nothing of it");
+        assert!(believed.len() > 1, "{profile:?}: a later flush does not persist the directory");
         remove_directory(&mut disk, "d/e");
         create_directory(&mut disk, "d/e");
         disk.durable("d/e/a", record(1, 10));

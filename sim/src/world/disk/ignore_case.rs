@@ -1,25 +1,27 @@
-//! A volume that ignores case: a name in another case leads to the same file, and a listing shows it as it was written last.
+//! Case-insensitive volumes. Names that differ only in case refer to the same file, and a listing shows the
+//! spelling of the latest rename.
 //!
-//! Promise: off unless asked for, at no cost. What leads where is kept in lower case; how a name is written is no change that
-//! waits for a flush.
+//! The mode is off by default and then costs nothing. Paths are stored in lower case. Spellings are kept
+//! separately and need no flush.
 
 use super::{Disk, Request};
 use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileRequest};
 use std::collections::BTreeMap;
 
-/// How the names are written that renames gave, by their paths in lower case.
-pub(super) type Written = BTreeMap<DiskPath, String>;
+/// The spelling that a rename gave to each name, by lower-case path.
+pub(super) type Spellings = BTreeMap<DiskPath, String>;
 
 impl Disk {
-    /// From now on names are compared ignoring the case of ASCII letters. To be said before anything is on the disk.
+    /// Makes names ignore ASCII case. Call this before creating files.
     pub fn ignore_case(&mut self) {
-        self.written = Some(Written::new());
+        self.spellings = Some(Spellings::new());
     }
 
-    /// The same request by names in lower case; `None` where the volume does not ignore case.
+    /// The request with its paths in lower case. `None` if the volume is case-sensitive or the request is a
+    /// file request without a path.
     pub(super) fn folded(&self, request: &Request) -> Option<Request> {
         use DiskRequest as R;
-        self.written.as_ref()?;
+        self.spellings.as_ref()?;
         let mut folded = match request {
             Request::Basic(request) => request.clone(),
             Request::File(FileRequest::OpenWith { path, options }) => {
@@ -42,23 +44,23 @@ impl Disk {
         Some(Request::Basic(folded))
     }
 
-    /// A request, as it was made, has succeeded.
-    pub(super) fn write_names(&mut self, request: &DiskRequest) {
-        let Some(written) = &mut self.written else { return };
+    /// Updates the spellings after a request has succeeded. `request` must have its original case.
+    pub(super) fn update_spellings(&mut self, request: &DiskRequest) {
+        let Some(spellings) = &mut self.spellings else { return };
         match request {
             DiskRequest::Rename { from, to } => {
-                written.remove(&lower(from));
-                written.insert(lower(to), to.name().to_owned());
+                spellings.remove(&lower(from));
+                spellings.insert(lower(to), to.name().to_owned());
             }
-            DiskRequest::Remove { path } => drop(written.remove(&lower(path))),
+            DiskRequest::Remove { path } => drop(spellings.remove(&lower(path))),
             _ => {}
         }
     }
 
-    /// A name as a listing shows it.
+    /// The name that a listing shows for a path.
     pub(super) fn listed_name(&self, path: &DiskPath) -> String {
-        let written = self.written.as_ref().and_then(|written| written.get(path));
-        written.cloned().unwrap_or_else(|| path.name().to_owned())
+        let spellings = self.spellings.as_ref().and_then(|spellings| spellings.get(path));
+        spellings.cloned().unwrap_or_else(|| path.name().to_owned())
     }
 }
 
@@ -105,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_in_upper_case_is_still_found_where_case_is_ignored_and_there_alone() {
+    fn another_case_opens_the_file_only_on_a_case_insensitive_volume() {
         for ignores_case in [true, false] {
             let mut disk = disk(ignores_case);
             rename(&mut disk, "ab", "AB");
@@ -115,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rename_over_a_name_writes_it_anew_and_a_removed_name_is_forgotten() {
+    fn a_rename_replaces_the_spelling_and_a_removal_forgets_it() {
         let mut disk = disk(true);
         rename(&mut disk, "ab", "AB");
         disk.apply(&DiskRequest::Create { path: DiskPath::new("new") }, None).expect("created");

@@ -1,4 +1,4 @@
-//! How frames pass without faults, and how connections come and go.
+//! Tests of delivery without faults, and of opening and closing connections.
 
 use super::*;
 
@@ -73,7 +73,7 @@ fn bandwidth_sends_one_frame_after_the_other_in_each_direction() {
 }
 
 #[test]
-fn standing_loss_and_duplication_of_a_plan_are_met() {
+fn loss_and_duplication_occur_at_the_rates_in_the_plan() {
     let link = LinkPlan { loss_per_mille: 200, duplicate_per_mille: 100, ..plain(0, 1) };
     let mut run = Run::new(2, &[link]);
     for sequence in 0..2_000 {
@@ -97,14 +97,14 @@ fn nothing_passes_without_a_link_or_a_live_connection() {
     let made = run.network.ready(node(1));
     assert_eq!(made, [Connection { peer: node(0), number: 0, generation: LinkGeneration(2), channels: 4 }]);
     let stale = outgoing(0, 1, 0, 0, LinkGeneration(1), 2);
-    assert!(lost(run.hand_over(SimTime(0), stale), LossCause::CONNECTION_CLOSED));
+    assert!(lost(run.send_frame(SimTime(0), stale), LossCause::CONNECTION_CLOSED));
     run.send(SimTime(0), 0, 1, 0, 3);
     run.finish();
     assert_eq!(run.sequences(), [3]);
 }
 
 #[test]
-fn a_death_closes_connections_and_returns_each_frame_once_with_its_cause() {
+fn a_crash_closes_connections_and_returns_each_frame_once_with_its_cause() {
     let mut run = Run::new(3, &[plain(0, 1), plain(1, 2)]);
     run.begin(0, 2, 1, false, LinkFault::StallChannel { channel: 0 });
     for (from, to, sequence) in [(0, 1, 0), (1, 0, 1), (2, 1, 2), (1, 2, 3)] {
@@ -122,7 +122,7 @@ fn a_death_closes_connections_and_returns_each_frame_once_with_its_cause() {
         [(2, LossCause::RECEIVER_CRASH), (3, LossCause::SENDER_CRASH), (4, LossCause::RECEIVER_CRASH)];
     assert_eq!(causes, expected);
     assert_eq!(run.network.in_flight(), 0);
-    // Nothing of them is delivered to the next life.
+    // None of those frames reaches the next incarnation.
     run.network.ready(node(1));
     run.end(at_ms(20), 0);
     run.finish();
@@ -133,7 +133,7 @@ fn a_death_closes_connections_and_returns_each_frame_once_with_its_cause() {
 }
 
 #[test]
-fn a_full_direction_refuses_and_the_other_goes_on() {
+fn a_full_direction_drops_frames_without_affecting_the_other() {
     let mut run = Run::new(2, &[plain(0, 1)]);
     for sequence in 0..u64::from(MAX_FRAMES_PER_DIRECTION) {
         run.send(SimTime(0), 0, 1, 0, sequence);
@@ -145,13 +145,13 @@ fn a_full_direction_refuses_and_the_other_goes_on() {
 }
 
 #[test]
-fn a_replayed_frame_draws_apart_from_the_one_it_copies() {
+fn a_replayed_frame_has_its_own_latency() {
     let mut run = Run::new(2, &[LinkPlan { jitter_us: 1_000_000, ordered: false, ..plain(0, 1) }]);
     let original = outgoing(0, 1, 0, 0, LinkGeneration(1), 5);
     let mut latencies = Vec::new();
     for act in [0, 0, 1, 2] {
         let identity = [0, 1, 5, act];
-        let sent = run.hand_over(SimTime(0), Outgoing { identity, ..original.clone() });
+        let sent = run.send_frame(SimTime(0), Outgoing { identity, ..original.clone() });
         let Sent::InFlight { latency_ns, .. } = sent else { panic!("nothing is lost here") };
         latencies.push(latency_ns);
     }

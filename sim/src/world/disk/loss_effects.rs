@@ -141,7 +141,7 @@ impl Disk {
     fn keep_effect(&mut self, path: &DiskPath, effect: Effect) {
         match self.inode_at(path) {
             Some(inode) => {
-                let length = self.inodes[inode].file.as_ref().map_or(0, |content| content.now.len());
+                let length = self.inodes[inode].file.as_ref().map_or(0, |content| content.visible.len());
                 self.history.add_damage(self.inodes[inode].number, 0..length, effect);
             }
             None => _ = self.history.missing.insert(path.clone(), effect),
@@ -156,10 +156,10 @@ impl Disk {
         changed
     }
 
-    /// Whether a power failure can change what a name leads to.
+    /// Whether a power failure can change an entry or the content of its file.
     fn is_at_risk(&self, entry: u32) -> bool {
         let entry = &self.entries[entry];
-        let content = entry.now.and_then(|inode| self.inodes[inode].file.as_ref());
+        let content = entry.visible.and_then(|inode| self.inodes[inode].file.as_ref());
         self.directory_changes > 0
             || !entry.changes.is_empty()
             || content.is_some_and(|content| !content.changes.is_empty())
@@ -179,9 +179,9 @@ impl Disk {
                 }
             });
             PathState {
-                inode_number: entry.now.map(|inode| self.inodes[inode].number),
-                version: self.version_of(entry.now),
-                damage: entry.now.map_or_else(Vec::new, |inode| self.damage_of(inode, path)),
+                inode_number: entry.visible.map(|inode| self.inodes[inode].number),
+                version: self.version_of(entry.visible),
+                damage: entry.visible.map_or_else(Vec::new, |inode| self.damage_of(inode, path)),
                 name_changes: name_changes.collect(),
             }
         };
@@ -215,8 +215,8 @@ impl Disk {
     ) -> Vec<PendingChange> {
         let ancestors = std::iter::successors(path.parent(), DiskPath::parent);
         let is_lost = |directory: &DiskPath| {
-            let now = self.inode_at(directory).map(|inode| self.inodes[inode].number);
-            before.get(directory).is_some_and(|state| state.inode_number != now)
+            let visible = self.inode_at(directory).map(|inode| self.inodes[inode].number);
+            before.get(directory).is_some_and(|state| state.inode_number != visible)
         };
         if let Some(directory) = ancestors.filter(is_lost).last() {
             let changes = before[&directory].name_changes.iter();
