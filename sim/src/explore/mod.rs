@@ -8,11 +8,11 @@ pub mod sweep;
 #[doc(hidden)]
 pub use crate::compat::paths::explore::*;
 
-/// Schedule seeds under which a plan is tried, its own included: inputs and faults outlive a change of
-/// the code, schedules do not.
+/// The number of schedule seeds with which a plan is tried, including its own. Inputs and faults keep their
+/// meaning when the code changes, but schedules do not.
 pub const SCHEDULE_SEEDS: usize = 16;
 
-/// The schedule seeds of a plan, without end: its own, and then small numbers, which a person can type.
+/// An endless sequence of schedule seeds: the plan's own, then small numbers that are easy to type.
 pub fn schedule_seeds(own: u64) -> impl Iterator<Item = u64> {
     std::iter::once(own).chain((0..).filter(move |small| *small != own))
 }

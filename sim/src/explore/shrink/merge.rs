@@ -1,19 +1,20 @@
-//! Two actions become one, where one does what both did: as a burst, which is one action with a `count`, each `every_us`.
+//! Shrinking passes that merge two actions into one burst. A burst is an action that repeats `count` times,
+//! `every_us` apart.
 
 use super::nodes::of_action;
 use super::search::Search;
 use super::{Over, times};
 use crate::plan::{Action, Entry, Plan};
 
-/// Bursts beyond this many are not paired: leaving out comes first.
-const MOST_BURSTS: usize = 24;
+/// The maximum number of bursts to pair up. Larger plans are reduced by removal first.
+const MAX_BURSTS: usize = 24;
 
 /// Merges pairs of bursts of one kind among the same nodes.
 pub(super) fn bursts(search: &mut Search<'_>) -> Result<(), Over> {
     loop {
         let plan = &search.best;
-        let is_burst = |place: &usize| plan.actions[*place].act.number("count") > 0;
-        let bursts: Vec<usize> = (0..plan.actions.len()).filter(is_burst).take(MOST_BURSTS).collect();
+        let is_burst = |index: &usize| plan.actions[*index].act.number("count") > 0;
+        let bursts: Vec<usize> = (0..plan.actions.len()).filter(is_burst).take(MAX_BURSTS).collect();
         let pairs = bursts.iter().flat_map(|first| bursts.iter().map(move |second| (*first, *second)));
         let mut candidates: Vec<Plan> =
             pairs.flat_map(|(first, second)| merged(plan, first, second)).collect();
@@ -29,7 +30,7 @@ pub(super) fn bursts(search: &mut Search<'_>) -> Result<(), Over> {
 /// Replaces an action that is not a burst, such as a replay, with one more message of an earlier burst of its node.
 pub(super) fn into_bursts(search: &mut Search<'_>) -> Result<(), Over> {
     let plan = &search.best;
-    if plan.actions.len() > MOST_BURSTS {
+    if plan.actions.len() > MAX_BURSTS {
         return Ok(());
     }
     let indices = || 0..plan.actions.len();
@@ -54,8 +55,8 @@ fn extended(plan: &Plan, burst_index: usize, other_index: usize) -> Option<Plan>
     Some(plan)
 }
 
-/// The plans in which the burst at place `first` does what the one at `second` does too: in its own time between two, or
-/// with the second's first when it was due before. A number that both have is the greater one.
+/// Candidates in which the burst at index `first` absorbs the one at `second`, with several intervals between
+/// messages. Numeric fields that both have take the larger value.
 fn merged(plan: &Plan, first: usize, second: usize) -> Vec<Plan> {
     let (one, other) = (&plan.actions[first], &plan.actions[second]);
     if first == second || one.at_us > other.at_us || one.node != other.node {
@@ -92,7 +93,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn bursts_that_say_nothing_but_how_many_become_one() {
+    fn bursts_with_only_a_count_are_merged() {
         let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
         let burst = Action { act: Entry::of(&json!({"count": 2})), ..plan.actions[0].clone() };
         plan.actions = vec![burst.clone(), burst];

@@ -6,9 +6,9 @@
 //! Removing unused nodes renumbers the others and so changes their random values. That step is tried in
 //! several orders, after most randomness such as jitter has been removed.
 
-mod cut;
 mod merge;
 mod nodes;
+mod remove;
 mod search;
 mod times;
 mod values;
@@ -24,46 +24,47 @@ use crate::units::{FaultId, SimTime};
 use search::Search;
 use std::collections::BTreeMap;
 
-/// Plans to run, made one by one.
+/// A lazy sequence of plans to run.
 pub type Plans<'a> = dyn Iterator<Item = Plan> + Send + 'a;
 
 /// Runs plans for the shrinker.
 pub trait Runner {
-    /// Runs plans and gives the first of them, in their order, whose run breaks `invariant`, however many run side by side.
+    /// Runs plans and returns the index and result of the first, in iteration order, that violates
+    /// `invariant`. The result must not depend on how many run in parallel.
     ///
     /// # Errors
-    /// [`Over`] when the deadline has passed before that is known.
+    /// [`Over`] if the deadline passes before the result is known.
     fn first_broken(&mut self, invariant: &str, plans: &mut Plans<'_>)
     -> Result<Option<(usize, Seen)>, Over>;
 
-    /// Runs one plan with its fingerprint, whether or not the deadline has passed.
+    /// Runs one plan and computes its fingerprint, even after the deadline.
     ///
     /// # Errors
-    /// [`RunError`] when there is no outcome.
+    /// [`RunError`] if the run has no outcome.
     fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError>;
 
-    /// Is told where the shrinker stands, after every step: how large the smallest plan is that still breaks the invariant, and
-    /// how many runs there were.
+    /// Reports progress after every step: the size of the smallest failing plan and the number of runs so
+    /// far.
     fn at(&mut self, _now: Size, _runs: u64) {}
 }
 
-/// The deadline has passed, or somebody interrupted.
+/// The deadline has passed, or the search was interrupted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Over;
 
-/// Which of two plans did not repeat.
+/// The plan that turned out to be nondeterministic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     /// The plan that was to be shrunk.
     Original,
-    /// The plan that came out.
+    /// The result of shrinking.
     Shrunk,
 }
 
 /// Why there is no shrunk plan.
 #[derive(Debug, thiserror::Error)]
 pub enum ShrinkError {
-    /// The plan does not break the invariant.
+    /// The plan does not violate the invariant.
     #[error("the plan does not violate {invariant}")]
     NotBroken {
         /// The invariant.
@@ -72,7 +73,7 @@ pub enum ShrinkError {
     /// Two runs of one plan differed.
     #[error("not deterministic: {0}")]
     Flaky(Box<Flaky>),
-    /// The plan's run did not come to its end.
+    /// A run of the plan ended early.
     #[error(
         "a run of the plan stopped early ({0:?}), so it is unknown whether the plan violates the invariant"
     )]
@@ -82,7 +83,7 @@ pub enum ShrinkError {
     Run(#[from] RunError),
 }
 
-/// Two runs of one plan that differ: a defect, of determinism.
+/// Two differing runs of the same plan, which indicate nondeterminism.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flaky {
     /// The invariant.
@@ -91,9 +92,9 @@ pub struct Flaky {
     pub stage: Stage,
     /// The fingerprint of the first run.
     pub first: [u8; 32],
-    /// Of the second.
+    /// The fingerprint of the second run.
     pub again: [u8; 32],
-    /// Whether the first run broke the invariant.
+    /// Whether the first run violated the invariant.
     pub broke_first: bool,
     /// Whether the second did.
     pub broke_again: bool,
@@ -105,15 +106,15 @@ impl std::fmt::Display for Flaky {
             Stage::Original => "the plan",
             Stage::Shrunk => "the shrunk plan",
         };
-        let first = self.words(self.first, self.broke_first);
-        let again = self.words(self.again, self.broke_again);
+        let first = self.describe_run(self.first, self.broke_first);
+        let again = self.describe_run(self.again, self.broke_again);
         write!(formatter, "{plan} gave fingerprint {first}, then {again}")
     }
 }
 
 impl Flaky {
-    /// What one of the runs gave.
-    fn words(&self, fingerprint: [u8; 32], broke: bool) -> String {
+    /// Describes one of the runs.
+    fn describe_run(&self, fingerprint: [u8; 32], broke: bool) -> String {
         let hex: String = fingerprint.iter().map(|byte| format!("{byte:02x}")).collect();
         format!("{hex} and {} {}", if broke { "broke" } else { "did not break" }, self.invariant)
     }
@@ -122,72 +123,74 @@ impl Flaky {
 /// What the shrinker needs to know of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seen {
-    /// SHA-256 over all events; of a run of a batch it may be that of no event.
+    /// SHA-256 over all events. Runs in a batch may skip hashing, and then have the fingerprint of an empty
+    /// run.
     pub fingerprint: [u8; 32],
-    /// The first violation of the invariant that was asked for.
+    /// The first violation of the target invariant.
     pub broken: Option<Violation>,
     /// When each fault that took effect first did so.
     pub began: BTreeMap<FaultId, SimTime>,
     /// Simulated time covered.
     pub covered: SimTime,
-    /// Why the run ended early, if it did. Such a run breaks nothing that counts.
+    /// Why the run ended early, if it did. Violations in such a run do not count.
     pub cut: Option<Cut>,
 }
 
 impl Seen {
-    /// What an outcome shows of one invariant.
+    /// Summarises an outcome with respect to one invariant.
     pub fn of(outcome: &Outcome, invariant: &str) -> Self {
         Self {
             fingerprint: outcome.fingerprint,
             broken: outcome.violations.iter().find(|violation| violation.invariant == invariant).cloned(),
-            // Of a fault with several spans the first stays.
+            // Reversed, so that the first span of each fault wins.
             began: outcome.fault_spans.iter().rev().map(|span| (span.fault, span.from)).collect(),
             covered: outcome.covered,
             cut: outcome.cut.clone(),
         }
     }
 
-    /// Whether the run is whole and broke the invariant.
+    /// Whether the run completed and violated the invariant.
     pub fn breaks(&self) -> bool {
         self.broken.is_some() && self.cut.is_none()
     }
 }
 
-/// A plan that was cut down.
+/// The result of shrinking.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shrunk {
-    /// The plan, with the schedule seed under which it breaks the invariant.
+    /// The minimal case, with a schedule seed under which it violates the invariant.
     pub plan: Plan,
-    /// How it breaks the invariant.
+    /// Its violation.
     pub violation: Violation,
     /// The fingerprint of its run.
     pub fingerprint: [u8; 32],
-    /// How large the plan was.
+    /// The size of the original plan.
     pub from: Size,
-    /// How large it is.
+    /// The size of the minimal case.
     pub to: Size,
-    /// Runs that it took. Those that a runner did beside a winning one are not counted.
+    /// The number of runs, excluding speculative ones that ran in parallel with an accepted candidate.
     pub runs: u64,
-    /// Without any one of its actions, faults, nodes or links the invariant holds under every schedule seed tried, or
-    /// what is left is outside the original's premises; `false` when the deadline came before that was known.
+    /// Whether removing any single action, fault, node or link makes the invariant hold under every schedule
+    /// seed tried, or leaves the original's assumptions. `false` if the deadline passed before that was
+    /// known.
     pub one_minimal: bool,
-    /// Whether the same plan without its injected bugs was seen to hold; `None` when it has none, or the original broke
-    /// without.
+    /// Whether the minimal case passes without its injected bugs. `None` if it has none, or if the original
+    /// failed without them too.
     pub holds_without_bugs: Option<bool>,
 }
 
-/// Cuts `plan` down for as long as `invariant` is broken. `fingerprint` is that of the run that was seen to break it, where
+/// Shrinks `plan` for as long as it violates `invariant`. `fingerprint` is that of an earlier failing run, if
 /// there was one.
 ///
 /// # Errors
-/// [`ShrinkError`]: when the plan does not break the invariant, cannot be run, or does not give the same twice.
+/// [`ShrinkError`] if the plan does not violate the invariant, cannot be run, or is not deterministic.
 pub fn shrink(
     plan: &Plan,
     invariant: &str,
     runner: &mut dyn Runner,
     fingerprint: Option<[u8; 32]>,
 ) -> Result<Shrunk, ShrinkError> {
-    let original = twice(plan, invariant, runner, Stage::Original, fingerprint)?;
+    let original = confirm_failure(plan, invariant, runner, Stage::Original, fingerprint)?;
     let mut search = Search::new(plan, invariant, original, runner);
     let start = search.checkpoint();
     let one_minimal = reduce(&mut search).is_ok();
@@ -198,11 +201,12 @@ pub fn shrink(
         });
     }
     let to = search.best.clone();
-    let (runs, holds_without_bugs) = (search.runs, search.needs_bugs.then_some(true));
-    // No fingerprint yet: the runs of a search take none.
-    let again = twice(&to, invariant, runner, Stage::Shrunk, None)?;
+    let runs = search.runs;
+    let holds_without_bugs = search.needs_bugs.then_some(true);
+    // The runs of the search are not hashed, so no fingerprint is known yet.
+    let again = confirm_failure(&to, invariant, runner, Stage::Shrunk, None)?;
     Ok(Shrunk {
-        violation: again.broken.expect("a run that breaks an invariant says how"),
+        violation: again.broken.expect("a confirmed failure has a violation"),
         fingerprint: again.fingerprint,
         from: Size::of(plan),
         to: Size::of(&to),
@@ -213,9 +217,9 @@ pub fn shrink(
     })
 }
 
-/// Runs a plan until two runs can be compared: one that was seen before, when its fingerprint is known, counts as the
-/// first, and broke the invariant.
-fn twice(
+/// Checks that two runs of a plan violate the invariant with equal fingerprints. If `known` is given, it is
+/// the fingerprint of an earlier failing run, which counts as the first.
+fn confirm_failure(
     plan: &Plan,
     invariant: &str,
     runner: &mut dyn Runner,
@@ -225,14 +229,14 @@ fn twice(
     let (first, broke_first) = match known {
         Some(fingerprint) => (fingerprint, true),
         None => {
-            let seen = whole(plan, invariant, runner)?;
+            let seen = run_to_end(plan, invariant, runner)?;
             if !seen.breaks() && stage == Stage::Original {
                 return Err(ShrinkError::NotBroken { invariant: invariant.to_owned() });
             }
             (seen.fingerprint, seen.breaks())
         }
     };
-    let again = whole(plan, invariant, runner)?;
+    let again = run_to_end(plan, invariant, runner)?;
     if first == again.fingerprint && broke_first && again.breaks() {
         return Ok(again);
     }
@@ -246,7 +250,7 @@ fn twice(
     })))
 }
 
-fn whole(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<Seen, ShrinkError> {
+fn run_to_end(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<Seen, ShrinkError> {
     let seen = runner.run(invariant, plan)?;
     match seen.cut {
         Some(cut) => Err(ShrinkError::Cut(cut)),
@@ -267,7 +271,7 @@ fn may_be_local_minimum(search: &Search<'_>) -> bool {
 
 /// Makes large cuts first, then repeats all passes until none makes progress.
 fn reduce(search: &mut Search<'_>) -> Result<(), Over> {
-    search.pass(cut::roughly)?;
+    search.pass(remove::coarse)?;
     while search.is_costly() && search.pass(remove_work)? {}
     // An external program has one task per node, so other schedules rarely justify their cost.
     if search.best.protection.is_external() {
@@ -286,12 +290,12 @@ fn remove_work(search: &mut Search<'_>) -> Result<(), Over> {
     merge::bursts(search)?;
     values::lower_counts(search)?;
     values::fewer_recent_replays(search)?;
-    cut::single_parts(search)?;
+    remove::single_parts(search)?;
     nodes::merged(search)
 }
 
 fn remove_parts(search: &mut Search<'_>) -> Result<(), Over> {
-    cut::finely(search)?;
+    remove::fine(search)?;
     merge::bursts(search)?;
     nodes::merged(search)
 }
@@ -311,5 +315,5 @@ fn remove_under_other_schedules(search: &mut Search<'_>) -> Result<(), Over> {
         search.with_schedules(COMPOUND_SCHEDULE_SEEDS, merge::into_bursts)?;
         search.with_schedules(COMPOUND_SCHEDULE_SEEDS, remove_parts)?;
     }
-    search.with_schedules(SCHEDULE_SEEDS, cut::single_parts)
+    search.with_schedules(SCHEDULE_SEEDS, remove::single_parts)
 }

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A plan with more messages costs as much as a hundred typical minimal cases.
 const COSTLY_MESSAGES: u64 = 5_000;
 
-/// How long a run goes on after quiescence, and after the last message.
+/// How long a run continues after quiescence, and after the last message.
 fn patience_us(plan: &Plan) -> [u64; 2] {
     let last_us = plan.actions.iter().map(|action| {
         let lasts =
@@ -41,19 +41,20 @@ pub(super) struct Search<'r> {
     runner: &'r mut dyn Runner,
     pub(super) best: Plan,
     weight: Weight,
-    /// What the run of the best plan showed.
+    /// The result of running the best plan.
     pub(super) seen: Seen,
-    /// Any two clocks of the original differ by at most the tolerance over the whole run.
+    /// Whether the original's clocks always differ by at most the tolerance.
     clocks_within_tolerance: bool,
-    /// Where the original broke the invariant by what had not happened when its run ended, and nothing but time says how
-    /// long a message may take: how long the run went on after quiescence and after the last message.
+    /// The original's [`patience_us`], which candidates must not go below. Set if the violation was found at
+    /// the end of the run and needs no injected bug, because merely ending a run too early could then cause
+    /// it.
     patience_us: Option<[u64; 2]>,
-    /// Whether the original has injected bugs and held without them.
+    /// Whether the original has injected bugs and passes without them.
     pub(super) needs_bugs: bool,
     /// Whether actions and faults are removed from the start of the run, and not from its end.
     pub(super) removes_earliest_first: bool,
-    /// Schedule seeds that are tried now.
-    breadth: usize,
+    /// The number of schedule seeds with which each candidate is currently tried.
+    schedule_count: usize,
     /// Whether each candidate is also run without the injected bugs, and not only the result of each pass.
     checks_each_step: bool,
     /// The digests and schedule seeds of the candidates that did not violate the invariant.
@@ -68,7 +69,7 @@ pub(super) struct Search<'r> {
 }
 
 impl<'r> Search<'r> {
-    /// A search that begins at a plan whose run was seen to break the invariant.
+    /// Starts a search from a plan whose run, `seen`, violated the invariant.
     pub(super) fn new(plan: &Plan, invariant: &'r str, seen: Seen, runner: &'r mut dyn Runner) -> Self {
         let mut search = Self {
             invariant,
@@ -79,7 +80,7 @@ impl<'r> Search<'r> {
             patience_us: None,
             needs_bugs: false,
             removes_earliest_first: false,
-            breadth: 1,
+            schedule_count: 1,
             checks_each_step: false,
             passed: BTreeSet::new(),
             unrelated: BTreeSet::new(),
@@ -92,7 +93,8 @@ impl<'r> Search<'r> {
         search.needs_bugs = !plan.bugs.is_empty() && search.breaks_without_bugs(plan) == Ok(false);
         let end = search.seen.covered;
         let at_the_end = search.seen.broken.as_ref().is_some_and(|broken| broken.at >= end);
-        // A plan that must hold without its injected bugs needs no other proof that it gave messages time enough.
+        // If the plan must pass without its injected bugs, that already proves that its messages have enough
+        // time.
         search.patience_us = (at_the_end && !search.needs_bugs).then(|| patience_us(plan));
         // Merely shortening such a run can violate the invariant.
         search.checks_each_step = at_the_end;
@@ -146,9 +148,9 @@ impl<'r> Search<'r> {
         count: usize,
         pass: fn(&mut Self) -> Result<(), Over>,
     ) -> Result<(), Over> {
-        self.breadth = count;
+        self.schedule_count = count;
         let result = pass(self);
-        self.breadth = 1;
+        self.schedule_count = 1;
         result
     }
 
@@ -160,7 +162,7 @@ impl<'r> Search<'r> {
 
     /// Whether the search is in its last phase, after times have been minimised.
     pub(super) const fn has_tight_times(&self) -> bool {
-        self.breadth > 1
+        self.schedule_count > 1
     }
 
     /// Tries one candidate.
@@ -173,14 +175,14 @@ impl<'r> Search<'r> {
     pub(super) fn try_any(&mut self, candidates: Vec<Plan>) -> Result<Option<usize>, Over> {
         let mut digests = BTreeSet::new();
         let mut distinct = Vec::new();
-        for (index, plan) in candidates.iter().enumerate().filter(|(_, plan)| self.may_be(plan)) {
+        for (index, plan) in candidates.iter().enumerate().filter(|(_, plan)| self.is_eligible(plan)) {
             let digest = digest(plan);
             if digests.insert(digest) {
                 distinct.push((index, digest));
             }
         }
         let mut trials = Vec::new();
-        for schedule_seed in schedule_seeds(self.best.schedule_seed).take(self.breadth) {
+        for schedule_seed in schedule_seeds(self.best.schedule_seed).take(self.schedule_count) {
             trials.extend(distinct.iter().map(|&(index, digest)| Trial { index, digest, schedule_seed }));
         }
         let plan =
@@ -208,7 +210,8 @@ impl<'r> Search<'r> {
         count: usize,
         candidate: impl Fn(usize) -> Option<Plan>,
     ) -> Result<bool, Over> {
-        let eligible = |index| candidate(index).filter(|plan| self.may_be(plan)).map(|plan| (index, plan));
+        let eligible =
+            |index| candidate(index).filter(|plan| self.is_eligible(plan)).map(|plan| (index, plan));
         let Some((mut rejected, boldest)) = (0..count).find_map(eligible) else { return Ok(false) };
         let Some((mut accepted, mildest)) = (rejected + 1..count).rev().find_map(eligible) else {
             return Ok(self.try_any(vec![boldest])?.is_some());
@@ -224,7 +227,7 @@ impl<'r> Search<'r> {
         Ok(found.is_some())
     }
 
-    /// A schedule seed that is a small number, where the invariant breaks under one.
+    /// Switches to a small schedule seed, if the invariant is violated under one.
     pub(super) fn small_schedule_seed(&mut self) -> Result<(), Over> {
         if self.best.schedule_seed < SCHEDULE_SEEDS as u64 {
             return Ok(());
@@ -237,9 +240,9 @@ impl<'r> Search<'r> {
         Ok(())
     }
 
-    /// Whether it is lighter than the best plan, and keeps to what the original kept to: outside of that a broken invariant
-    /// is no finding.
-    fn may_be(&self, candidate: &Plan) -> bool {
+    /// Whether a candidate is valid, is lighter than the best plan, and keeps the original's assumptions. A
+    /// violation outside those assumptions would not be a finding.
+    fn is_eligible(&self, candidate: &Plan) -> bool {
         let is_patient = |least| patience_us(candidate).iter().zip(least).all(|(now, least)| *now >= least);
         !(self.needs_bugs && candidate.bugs.is_empty())
             && candidate.check().is_ok()
@@ -261,7 +264,7 @@ impl<'r> Search<'r> {
         Ok(found)
     }
 
-    /// Whether the plan breaks the invariant without its injected bugs.
+    /// Whether the plan violates the invariant without its injected bugs.
     fn breaks_without_bugs(&mut self, plan: &Plan) -> Result<bool, Over> {
         let without = Plan { bugs: Vec::new(), ..plan.clone() };
         Ok(self.first_broken(std::iter::once(without))?.is_some())

@@ -1,7 +1,8 @@
-//! Values that are easier to read: what may be missing is dropped, and the rest is as usual, or a rounder number. And how
-//! large a plan is: as people read it, and as the shrinker weighs it.
+//! Shrinking passes that make values easier to read: they drop optional values, reset others to their
+//! defaults, and round numbers. Also measures plans, with [`Size`] for people and [`Weight`] for the
+//! shrinker.
 //!
-//! Promise: a plan is one tree of values here. What is usual depends on the name of a field alone.
+//! A plan is treated as one JSON tree, in which a field's default depends only on its name.
 
 use super::Over;
 use super::search::Search;
@@ -12,7 +13,7 @@ use serde::Serialize;
 use serde_json::{Map, Number, Value};
 use std::collections::BTreeSet;
 
-/// Plans with more actions and faults than this are cut first.
+/// Values are simplified only in plans with at most this many actions and faults.
 const FEW: usize = 40;
 
 /// Larger numbers of repetitions are only rounded.
@@ -21,15 +22,15 @@ const MAX_EXACT_REPETITIONS: i128 = 100_000;
 /// The fields by which a replay names a packet of an earlier burst.
 const PACKET_NUMBERS: [&str; 2] = ["number", "sequence"];
 
-/// What of a plan is made simpler value by value, beside its limits.
-const WALKED: [&str; 8] =
+/// The top-level fields whose values are simplified, in addition to `config`.
+const SIMPLIFIED_FIELDS: [&str; 8] =
     ["crypto", "profile", "nodes", "links", "actions", "faults", "quiesce_us", "end_us"];
 
-/// Fields of the world that name a node, and ids: others see to these.
-const NAMES: [&str; 6] = ["id", "node", "from", "to", "a", "b"];
+/// Fields that hold ids or nodes, which other passes handle.
+const ID_FIELDS: [&str; 6] = ["id", "node", "from", "to", "a", "b"];
 
-/// What fields of the world are where nothing is special about them, if that is not 0, `false` or empty.
-fn usual_of_world(field: &str) -> Option<Value> {
+/// The defaults of the simulator's own fields, if they are not 0, `false` or empty.
+fn world_default(field: &str) -> Option<Value> {
     Some(match field {
         "ordered" => true.into(),
         "crypto" => "keyed-hash".into(),
@@ -51,22 +52,22 @@ fn usual_of_world(field: &str) -> Option<Value> {
     })
 }
 
-/// What the fields of a plan are where nothing is special about them.
-struct Usual<'v> {
+/// The default values of a plan's fields.
+struct Defaults<'v> {
     vocabulary: &'v Vocabulary,
     config: Map<String, Value>,
 }
 
-impl<'v> Usual<'v> {
+impl<'v> Defaults<'v> {
     fn of(plan: &'v Plan) -> Self {
         let vocabulary = plan.protection.vocabulary();
         Self { vocabulary, config: vocabulary.config.fields() }
     }
 
-    /// What a field would be. Text that is nothing in particular is left as it is, and so is what holds others.
+    /// The default of a field. Objects, and strings without a known default, keep their `value`.
     fn value(&self, field: &str, value: &Value) -> Value {
         let of_protection = self.vocabulary.usual.iter().find(|(name, _)| *name == field);
-        let known = of_protection.map(|(_, number)| (*number).into()).or_else(|| usual_of_world(field));
+        let known = of_protection.map(|(_, number)| (*number).into()).or_else(|| world_default(field));
         match value {
             Value::Null | Value::Object(_) => value.clone(),
             Value::String(_) => known.unwrap_or_else(|| value.clone()),
@@ -77,8 +78,8 @@ impl<'v> Usual<'v> {
     }
 }
 
-/// Shows a value, and then those that it holds, always in the same order.
-fn within(
+/// Visits a value and then its descendants, in a fixed order.
+fn visit_tree(
     field: &str,
     value: &mut Value,
     skip: &dyn Fn(&str) -> bool,
@@ -86,36 +87,36 @@ fn within(
 ) {
     visit(field, value);
     match value {
-        Value::Array(items) => items.iter_mut().for_each(|item| within(field, item, skip, visit)),
+        Value::Array(items) => items.iter_mut().for_each(|item| visit_tree(field, item, skip, visit)),
         Value::Object(fields) => {
             for (field, value) in fields.iter_mut().filter(|(field, _)| !skip(field)) {
-                within(field, value, skip, visit);
+                visit_tree(field, value, skip, visit);
             }
         }
         _ => {}
     }
 }
 
-/// Shows every value in some fields of a plan that may be another one.
-fn each_in(fields: &[&str], plan: &mut Value, names: &[&str], visit: &mut dyn FnMut(&str, &mut Value)) {
-    let skip = |field: &str| NAMES.contains(&field) || names.contains(&field);
+/// Visits the values under `fields` of a plan, except ids and the node fields in `names`.
+fn visit_fields(fields: &[&str], plan: &mut Value, names: &[&str], visit: &mut dyn FnMut(&str, &mut Value)) {
+    let skip = |field: &str| ID_FIELDS.contains(&field) || names.contains(&field);
     for field in fields {
-        plan.get_mut(field).into_iter().for_each(|value| within(field, value, &skip, visit));
+        plan.get_mut(field).into_iter().for_each(|value| visit_tree(field, value, &skip, visit));
     }
 }
 
-/// Shows every value of a plan that may be another one.
-fn each(plan: &mut Value, vocabulary: &Vocabulary, visit: &mut dyn FnMut(&str, &mut Value)) {
-    each_in(&WALKED, plan, vocabulary.nodes, visit);
-    // What is done all the time at a node is done more often where its time is shorter, and the run takes longer.
+/// Visits every value of a plan that can be simplified.
+fn visit_values(plan: &mut Value, vocabulary: &Vocabulary, visit: &mut dyn FnMut(&str, &mut Value)) {
+    visit_fields(&SIMPLIFIED_FIELDS, plan, vocabulary.nodes, visit);
+    // Skip durations: a shorter period makes a node's periodic work more frequent, and so the run slower.
     let skip = |field: &str| field.ends_with("_us") || field.ends_with("_ms");
     for (field, value) in plan.get_mut("config").and_then(Value::as_object_mut).into_iter().flatten() {
-        within(field, value, &skip, visit);
+        visit_tree(field, value, &skip, visit);
     }
 }
 
 fn tree(plan: &Plan) -> Value {
-    serde_json::to_value(plan).expect("a plan has a form in JSON")
+    serde_json::to_value(plan).expect("a plan serializes to JSON")
 }
 
 fn number(value: &Value) -> Option<i128> {
@@ -141,26 +142,26 @@ pub(super) fn lower_counts(search: &mut Search<'_>) -> Result<(), Over> {
 /// Applies what an action does to every Nth message to all of them, so that the failure may need fewer messages and no fault.
 pub(super) fn shortest_periods(search: &mut Search<'_>) -> Result<(), Over> {
     let mut tree = tree(&search.best);
-    each_in(&["actions"], &mut tree, &[], &mut |field, value| {
+    visit_fields(&["actions"], &mut tree, &[], &mut |field, value| {
         if field.ends_with("_every") && value.as_u64() > Some(1) {
             *value = 1.into();
         }
     });
-    let Some(plan) = read(&search.best, tree) else { return Ok(()) };
+    let Some(plan) = parse_tree(&search.best, tree) else { return Ok(()) };
     search.try_any(vec![Plan { faults: Vec::new(), ..plan.clone() }, plan]).map(drop)
 }
 
 /// The plan in which replays name the same packets after `removed` earlier ones are gone.
 pub(super) fn renumbered(plan: &Plan, removed: u64) -> Option<Plan> {
     let mut tree = tree(plan);
-    each_in(&["actions"], &mut tree, &[], &mut |field, value| {
+    visit_fields(&["actions"], &mut tree, &[], &mut |field, value| {
         if PACKET_NUMBERS.contains(&field)
             && let Some(lower) = value.as_u64().and_then(|number| number.checked_sub(removed))
         {
             *value = lower.into();
         }
     });
-    read(plan, tree)
+    parse_tree(plan, tree)
 }
 
 fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Result<(), Over> {
@@ -185,7 +186,7 @@ fn simplify_value(
     required: &mut BTreeSet<String>,
 ) -> Result<bool, Over> {
     let plan = search.best.clone();
-    let usual = Usual::of(&plan).value(field, value);
+    let default = Defaults::of(&plan).value(field, value);
     let with = |other: &Value| replaced(&plan, index, other);
     let mut candidates = Vec::new();
     if !value.is_null() && !required.contains(field) {
@@ -194,15 +195,15 @@ fn simplify_value(
             required.insert(field.to_owned());
         }
     }
-    if usual != *value {
-        candidates.extend(with(&usual));
+    if default != *value {
+        candidates.extend(with(&default));
     }
     if search.try_any(candidates)?.is_some() {
         return Ok(true);
     }
-    match (number(value), number(&usual)) {
-        (Some(value), Some(usual)) if !plan.protection.vocabulary().settings.contains(&field) => {
-            simplify_number(search, value, usual, &|other| with(&Number::from_i128(other)?.into()))
+    match (number(value), number(&default)) {
+        (Some(value), Some(default)) if !plan.protection.vocabulary().settings.contains(&field) => {
+            simplify_number(search, value, default, &|other| with(&Number::from_i128(other)?.into()))
         }
         _ => Ok(false),
     }
@@ -211,13 +212,13 @@ fn simplify_value(
 fn simplify_number(
     search: &mut Search<'_>,
     value: i128,
-    usual: i128,
+    default: i128,
     with: &dyn Fn(i128) -> Option<Plan>,
 ) -> Result<bool, Over> {
     let (mut lower, rounded_up): (Vec<i128>, Vec<i128>) =
-        simpler_than(value, usual).into_iter().partition(|other| other.abs() < value.abs());
+        simpler_than(value, default).into_iter().partition(|other| other.abs() < value.abs());
     lower.sort_by_key(|other| other.abs());
-    if usual == 1 && value <= MAX_EXACT_REPETITIONS {
+    if default == 1 && value <= MAX_EXACT_REPETITIONS {
         return lower_repetitions(search, value, &lower, with);
     }
     Ok(search.bisect(lower.len(), |index| with(lower[index]))?
@@ -256,58 +257,60 @@ pub(super) fn fewer_recent_replays(search: &mut Search<'_>) -> Result<(), Over> 
 /// Resets whole groups of values to their defaults.
 fn reset_groups(search: &mut Search<'_>) -> Result<(), Over> {
     let plan = &search.best;
-    let mut usual = Plan { config: plan.protection.vocabulary().config.clone(), ..plan.clone() };
-    usual.deviations.clear();
-    search.try_one(usual)?;
-    let mut places = search.best.clone();
-    places.actions.iter_mut().zip(0..).for_each(|(action, place)| action.id = ActionId(place));
-    places.renumber_faults();
-    search.try_one(places)?;
+    let mut default = Plan { config: plan.protection.vocabulary().config.clone(), ..plan.clone() };
+    default.deviations.clear();
+    search.try_one(default)?;
+    let mut renumbered = search.best.clone();
+    renumbered.actions.iter_mut().zip(0..).for_each(|(action, index)| action.id = ActionId(index));
+    renumbered.renumber_faults();
+    search.try_one(renumbered)?;
     fewer_recent_replays(search)?;
-    for sorts in [&["profile", "nodes", "links"][..], &["profile"], &["nodes"], &["links"]] {
+    for group in [&["profile", "nodes", "links"][..], &["profile"], &["nodes"], &["links"]] {
         let plan = &search.best;
-        let (usual, mut tree) = (Usual::of(plan), tree(plan));
-        each_in(sorts, &mut tree, usual.vocabulary.nodes, &mut |field, value| {
+        let defaults = Defaults::of(plan);
+        let mut tree = tree(plan);
+        visit_fields(group, &mut tree, defaults.vocabulary.nodes, &mut |field, value| {
             if !value.is_array() {
-                *value = usual.value(field, value);
+                *value = defaults.value(field, value);
             }
         });
-        let candidate = read(plan, tree);
+        let candidate = parse_tree(plan, tree);
         search.try_any(candidate.into_iter().collect())?;
     }
     Ok(())
 }
 
-/// Every value of a plan that may be another one, with its field.
+/// Every value of a plan that can be simplified, with the name of its field.
 fn values_of(plan: &Plan) -> Vec<(String, Value)> {
     let mut values = Vec::new();
-    each(&mut tree(plan), plan.protection.vocabulary(), &mut |field, value| {
+    visit_values(&mut tree(plan), plan.protection.vocabulary(), &mut |field, value| {
         values.push((field.to_owned(), value.clone()));
     });
     values
 }
 
-/// The plan with another value at a place among these; `None` where it can have no such value.
-fn replaced(plan: &Plan, place: usize, by: &Value) -> Option<Plan> {
-    let (mut tree, mut places) = (tree(plan), 0..);
-    each(&mut tree, plan.protection.vocabulary(), &mut |_, value| {
-        if places.next() == Some(place) {
+/// The plan with the value at `index` in [`values_of`] replaced. `None` if the result does not parse.
+fn replaced(plan: &Plan, index: usize, by: &Value) -> Option<Plan> {
+    let mut tree = tree(plan);
+    let mut indices = 0..;
+    visit_values(&mut tree, plan.protection.vocabulary(), &mut |_, value| {
+        if indices.next() == Some(index) {
             value.clone_from(by);
         }
     });
-    read(plan, tree)
+    parse_tree(plan, tree)
 }
 
-/// A candidate for a plan, from its tree.
-fn read(plan: &Plan, tree: Value) -> Option<Plan> {
-    let read: Plan = serde_json::from_value(tree).ok()?;
-    Some(Plan { protection: plan.protection, ..read })
+/// Parses an edited JSON tree of `plan`.
+fn parse_tree(plan: &Plan, tree: Value) -> Option<Plan> {
+    let parsed: Plan = serde_json::from_value(tree).ok()?;
+    Some(Plan { protection: plan.protection, ..parsed })
 }
 
-/// How hard a number is to read: nothing where it is what it always is, else by its length, then by its digits before
-/// the trailing zeros.
-fn cost(value: i128, usual: i128) -> u64 {
-    if value == usual {
+/// How hard a number is to read. The default costs nothing. Other numbers are ranked by magnitude, then by
+/// their significant digits.
+fn cost(value: i128, default: i128) -> u64 {
+    if value == default {
         return 0;
     }
     let magnitude = value.unsigned_abs();
@@ -316,11 +319,11 @@ fn cost(value: i128, usual: i128) -> u64 {
     1 + 8 * bits + digits as u64 + u64::from(value < 0)
 }
 
-/// Every value that may be simpler than one, simplest first.
-fn simpler_than(value: i128, usual: i128) -> Vec<i128> {
+/// Candidates that are simpler than `value`, simplest first.
+fn simpler_than(value: i128, default: i128) -> Vec<i128> {
     let magnitude = value.unsigned_abs().min(u128::from(u64::MAX)).cast_signed();
     let sign = if value < 0 { -1 } else { 1 };
-    let mut found = vec![0, 1, 2, 3, usual];
+    let mut found = vec![0, 1, 2, 3, default];
     let mut power = 1;
     while power <= magnitude {
         found.extend([1, 2, 5].map(|digit| sign * digit * power));
@@ -332,26 +335,26 @@ fn simpler_than(value: i128, usual: i128) -> Vec<i128> {
         power *= 10;
     }
     found.extend([sign * (magnitude / 2), sign * (magnitude - 1)]);
-    let (before, size) = (cost(value, usual), value.unsigned_abs());
+    let (before, size) = (cost(value, default), value.unsigned_abs());
     found.retain(|other| {
-        let cost = cost(*other, usual);
+        let cost = cost(*other, default);
         cost < before || (cost == before && other.unsigned_abs() < size)
     });
-    found.sort_unstable_by_key(|other| (cost(*other, usual), *other));
+    found.sort_unstable_by_key(|other| (cost(*other, default), *other));
     found.dedup();
     found
 }
 
-/// How large a plan is, for people.
+/// The size of a plan, as shown in reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Size {
-    /// Its actions.
+    /// The number of actions.
     pub actions: usize,
-    /// What they send, copies not counted.
+    /// The number of messages that they send, not counting copies.
     pub messages: u64,
-    /// Its faults.
+    /// The number of faults.
     pub faults: usize,
-    /// Its nodes.
+    /// The number of nodes.
     pub nodes: usize,
     /// Simulated time that it covers, in microseconds.
     pub covered_us: u64,
@@ -370,8 +373,8 @@ impl Size {
     }
 }
 
-/// What a step must make less of: a lighter plan is simpler to read. Since every accepted step makes it less, and it cannot
-/// become less for ever, shrinking ends.
+/// The measure that shrinking minimises. A lighter plan is simpler to read. Every accepted step reduces the
+/// weight, which is bounded below, so shrinking terminates.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Weight {
     parts: [usize; 4],
@@ -383,7 +386,7 @@ impl Weight {
         Self { parts: parts(plan), details: details(plan) }
     }
 
-    /// Whether the plan is lighter. What takes long to find out seldom decides.
+    /// Whether `plan` is lighter than this weight. The expensive `details` are computed only to break a tie.
     pub(super) fn exceeds(&self, plan: &Plan) -> bool {
         let parts = parts(plan);
         self.parts > parts || (self.parts == parts && self.details > details(plan))
@@ -394,40 +397,41 @@ fn parts(plan: &Plan) -> [usize; 4] {
     [plan.actions.len() + plan.faults.len(), plan.nodes.len(), plan.links.len(), plan.bugs.len()]
 }
 
-/// How hard a plan is to read: how much stands in it and what of that is not as usual, how often things happen that usually
-/// happen once, and how long its numbers are.
+/// How hard a plan is to read, in decreasing priority: the number of values plus those that differ from their
+/// defaults, the total of the repetition counts, and the cost of its numbers.
 fn details(plan: &Plan) -> [u64; 3] {
-    let moved = plan.actions.iter().zip(0..).filter(|(action, place)| action.id.0 != *place).count()
-        + plan.faults.iter().zip(0..).filter(|(fault, place)| fault.id.0 != *place).count();
-    let triggers: u64 = plan.faults.iter().map(trigger).sum();
-    let usual = Usual::of(plan);
-    let mut things =
+    let moved = plan.actions.iter().zip(0..).filter(|(action, index)| action.id.0 != *index).count()
+        + plan.faults.iter().zip(0..).filter(|(fault, index)| fault.id.0 != *index).count();
+    let triggers: u64 = plan.faults.iter().map(trigger_cost).sum();
+    let defaults = Defaults::of(plan);
+    let mut values =
         (moved + plan.deviations.len()) as u64 + triggers + u64::from(plan.crash_model().recent_replays);
     let (mut times, mut digits) = (0_u64, 0);
-    each(&mut tree(plan), usual.vocabulary, &mut |field, value| {
-        let usual = usual.value(field, value);
-        things += u64::from(!value.is_null());
-        match (number(value), number(&usual)) {
-            (Some(number), Some(usual)) => {
-                digits += cost(number, usual);
-                // Where 0 says "always", that is no fewer times than once.
-                let happens = value.as_u64().filter(|_| usual == 1);
+    visit_values(&mut tree(plan), defaults.vocabulary, &mut |field, value| {
+        let default = defaults.value(field, value);
+        values += u64::from(!value.is_null());
+        match (number(value), number(&default)) {
+            (Some(number), Some(default)) => {
+                digits += cost(number, default);
+                // A count of 0 means "always", so it must not weigh less than 1.
+                let happens = value.as_u64().filter(|_| default == 1);
                 times = times.saturating_add(happens.map_or(0, |times| times.max(1)));
             }
-            _ => things += u64::from(*value != usual),
+            _ => values += u64::from(*value != default),
         }
     });
-    [things, times, digits]
+    [values, times, digits]
 }
 
-/// A death is simplest where it is told by what its node was doing, anything else where it is told by a time.
-fn trigger(fault: &Fault) -> u64 {
-    let is_death = matches!(fault.kind, FaultKind::Crash { .. });
+/// The cost of a fault's trigger. A step of the engine is simplest for a crash, and a time for any other
+/// fault.
+fn trigger_cost(fault: &Fault) -> u64 {
+    let is_crash = matches!(fault.kind, FaultKind::Crash { .. });
     match fault.at {
         When::Time { .. } if fault.can_have_trigger() => 25,
-        When::Time { .. } if is_death => 14,
+        When::Time { .. } if is_crash => 14,
         When::Time { .. } => 0,
-        When::Step { .. } if is_death => 0,
+        When::Step { .. } if is_crash => 0,
         When::Step { .. } => 10,
         When::Operation { phase, .. } => 20 + u64::from(phase == Phase::Partly),
         When::Poll { .. } => 30,
@@ -443,7 +447,7 @@ mod tests {
         assert_eq!(simpler_than(0, 0), Vec::<i128>::new());
         assert_eq!(simpler_than(1_000, 1_000), Vec::<i128>::new());
         assert_eq!(simpler_than(2, 1), [1, 0]);
-        assert!(simpler_than(6, 1).contains(&5), "a count of things is less by one");
+        assert!(simpler_than(6, 1).contains(&5), "a count can be lowered by one");
         let of = simpler_than(48_213, 0);
         assert_eq!(of[0], 0);
         for expected in [50_000, 40_000, 48_000, 20_000, 10_000, 1] {

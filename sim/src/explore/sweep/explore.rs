@@ -1,9 +1,9 @@
-//! Strikes some points of a node's first life, and sweeps the recoveries that follow.
+//! Crashes a node at a range of points in its first incarnation, and sweeps the recoveries that follow.
 //!
-//! Promise: what is found of a point depends on the point alone, not on which others are explored beside it, nor on threads.
-//! A plan with deaths is an ordinary one: it can be run, shrunk and kept, and needs nothing of the sweep.
+//! The result for a point depends neither on the other points explored with it nor on threads. A plan with
+//! added crashes is an ordinary plan, which can be run, shrunk and stored without the sweep.
 
-use super::survey::{Survey, first_life, whole};
+use super::survey::{Survey, first_life, require_complete};
 use super::{Broken, Done, Job, Probe, ProbedLife, Runner, Settings, Stopped, Tally};
 use crate::outcome::Cut;
 use crate::plan::{Death, Fault, FaultKind, Phase, Plan, Survivors, When};
@@ -16,31 +16,31 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 
-/// Runs that are asked for at once: enough for any number of cores, and a limit on what is held in memory.
+/// The number of runs in one batch: enough for any number of cores, while bounding memory use.
 const JOBS_AT_ONCE: usize = 1_024;
 
-/// How long a node that a sweep ends is down, in microseconds.
+/// How long a node stays down after a crash that a sweep adds, in microseconds.
 pub const DOWN_US: u64 = 20_000;
 
-/// One death that a sweep adds to a plan.
+/// A crash that a sweep adds to a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SweptDeath {
     /// Where it strikes.
     pub at: When,
-    /// How the life ends.
+    /// The kind of crash.
     pub death: Death,
-    /// What of the disk survives.
+    /// The disk changes that survive.
     pub survivors: Survivors,
-    /// What that leaves, as it was foreseen.
+    /// The disk state that the probe predicted.
     pub state: State,
-    /// Deaths of the plan's own that strike at the very place, and give way.
+    /// The plan's own crashes at the same point, which this one replaces.
     pub instead_of: Vec<FaultId>,
 }
 
 impl SweptDeath {
-    /// Whose life it ends, and which.
+    /// The node and incarnation that it ends.
     fn life(&self) -> (NodeId, Life) {
-        self.at.life().expect("a sweep strikes at places")
+        self.at.life().expect("a swept crash has a trigger in an incarnation")
     }
 }
 
@@ -68,9 +68,9 @@ impl fmt::Display for SweptDeath {
     }
 }
 
-/// A plan with deaths added to it.
+/// Returns the plan with these crashes added.
 pub fn struck(plan: &Plan, deaths: &[SweptDeath]) -> Plan {
-    let ids = first_id(plan)..;
+    let ids = first_free_id(plan)..;
     let mut plan = plan.clone();
     plan.faults.retain(|fault| !deaths.iter().any(|death| death.instead_of.contains(&fault.id)));
     for (death, id) in deaths.iter().zip(ids) {
@@ -81,17 +81,17 @@ pub fn struck(plan: &Plan, deaths: &[SweptDeath]) -> Plan {
     plan
 }
 
-/// An id above every one of the plan.
-fn first_id(plan: &Plan) -> u32 {
+/// An id above those of all faults in the plan.
+fn first_free_id(plan: &Plan) -> u32 {
     plan.faults.iter().map(|fault| fault.id.0.saturating_add(1)).max().unwrap_or(0)
 }
 
-/// One run to make, and what it follows from.
+/// A sequence of crashes to run.
 #[derive(Clone, Debug)]
 struct Branch {
-    /// The place of the first death's point among those explored.
+    /// The index of the first crash's point among those explored.
     first: usize,
-    /// What the lives after the first have given out: 0 for nothing.
+    /// A digest of the externally visible events of the later incarnations, or 0 if there were none.
     given_out: u128,
     deaths: Vec<SweptDeath>,
 }
@@ -101,13 +101,14 @@ struct Explorer<'a> {
     survey: &'a Survey,
     settings: &'a Settings,
     runner: &'a mut dyn Runner,
-    /// What was run: from which first point, after which death, of lives that had given out what, from which state.
-    memory: BTreeSet<(usize, u128, Death, State)>,
+    /// The branches taken so far, by first point, digest of visible events, kind of the last crash and disk
+    /// state.
+    visited: BTreeSet<(usize, u128, Death, State)>,
     tally: Tally,
 }
 
-/// Explores some points of a node's first life, by number: of those that `survey` found. The tally is that of all of
-/// them, or, with the reason, of what was done before it stopped.
+/// Explores a range of the crash points that `survey` found in a node's first incarnation. If the sweep stops
+/// early, returns the partial tally and the reason.
 pub fn explore(
     plan: &Plan,
     survey: &Survey,
@@ -117,26 +118,26 @@ pub fn explore(
     runner: &mut dyn Runner,
 ) -> (Tally, Option<Stopped>) {
     let mut explorer =
-        Explorer { plan, survey, settings, runner, memory: BTreeSet::new(), tally: Tally::default() };
+        Explorer { plan, survey, settings, runner, visited: BTreeSet::new(), tally: Tally::default() };
     let stopped = explorer.all(node, points).err();
     (explorer.tally, stopped)
 }
 
 impl Explorer<'_> {
     fn all(&mut self, node: NodeId, points: Range<u64>) -> Result<(), Stopped> {
-        let mut branches = self.first_deaths(node, points)?;
+        let mut branches = self.first_crashes(node, points)?;
         for depth in 0..=usize::from(self.settings.depth) {
-            branches = self.follow(depth, branches)?;
+            branches = self.run_depth(depth, branches)?;
         }
         Ok(())
     }
 
-    /// Every image of every death at every one of the points.
-    fn first_deaths(&mut self, node: NodeId, points: Range<u64>) -> Result<Vec<Branch>, Stopped> {
+    /// One branch for each disk state that either kind of crash can leave at each of the points.
+    fn first_crashes(&mut self, node: NodeId, points: Range<u64>) -> Result<Vec<Branch>, Stopped> {
         let life = ProbedLife { images_of: points.clone(), ..first_life(node, self.settings) };
         let job = Job { plan: self.plan.clone(), probe: Probe { life: Some(life) } };
         let done = self.runner.run(vec![job]).ok_or(Stopped::Interrupted)?.pop();
-        let seen = whole(done.expect("a job has a result")?)?.probed.points;
+        let seen = require_complete(done.expect("a job has a result")?)?.probed.points;
         let mut branches = Vec::new();
         let struck = seen.into_iter().skip(points.start as usize).take((points.end - points.start) as usize);
         for (first, point) in struck.enumerate() {
@@ -145,15 +146,15 @@ impl Explorer<'_> {
         Ok(branches)
     }
 
-    /// Makes the runs of one depth, and gives those of the next.
-    fn follow(&mut self, depth: usize, branches: Vec<Branch>) -> Result<Vec<Branch>, Stopped> {
+    /// Runs the branches of one depth, and returns those of the next.
+    fn run_depth(&mut self, depth: usize, branches: Vec<Branch>) -> Result<Vec<Branch>, Stopped> {
         let mut next = Vec::new();
-        for some in branches.chunks(JOBS_AT_ONCE) {
-            let jobs = some.iter().map(|branch| self.job(depth, branch)).collect();
+        for batch in branches.chunks(JOBS_AT_ONCE) {
+            let jobs = batch.iter().map(|branch| self.job(depth, branch)).collect();
             let done = self.runner.run(jobs).ok_or(Stopped::Interrupted)?;
-            for (branch, done) in some.iter().zip(done) {
+            for (branch, done) in batch.iter().zip(done) {
                 self.tally.level(depth).runs += 1;
-                for point in self.judge(depth, branch, done) {
+                for point in self.tally_run(depth, branch, done) {
                     self.branch(depth + 1, branch, point, &mut next);
                 }
             }
@@ -169,9 +170,10 @@ impl Explorer<'_> {
         Job { plan: struck(self.plan, &branch.deaths), probe: Probe { life } }
     }
 
-    /// Counts what came of a run. Gives the points of its recovery; of one that failed nothing is followed.
-    fn judge(&mut self, depth: usize, branch: &Branch, done: Result<Done, RunError>) -> Vec<Point> {
-        let astray = done.as_ref().is_ok_and(|done| !self.came(branch, &done.probed.deaths));
+    /// Adds a run's result to the tally. Returns the crash points of its recovery, or none if the run failed.
+    fn tally_run(&mut self, depth: usize, branch: &Branch, done: Result<Done, RunError>) -> Vec<Point> {
+        let is_mispredicted =
+            done.as_ref().is_ok_and(|done| !self.crashes_match_prediction(branch, &done.probed.deaths));
         let tally = &mut self.tally;
         let finding = |saw: String| Broken { runs: 0, deaths: branch.deaths.clone(), saw };
         let Done { violations, cut, probed } = match done {
@@ -182,15 +184,15 @@ impl Explorer<'_> {
             }
         };
         let mut invariants = BTreeSet::new();
-        let news = violations.iter().filter(|violation| !self.survey.breaks(violation.invariant));
-        for violation in news.filter(|violation| invariants.insert(violation.invariant)) {
+        let new_violations = violations.iter().filter(|violation| !self.survey.breaks(violation.invariant));
+        for violation in new_violations.filter(|violation| invariants.insert(violation.invariant)) {
             let known = tally.broken.entry(violation.invariant.to_owned());
             let saw = || format!("{} at {}", violation.saw, violation.at);
             known.or_insert_with(|| finding(saw())).runs += 1;
         }
         if let Some(cut) = cut {
-            tally.cut.get_or_insert_with(|| finding(words(&cut))).runs += 1;
-        } else if astray {
+            tally.cut.get_or_insert_with(|| finding(describe_cut(&cut))).runs += 1;
+        } else if is_mispredicted {
             let saw = "a planned crash did not occur, or left an unexpected disk image".to_owned();
             tally.failed.get_or_insert_with(|| finding(saw)).runs += 1;
         } else if invariants.is_empty() {
@@ -200,23 +202,23 @@ impl Explorer<'_> {
         Vec::new()
     }
 
-    /// Whether every death came, and left what was foreseen.
-    fn came(&self, branch: &Branch, seen: &[DeathSeen]) -> bool {
-        let ids = (first_id(self.plan)..).map(FaultId);
-        let foreseen = branch.deaths.iter().zip(ids).map(|(death, fault)| {
+    /// Whether every crash occurred and left the predicted state.
+    fn crashes_match_prediction(&self, branch: &Branch, seen: &[DeathSeen]) -> bool {
+        let ids = (first_free_id(self.plan)..).map(FaultId);
+        let predicted = branch.deaths.iter().zip(ids).map(|(death, fault)| {
             let SweptDeath { survivors, state, .. } = death;
             DeathSeen { fault, of: survivors.of, state: *state }
         });
         if self.plan.protection.is_external() {
             // Its files may contain random bytes, so states cannot be compared between runs.
-            return foreseen
+            return predicted
                 .map(|crash| (crash.fault, crash.of))
                 .eq(seen.iter().map(|crash| (crash.fault, crash.of)));
         }
-        foreseen.eq(seen.iter().copied())
+        predicted.eq(seen.iter().copied())
     }
 
-    /// Adds the runs that follow from one point: at depth 0 each, further down those that were not made.
+    /// Adds the branches for one crash point. Below depth 0, those that were already visited are skipped.
     fn branch(&mut self, depth: usize, from: &Branch, point: Point, next: &mut Vec<Branch>) {
         let level = self.tally.level(depth);
         level.points += 1;
@@ -226,7 +228,7 @@ impl Explorer<'_> {
             level.images += seen;
             level.beyond += u64::from(more);
             for (state, survivors) in images {
-                let is_new = self.memory.insert((from.first, given_out, death, state));
+                let is_new = self.visited.insert((from.first, given_out, death, state));
                 if depth == 0 || is_new {
                     let mut deaths = from.deaths.clone();
                     let instead_of = point.own.clone();
@@ -238,7 +240,7 @@ impl Explorer<'_> {
     }
 }
 
-fn words(cut: &Cut) -> String {
+fn describe_cut(cut: &Cut) -> String {
     match cut {
         Cut::Polls { limit, .. } => format!("a run used more than {limit} polls"),
         Cut::Livelock { limit, .. } => format!("a run used more than {limit} polls at one instant"),

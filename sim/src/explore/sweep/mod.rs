@@ -1,22 +1,24 @@
-//! Sweep: a plan again and again, with one node ended at every point of its life at which it can be.
+//! Crash sweeps: runs a plan repeatedly, crashing one node at every possible point.
 //!
-//! Promise: every disk operation in each of its phases and every step of the engines is struck, by a process crash and
-//! by a power failure, and each distinct image that the death could leave is one run of the whole world to the plan's
-//! end, with every invariant on. What is not looked at is counted, never left out silently. No thread, no real time:
-//! whoever calls brings a [`Runner`].
+//! The crash points are each phase of each disk operation and each step of the engines. Both a process crash
+//! and a power failure are tried at each. Every distinct disk state that they can leave gets one run to the
+//! end of the plan, with all invariants enabled. Anything that is skipped is counted. The sweep uses no
+//! threads or real time; the caller supplies a [`Runner`].
 //!
-//! The recovery of each such run, from boot until the engines are open, is swept in the same way, and so is the recovery
-//! from that, as deep as [`Settings::depth`] says. There an image that was run from the same first point is not run again.
-//! That is sound for what invariants ask of a node because of three things, each of which is looked at and not assumed:
-//! - *One history.* Up to the first point both runs are the same, event by event: the node has exposed, answered,
-//!   dispatched and staged the same.
-//! - *An opening life gives nothing out.* What it gives out is named ([`Point::given_out`]), so that a life that gave
-//!   something out before it was open would share nothing with one that did not.
-//! - *One state.* Two disks of one [`State`](crate::world::disk::State) read alike, and can be left alike whatever is done
-//!   to both, but for what is deleted unread; and the kinds of the last deaths are the same, which clocks see.
+//! The recovery in each run, from boot until the engines are open, is swept in the same way, recursively up
+//! to [`Settings::depth`]. There, a state that was already run from the same first crash point is skipped.
+//! This is sound for what invariants require of a node for three reasons, each of which is checked rather
+//! than assumed:
+//! - *Same history.* Both runs have identical events up to the first crash point, so the node has exposed,
+//!   answered, dispatched and staged the same things.
+//! - *No output during recovery.* An incarnation's externally visible events are hashed into
+//!   [`Point::given_out`]. One that produced output before it was open is never merged with one that did not.
+//! - *Same state.* Disks with the same [`State`](crate::world::disk::State) read the same and have the same
+//!   crash states after any operations, apart from files that are deleted unread. The last crashes are also
+//!   of the same kind, which matters to the clocks.
 //!
-//! So the two runs differ in when the node is up again, and in nothing that an invariant could hold it to. First deaths
-//! are not merged at all: each image of each point is run.
+//! The two runs therefore differ only in when the node is up again, which no invariant can hold against it.
+//! First crashes are never merged: every state of every point is run.
 
 mod explore;
 mod survey;
@@ -34,22 +36,22 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// States of one death that are run at most, unless it is told otherwise.
+/// The default limit on the disk states that are run for one crash.
 pub const MOST_IMAGES: usize = 65_536;
 
-/// How deep recoveries are swept at most: the recovery from the recovery.
+/// The maximum depth: a crash during the recovery from a crash during recovery.
 pub const MOST_DEPTH: u8 = 2;
 
-/// What is swept.
+/// The scope of a sweep.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Whose lives; everybody's when empty.
+    /// The nodes to crash. Empty means all.
     pub nodes: Vec<NodeId>,
-    /// How deep recoveries are swept: 0 for not at all.
+    /// The number of nested recoveries to sweep. 0 sweeps none.
     pub depth: u8,
-    /// States of one death that are run at most. A death that could leave more is counted.
+    /// The maximum number of disk states to run for one crash. Crashes that exceed it are counted.
     pub most_images: usize,
-    /// The simulated time within which the first death lies.
+    /// The interval of simulated time in which the first crash must occur.
     pub within: Range<SimTime>,
 }
 
@@ -64,41 +66,41 @@ impl Default for Settings {
     }
 }
 
-/// One run to make.
+/// One run of a sweep.
 #[derive(Clone, Debug)]
 pub struct Job {
-    /// What is run.
+    /// The plan to run.
     pub plan: Plan,
-    /// What is looked at.
+    /// The crash points to inspect.
     pub probe: Probe,
 }
 
-/// What came of one run.
+/// The result of a [`Job`].
 #[derive(Clone, Debug)]
 pub struct Done {
-    /// Invariants broken, in order of time.
+    /// The violations, in order of time.
     pub violations: Vec<Violation>,
     /// Why it ended early, if it did.
     pub cut: Option<Cut>,
-    /// What was seen.
+    /// The results of the probe.
     pub probed: Probed,
 }
 
 impl Job {
-    /// Makes the run.
+    /// Runs the job.
     ///
     /// # Errors
-    /// [`RunError`].
+    /// [`RunError`] if the run has no outcome.
     pub fn run(&self, options: RunOptions) -> Result<Done, RunError> {
         let (Outcome { violations, cut, .. }, probed) = run_probed(&self.plan, options, self.probe.clone())?;
         Ok(Done { violations, cut, probed })
     }
 }
 
-/// Makes runs.
+/// Runs jobs for a sweep.
 pub trait Runner {
-    /// Makes all of these, in any order and on any threads, and gives what came of each in the order of the jobs; `None`
-    /// when it was interrupted.
+    /// Runs all jobs, in any order and on any threads. Returns their results in the order of `jobs`, or
+    /// `None` if interrupted.
     fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<Done, RunError>>>;
 }
 
@@ -108,54 +110,55 @@ pub enum Stopped {
     /// The runner was interrupted.
     #[error("it was interrupted")]
     Interrupted,
-    /// The plan as it is does not run to its end.
+    /// The unmodified plan does not run to its end.
     #[error("the plan does not finish even without a crash: {0:?}")]
     Cut(Cut),
     /// A run failed.
     #[error(transparent)]
     Run(#[from] RunError),
-    /// A node that the plan does not have.
+    /// The settings name a node that is not in the plan.
     #[error("there is no {0}")]
     NoNode(NodeId),
 }
 
-/// Counts of one depth: of first deaths, or of deaths in a recovery.
+/// The counts for one depth. Depth 0 holds the first crashes, and the others hold crashes during recovery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Level {
-    /// Points that were looked at.
+    /// The number of crash points.
     pub points: u64,
-    /// Distinct states that each of their deaths could leave, added up.
+    /// The total number of distinct states that their crashes could leave.
     pub images: u64,
-    /// Runs made: of every one of these states at depth 0, and further down of those not yet run from the same first point.
+    /// The number of runs: one per state at depth 0, and below that one per state not yet run from the same
+    /// first point.
     pub runs: u64,
-    /// Deaths that could leave more states than the limit.
+    /// The number of crashes that could leave more states than the limit.
     pub beyond: u64,
-    /// Runs whose recovery was not over at quiescence: from there on no fault may strike it.
+    /// The number of runs whose recovery was unfinished at quiescence, after which it cannot be crashed.
     pub late: u64,
 }
 
-/// Runs that one thing was found in.
+/// A finding, and the runs that showed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Broken {
-    /// How many.
+    /// The number of runs.
     pub runs: u64,
-    /// The deaths that lead to the first of them.
+    /// The crashes of the first such run.
     pub deaths: Vec<SweptDeath>,
-    /// What was seen there, in one line.
+    /// A one-line description of what that run showed.
     pub saw: String,
 }
 
-/// What came of some or all of a sweep. Tallies of parts add up to that of the whole, in any order but for which finding is
-/// the first.
+/// The results of all or part of a sweep. Partial tallies can be added in any order, which affects only the
+/// example that is kept for each finding.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
     /// By depth.
     pub levels: Vec<Level>,
-    /// Invariants broken, by id.
+    /// The violated invariants, by id.
     pub broken: BTreeMap<String, Broken>,
     /// Runs that a limit cut short.
     pub cut: Option<Broken>,
-    /// Runs that Groundhog itself failed at, or in which a death did not come as it was foreseen.
+    /// Runs in which Groundhog itself failed, or a crash did not occur as predicted.
     pub failed: Option<Broken>,
 }
 
@@ -166,7 +169,7 @@ impl Tally {
         &mut self.levels[depth]
     }
 
-    /// Adds what came later in the same sweep.
+    /// Adds the tally of a later part of the same sweep.
     pub fn add(&mut self, later: Tally) {
         for (depth, Level { points, images, runs, beyond, late }) in later.levels.into_iter().enumerate() {
             let level = self.level(depth);
@@ -186,12 +189,12 @@ impl Tally {
         }
     }
 
-    /// Runs in all.
+    /// The total number of runs.
     pub fn runs(&self) -> u64 {
         self.levels.iter().map(|level| level.runs).sum()
     }
 
-    /// Whether every invariant held in every run, and each run was whole and as it was foreseen.
+    /// Whether every run completed as predicted and without a violation.
     pub fn held(&self) -> bool {
         self.broken.is_empty() && self.cut.is_none() && self.failed.is_none()
     }

@@ -1,6 +1,6 @@
-//! The first look at a plan: which points there are.
+//! Finds the crash points of a plan before it is swept.
 //!
-//! Promise: the points counted here are those that are struck, all of them: `N of N` speaks of this N.
+//! The sweep crashes exactly these points, so their count is the total in its `N of N`.
 
 use super::{Done, Job, Probe, ProbedLife, Runner, Settings, Stopped};
 use crate::outcome::Violation;
@@ -11,50 +11,52 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// A node and the points of its first life.
+/// The crash points in a node's first incarnation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SweptNode {
-    /// Which.
+    /// The node.
     pub node: NodeId,
-    /// Its points, by number.
+    /// The indices of its points.
     pub points: Range<u64>,
-    /// Disk operations, of which at least one phase is a point.
+    /// The number of disk operations with a point in at least one phase.
     pub operations: u64,
-    /// Points at operations: a phase each.
+    /// The number of points at operations, one per phase.
     pub at_operations: u64,
-    /// Points at steps.
+    /// The number of points at steps of the engines.
     pub at_steps: u64,
 }
 
-/// What is to be swept.
+/// The crash points to sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Survey {
     /// The nodes that have points.
     pub nodes: Vec<SweptNode>,
-    /// Invariants that the plan breaks without any death, each the first time: no crash point is asked about these.
+    /// The first violation of each invariant that the plan violates without added crashes. The sweep ignores
+    /// these invariants.
     pub broken: Vec<Violation>,
 }
 
 impl Survey {
-    /// Looks at the first life of each node that is to be swept: runs the plan once for each, without a death.
+    /// Runs the unmodified plan once for each selected node, to list the crash points of its first
+    /// incarnation.
     ///
     /// # Errors
-    /// [`Stopped`]: the plan itself must run to its end.
+    /// [`Stopped`] if a node does not exist, or a run does not complete.
     pub fn of(plan: &Plan, settings: &Settings, runner: &mut dyn Runner) -> Result<Self, Stopped> {
         if let Some(node) = settings.nodes.iter().find(|node| node.index() >= plan.nodes.len()) {
             return Err(Stopped::NoNode(*node));
         }
         let all: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).collect();
         let nodes = if settings.nodes.is_empty() { &all } else { &settings.nodes };
-        let look = |node: &NodeId| {
+        let probe_job = |node: &NodeId| {
             let life = ProbedLife { images_of: 0..0, ..first_life(*node, settings) };
             Job { plan: plan.clone(), probe: Probe { life: Some(life) } }
         };
-        let seen = runner.run(nodes.iter().map(look).collect()).ok_or(Stopped::Interrupted)?;
+        let seen = runner.run(nodes.iter().map(probe_job).collect()).ok_or(Stopped::Interrupted)?;
         let mut survey = Self::default();
         for (node, done) in nodes.iter().zip(seen) {
-            let Done { violations, probed, .. } = whole(done?)?;
-            survey.nodes.extend(within(*node, &probed.points, settings));
+            let Done { violations, probed, .. } = require_complete(done?)?;
+            survey.nodes.extend(points_in_interval(*node, &probed.points, settings));
             for violation in violations {
                 if !survey.breaks(violation.invariant) {
                     survey.broken.push(violation);
@@ -64,18 +66,18 @@ impl Survey {
         Ok(survey)
     }
 
-    /// Whether the plan breaks this invariant without any death.
+    /// Whether the plan violates this invariant without added crashes.
     pub fn breaks(&self, invariant: &str) -> bool {
         self.broken.iter().any(|violation| violation.invariant == invariant)
     }
 
-    /// Points in all.
+    /// The total number of points.
     pub fn points(&self) -> u64 {
         self.nodes.iter().map(|node| node.points.end - node.points.start).sum()
     }
 }
 
-fn within(node: NodeId, points: &[Point], settings: &Settings) -> Option<SweptNode> {
+fn points_in_interval(node: NodeId, points: &[Point], settings: &Settings) -> Option<SweptNode> {
     let before = |time| points.partition_point(|point| point.time < time);
     let span = before(settings.within.start)..before(settings.within.end);
     let points = points.get(span.clone()).unwrap_or_default();
@@ -94,7 +96,7 @@ fn within(node: NodeId, points: &[Point], settings: &Settings) -> Option<SweptNo
     })
 }
 
-/// The look at a node's first life.
+/// A probe of all crash points in a node's first incarnation.
 pub(super) fn first_life(node: NodeId, settings: &Settings) -> ProbedLife {
     ProbedLife {
         node,
@@ -106,8 +108,8 @@ pub(super) fn first_life(node: NodeId, settings: &Settings) -> ProbedLife {
     }
 }
 
-/// A run of the plan itself, which must come to its end.
-pub(super) fn whole(done: Done) -> Result<Done, Stopped> {
+/// Fails if a run of the unmodified plan ended early.
+pub(super) fn require_complete(done: Done) -> Result<Done, Stopped> {
     match done.cut {
         Some(cut) => Err(Stopped::Cut(cut)),
         None => Ok(done),

@@ -1,7 +1,8 @@
-//! Leaving out: time after the failure, everything away from it, halves of actions and faults, and then one by one.
+//! Shrinking passes that remove things: the time after the failure, items unrelated to it, groups of actions
+//! and faults, and finally single ones.
 //!
-//! A fault that waits for a place in a node's third life waits in vain once an earlier death is gone. It is put right: the
-//! candidate as it would be read, and the one put right, are both tried.
+//! Removing a crash renumbers the node's later incarnations, so a fault aimed at one of them might never
+//! trigger. Each candidate is therefore tried both with adjusted incarnation numbers and unchanged.
 
 use super::search::Search;
 use super::{Over, Seen, nodes, times, values};
@@ -10,10 +11,10 @@ use crate::units::{ActionId, FaultId, Life, NodeId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
-/// Candidates that are handed to a runner at once, at most: what a batch holds is bounded.
-const MOST_AT_ONCE: usize = 32;
+/// The maximum number of candidates in one batch, which bounds memory use.
+const MAX_BATCH: usize = 32;
 
-/// From this many items on, leaving out single ones waits until the plan has become smaller.
+/// With more items than this, the expensive passes wait until the plan is smaller.
 const FEW: usize = 24;
 
 /// Up to this many items, most are needed, so removing groups first does not save runs.
@@ -22,14 +23,14 @@ const HANDFUL: usize = 8;
 /// How long a run continues past the time of the violation after a removal.
 const SLACK_US: u64 = 10_000;
 
-/// Something that can be left out of a plan.
+/// An action or fault that can be removed from a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Item {
     Action(ActionId),
     Fault(FaultId),
 }
 
-/// Everything that can be left out, in the order in which it happens; what never did comes last.
+/// All items in the order in which they occurred. Faults that never began come last.
 fn items(plan: &Plan, seen: &Seen) -> Vec<Item> {
     let actions = plan.actions.iter().map(|action| (SimTime::from_us(action.at_us), Item::Action(action.id)));
     let faults = plan.faults.iter().map(|fault| {
@@ -40,83 +41,85 @@ fn items(plan: &Plan, seen: &Seen) -> Vec<Item> {
     in_order.into_iter().map(|(_, item)| item).collect()
 }
 
-/// Everything whose nodes are like this.
-fn naming(plan: &Plan, wanted: impl Fn(&BTreeSet<NodeId>) -> bool) -> BTreeSet<Item> {
+/// The items whose set of nodes satisfies `wanted`.
+fn items_by_nodes(plan: &Plan, wanted: impl Fn(&BTreeSet<NodeId>) -> bool) -> BTreeSet<Item> {
     let actions = plan.actions.iter().filter(|action| wanted(&nodes::of_action(plan, action)));
     let faults = plan.faults.iter().filter(|fault| wanted(&nodes::of_fault(plan, fault)));
     actions.map(|action| Item::Action(action.id)).chain(faults.map(|fault| Item::Fault(fault.id))).collect()
 }
 
-/// The plan without some of its items: put right, and as it is left where that is another plan.
-fn without(plan: &Plan, seen: &Seen, left_out: &BTreeSet<Item>) -> Vec<Plan> {
+/// Candidates without the `removed` items: first with adjusted incarnation numbers, then unadjusted if that
+/// differs.
+fn without(plan: &Plan, seen: &Seen, removed: &BTreeSet<Item>) -> Vec<Plan> {
     let mut rest = plan.clone();
-    rest.actions.retain(|action| !left_out.contains(&Item::Action(action.id)));
-    rest.faults.retain(|fault| !left_out.contains(&Item::Fault(fault.id)));
+    rest.actions.retain(|action| !removed.contains(&Item::Action(action.id)));
+    rest.faults.retain(|fault| !removed.contains(&Item::Fault(fault.id)));
     // If the violation comes after the planned end, an item could seem necessary only because it keeps the run draining.
     if let Some(broken) = &seen.broken
         && SimTime::from_us(plan.end_us) < broken.at
         && broken.at < seen.covered
-        && !left_out.is_empty()
+        && !removed.is_empty()
     {
         rest.end_us = broken.at.as_us() + SLACK_US;
     }
-    let mut right = rest.clone();
-    let gone: Vec<&Fault> =
-        plan.faults.iter().filter(|fault| left_out.contains(&Item::Fault(fault.id))).collect();
-    for fault in &mut right.faults {
-        earlier_lives(fault, &gone, seen);
+    let mut adjusted = rest.clone();
+    let removed_faults: Vec<&Fault> =
+        plan.faults.iter().filter(|fault| removed.contains(&Item::Fault(fault.id))).collect();
+    for fault in &mut adjusted.faults {
+        adjust_incarnation(fault, &removed_faults, seen);
     }
-    if right == rest { vec![rest] } else { vec![right, rest] }
+    if adjusted == rest { vec![rest] } else { vec![adjusted, rest] }
 }
 
-/// A fault that strikes in a later life than it would without the deaths that are gone.
-fn earlier_lives(fault: &mut Fault, gone: &[&Fault], seen: &Seen) {
+/// Lowers the incarnation that a fault is aimed at by the number of removed crashes that preceded it on its
+/// node.
+fn adjust_incarnation(fault: &mut Fault, removed_faults: &[&Fault], seen: &Seen) {
     let Some(began) = seen.began.get(&fault.id) else { return };
     let (When::Operation { node, life, .. } | When::Step { node, life, .. } | When::Poll { node, life, .. }) =
         &mut fault.at
     else {
         return;
     };
-    let deaths = gone.iter().filter(|death| {
-        let of_node = matches!(&death.kind, FaultKind::Crash { node: whose, .. } if whose == node);
-        of_node && seen.began.get(&death.id).is_some_and(|at| at < began)
+    let crashes = removed_faults.iter().filter(|crash| {
+        let of_node = matches!(&crash.kind, FaultKind::Crash { node: crashed, .. } if crashed == node);
+        of_node && seen.began.get(&crash.id).is_some_and(|at| at < began)
     });
-    *life = Life(life.0.saturating_sub(u32::try_from(deaths.count()).unwrap_or(u32::MAX)));
+    *life = Life(life.0.saturating_sub(u32::try_from(crashes.count()).unwrap_or(u32::MAX)));
 }
 
-/// Cheap steps that leave out much: once, at the beginning.
-pub(super) fn roughly(search: &mut Search<'_>) -> Result<(), Over> {
-    // Signatures by keyed hash: the same verdicts for the same plan, in a tenth of the time.
+/// Cheap steps that remove a lot. They run once, at the start.
+pub(super) fn coarse(search: &mut Search<'_>) -> Result<(), Over> {
+    // Keyed hashes give the same verdicts as signatures in a tenth of the time.
     if !search.best.protection.is_external() {
         search.try_one(Plan { crypto: Crypto::KeyedHash, ..search.best.clone() })?;
     }
     times::end_after_failure(search)?;
-    let never = search.best.faults.iter().filter(|fault| !search.seen.began.contains_key(&fault.id));
-    let never = never.map(|fault| Item::Fault(fault.id)).collect();
-    leave_out(search, &never)?;
+    let never_began = search.best.faults.iter().filter(|fault| !search.seen.began.contains_key(&fault.id));
+    let never_began = never_began.map(|fault| Item::Fault(fault.id)).collect();
+    try_without(search, &never_began)?;
     if let Some(node) = search.seen.broken.as_ref().and_then(|broken| broken.node) {
-        let away = naming(&search.best, |nodes| !nodes.contains(&node));
-        if leave_out(search, &away)? {
-            nodes::fewer(search)?;
+        let unrelated = items_by_nodes(&search.best, |nodes| !nodes.contains(&node));
+        if try_without(search, &unrelated)? {
+            nodes::remove_unused(search)?;
         }
     }
     if search.best.protection.is_external() {
-        return frugally(search);
+        return remove_in_few_runs(search);
     }
     let faults = search.best.faults.iter().map(|fault| Item::Fault(fault.id)).collect();
-    leave_out(search, &faults)?;
+    try_without(search, &faults)?;
     for kind in kinds(&search.best) {
-        leave_out(search, &kind)?;
+        try_without(search, &kind)?;
     }
     let all = items(&search.best, &search.seen).len();
     chunks(search, all.div_ceil(2))?;
-    nodes::fewer(search)?;
+    nodes::remove_unused(search)?;
     times::end_after_failure(search)
 }
 
-/// Cuts in few runs, assuming that the failure needs about one item of each kind. Faults go first, because every crash starts
-/// another process.
-fn frugally(search: &mut Search<'_>) -> Result<(), Over> {
+/// Shrinks in few runs, assuming that the failure needs about one item of each kind. Faults go first, because
+/// every crash starts another process.
+fn remove_in_few_runs(search: &mut Search<'_>) -> Result<(), Over> {
     let faults = search.best.faults.iter().map(|fault| Item::Fault(fault.id)).collect();
     for group in std::iter::once(faults).chain(kinds(&search.best).into_iter().rev()) {
         while keep_half(search, &group)? {}
@@ -125,7 +128,7 @@ fn frugally(search: &mut Search<'_>) -> Result<(), Over> {
     if all > HANDFUL {
         chunks(search, all.div_ceil(2))?;
     }
-    nodes::fewer(search)
+    nodes::remove_unused(search)
 }
 
 /// Keeps only the later or the earlier half of what remains of `group`.
@@ -142,13 +145,13 @@ fn keep_half(search: &mut Search<'_>, group: &BTreeSet<Item>) -> Result<bool, Ov
     Ok(search.try_any(candidates)?.is_some())
 }
 
-/// Everything that can be left out in small parts: items, nodes and links with all that needs them, and injected bugs.
-pub(super) fn finely(search: &mut Search<'_>) -> Result<(), Over> {
+/// Fine-grained removals: items, nodes and links with everything that depends on them, and injected bugs.
+pub(super) fn fine(search: &mut Search<'_>) -> Result<(), Over> {
     let all = items(&search.best, &search.seen).len();
     chunks(search, if all > FEW { all.div_ceil(2) } else { 4.min(all) })?;
-    first_of_bursts(search)?;
-    one_by_one_with_aims(search)?;
-    nodes::fewer(search)?;
+    trim_burst_starts(search)?;
+    remove_and_retarget(search)?;
+    nodes::remove_unused(search)?;
     single_parts(search)
 }
 
@@ -157,40 +160,42 @@ pub(super) fn single_parts(search: &mut Search<'_>) -> Result<(), Over> {
     chunks(search, 1)?;
     whole_nodes(search)?;
     whole_links(search)?;
-    for place in (0..search.best.bugs.len()).rev() {
+    for index in (0..search.best.bugs.len()).rev() {
         let mut plan = search.best.clone();
-        plan.bugs.remove(place);
+        plan.bugs.remove(index);
         search.try_one(plan)?;
     }
     Ok(())
 }
 
-/// The actions of a plan by what is done, the rarest first.
+/// The plan's actions grouped by kind, smallest group first.
 fn kinds(plan: &Plan) -> Vec<BTreeSet<Item>> {
     let mut kinds: BTreeMap<Option<String>, BTreeSet<Item>> = BTreeMap::new();
     for action in &plan.actions {
-        let does = action.act.fields().get("do").map(ToString::to_string);
-        kinds.entry(does).or_default().insert(Item::Action(action.id));
+        let kind = action.act.fields().get("do").map(ToString::to_string);
+        kinds.entry(kind).or_default().insert(Item::Action(action.id));
     }
     let mut kinds: Vec<BTreeSet<Item>> = kinds.into_values().collect();
     kinds.sort_by_key(BTreeSet::len);
     kinds
 }
 
-fn leave_out(search: &mut Search<'_>, items: &BTreeSet<Item>) -> Result<bool, Over> {
+fn try_without(search: &mut Search<'_>, items: &BTreeSet<Item>) -> Result<bool, Over> {
     let candidates = without(&search.best, &search.seen, items);
     Ok(search.try_any(candidates)?.is_some())
 }
 
-/// Runs of neighbouring items, from `size` down to single ones, by default the latest first; single ones until none can be left out.
+/// Removes chunks of consecutive items, halving `size` down to 1, and then single items until none can be
+/// removed. By default the latest go first.
 fn chunks(search: &mut Search<'_>, mut size: usize) -> Result<(), Over> {
-    while size > 0 && (sweep(search, size)? || size > 1) {
+    while size > 0 && (remove_chunks_once(search, size)? || size > 1) {
         size = size.div_ceil(2);
     }
     Ok(())
 }
 
-fn sweep(search: &mut Search<'_>, size: usize) -> Result<bool, Over> {
+/// Tries to remove each chunk of `size` items once, and returns whether any removal was accepted.
+fn remove_chunks_once(search: &mut Search<'_>, size: usize) -> Result<bool, Over> {
     let mut end = items(&search.best, &search.seen).len();
     let mut progress = false;
     while end > 0 {
@@ -200,37 +205,37 @@ fn sweep(search: &mut Search<'_>, size: usize) -> Result<bool, Over> {
         }
         end = end.min(all.len());
         let mut candidates = Vec::new();
-        // For each candidate, where its run of items begins.
+        // The index of the first removed item in each candidate.
         let mut begins = Vec::new();
         let mut to = end;
-        while to > 0 && candidates.len() < MOST_AT_ONCE {
+        while to > 0 && candidates.len() < MAX_BATCH {
             let from = to.saturating_sub(size);
-            let left_out = all[from..to].iter().copied().collect();
-            candidates.extend(without(&search.best, &search.seen, &left_out));
+            let removed = all[from..to].iter().copied().collect();
+            candidates.extend(without(&search.best, &search.seen, &removed));
             begins.resize(candidates.len(), from);
             to = from;
         }
         let found = search.try_any(candidates)?;
         progress |= found.is_some();
-        end = found.map_or(to, |place| begins[place]);
+        end = found.map_or(to, |index| begins[index]);
     }
     Ok(progress)
 }
 
-/// The first messages of each burst, such as those that came before anybody was ready. The last ones go where values become
-/// simpler.
-fn first_of_bursts(search: &mut Search<'_>) -> Result<(), Over> {
+/// Removes the first messages of each burst, such as those sent before any node was ready. The value passes
+/// remove the last ones by lowering the count.
+fn trim_burst_starts(search: &mut Search<'_>) -> Result<(), Over> {
     if search.best.actions.len() > FEW {
         return Ok(());
     }
-    for place in 0..search.best.actions.len() {
+    for index in 0..search.best.actions.len() {
         let plan = &search.best;
-        let act = &plan.actions[place].act;
+        let act = &plan.actions[index].act;
         let (count, every_us) = (act.number("count"), act.number("every_us"));
         let with_last = |left: u64| {
             let (mut plan, mut fields) = (plan.clone(), act.fields());
             fields.insert("count".to_owned(), left.into());
-            let burst = &mut plan.actions[place];
+            let burst = &mut plan.actions[index];
             burst.at_us = burst.at_us.saturating_add(every_us.saturating_mul(count - left));
             burst.act = Entry::of(&fields);
             plan
@@ -242,46 +247,47 @@ fn first_of_bursts(search: &mut Search<'_>) -> Result<(), Over> {
     Ok(())
 }
 
-/// Single items, with what else is aimed at a place in a life aimed a little elsewhere: an operation's number moves when
-/// a message before it is gone.
-fn one_by_one_with_aims(search: &mut Search<'_>) -> Result<(), Over> {
+/// Removes single items while shifting the triggers of the remaining faults slightly, because removing a
+/// message renumbers the operations after it.
+fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), Over> {
     let all = items(&search.best, &search.seen);
     if all.len() > FEW {
         return Ok(());
     }
     for item in all.into_iter().rev() {
         let rest = without(&search.best, &search.seen, &BTreeSet::from([item]));
-        let mut aimed: Vec<Plan> =
-            rest.iter().flat_map(|plan| times::aimed_elsewhere(plan, &search.seen)).collect();
+        let mut retargeted: Vec<Plan> =
+            rest.iter().flat_map(|plan| times::with_shifted_triggers(plan, &search.seen)).collect();
         if let Some(action) = search.best.actions.iter().find(|action| item == Item::Action(action.id)) {
-            aimed.extend(rest.iter().filter_map(|plan| values::renumbered(plan, action.act.number("count"))));
+            retargeted
+                .extend(rest.iter().filter_map(|plan| values::renumbered(plan, action.act.number("count"))));
         }
-        search.try_any(aimed)?;
+        search.try_any(retargeted)?;
     }
     Ok(())
 }
 
-/// Each node with everything that names it.
+/// Removes each node, together with the items that refer to it.
 fn whole_nodes(search: &mut Search<'_>) -> Result<(), Over> {
     for node in (0..search.best.nodes.len() as u16).rev().map(NodeId) {
         let plan = &search.best;
-        let left_out = naming(plan, |nodes| nodes.contains(&node));
-        let rest = without(plan, &search.seen, &left_out);
+        let removed = items_by_nodes(plan, |nodes| nodes.contains(&node));
+        let rest = without(plan, &search.seen, &removed);
         search.try_any(rest.iter().map(|plan| nodes::without(plan, node)).collect())?;
     }
     Ok(())
 }
 
-/// Each link, and where that is not possible with everything that names both its ends.
+/// Removes each link: alone if possible, and otherwise with the items that refer to both of its ends.
 fn whole_links(search: &mut Search<'_>) -> Result<(), Over> {
-    for place in (0..search.best.links.len()).rev() {
+    for index in (0..search.best.links.len()).rev() {
         let plan = &search.best;
-        let ends = [plan.links[place].a, plan.links[place].b];
-        let left_out = naming(plan, |nodes| ends.iter().all(|end| nodes.contains(end)));
-        let mut rest = without(plan, &search.seen, &left_out);
+        let ends = [plan.links[index].a, plan.links[index].b];
+        let removed = items_by_nodes(plan, |nodes| ends.iter().all(|end| nodes.contains(end)));
+        let mut rest = without(plan, &search.seen, &removed);
         rest.insert(0, plan.clone());
         for plan in &mut rest {
-            plan.links.remove(place);
+            plan.links.remove(index);
         }
         search.try_any(rest)?;
     }
