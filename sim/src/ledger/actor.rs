@@ -4,22 +4,21 @@ use crate::units::{Life, NodeId};
 use groundhog_engine::host::observe::Encode;
 use std::fmt;
 
-/// One of the tasks of a life.
+/// Identifies a task of an incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
-    /// The first of a life: it opens the engines, then starts a reader for each lane that opens.
+    /// The first task of an incarnation. It opens the engines, then starts a reader for each lane that opens.
     Open,
-    /// One that a protection's program of the node started: what it does, of which traffic, such as `application`, and for
-    /// which peer, where that tells it from others.
+    /// A task that the protection's node code started.
     Program {
         /// What it does, such as `reader`.
         does: &'static str,
-        /// Of what; empty where it does one thing alone.
+        /// The traffic that it handles, such as `application`. Empty if there is only one kind.
         of: &'static str,
-        /// For whom.
+        /// The peer that it serves, if that distinguishes it from other tasks.
         peer: Option<NodeId>,
     },
-    /// Started by an engine, by the engine's name for it, such as `commit-writer`.
+    /// A task that an engine started, with the engine's name for it, such as `commit-writer`.
     Engine(&'static str),
 }
 
@@ -45,24 +44,24 @@ impl Encode for Task {
     }
 }
 
-/// Who was at work.
+/// The cause of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doer {
-    /// A task of one life.
+    /// A task of a node.
     Task {
-        /// Whose.
+        /// The node.
         node: NodeId,
-        /// In which life.
+        /// Its incarnation.
         life: Life,
-        /// Which of its tasks.
+        /// The task.
         task: Task,
     },
-    /// No task: the world, because this was due.
+    /// The world itself, with a description of what it was handling.
     World(&'static str),
 }
 
 impl Doer {
-    /// The node and the life of a task.
+    /// The node and incarnation, if this is a task.
     pub const fn place(&self) -> Option<(NodeId, Life)> {
         match self {
             Self::Task { node, life, .. } => Some((*node, *life)),
@@ -70,7 +69,7 @@ impl Doer {
         }
     }
 
-    /// The task without its node, as a report names it; for the world, what was due.
+    /// The name in reports: the task without its node, or what the world was handling.
     pub fn task(&self) -> String {
         match self {
             Self::Task { task, .. } => task.to_string(),
@@ -84,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_task_is_named_with_its_node_and_the_world_with_what_was_due() {
+    fn tasks_and_world_steps_have_readable_names() {
         let (node, life) = (NodeId(3), Life(1));
         let names = [
             (Task::Open, "open (opens the engine, starts the readers)"),

@@ -9,15 +9,15 @@ use std::ops::Range;
 /// One recorded event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedEvent {
-    /// Its place in the run, from 0.
+    /// Its index in the run, from 0.
     pub index: u64,
     /// True simulated time.
     pub at: SimTime,
-    /// Where it happened: the node that the event names, or else the one whose task was at work.
+    /// The node that the event names, or else the node of the running task.
     pub node: Option<NodeId>,
-    /// In which of the node's lives, where that is known.
+    /// The node's incarnation, if known.
     pub life: Option<Life>,
-    /// The task that was at work, or what was due where it was none.
+    /// The running task, or what the world was handling if there was none.
     pub task: String,
     /// Its encoding.
     pub encoded: Vec<u8>,
@@ -26,7 +26,7 @@ pub struct RecordedEvent {
 }
 
 impl RecordedEvent {
-    /// What a sink is shown, kept.
+    /// Makes an owned copy of a timeline line.
     pub fn of(line: &Line<'_>) -> Self {
         let (node, life) = line.place();
         let Line { index, at, doer, encoded, text, .. } = *line;
@@ -37,23 +37,23 @@ impl RecordedEvent {
 /// The first event that differs between two runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Divergence {
-    /// Its place in both runs, from 0.
+    /// Its index in both runs, from 0.
     pub index: u64,
-    /// What the first run had there; nothing when it ended before.
+    /// The event in the first run, or `None` if that run had ended.
     pub left: Option<RecordedEvent>,
-    /// What the second run had there.
+    /// The event in the second run, or `None` if that run had ended.
     pub right: Option<RecordedEvent>,
 }
 
-/// The events among which two runs part, by their checkpoints; `None` when they are equal throughout. A checkpoint covers
-/// every event before it, so the first that differs lies here.
+/// The range of event indices in which two runs first differ, or `None` if their checkpoints are equal. Each
+/// checkpoint covers all earlier events, so the first unequal one gives the range.
 pub fn first_unlike_interval(left: &[[u8; 8]], right: &[[u8; 8]]) -> Option<Range<u64>> {
     let common = left.iter().zip(right).take_while(|(left, right)| left == right).count();
     let first = common as u64 * CHECKPOINT_EVENTS;
     (common < left.len().max(right.len())).then_some(first..first + CHECKPOINT_EVENTS)
 }
 
-/// Compares a run, event by event while it goes on, with the events of another.
+/// Compares the events of a run in progress with those of another run.
 #[derive(Debug)]
 pub struct Lockstep<E> {
     others: E,
@@ -61,13 +61,13 @@ pub struct Lockstep<E> {
 }
 
 impl<E: Iterator<Item = RecordedEvent>> Lockstep<E> {
-    /// Beside the other run's events, in their order.
+    /// Creates a comparison with the other run's events, which must be in order.
     pub const fn beside(others: E) -> Self {
         Self { others, found: None }
     }
 
-    /// Takes this run's next event and gives whether the two are still equal. After the first difference nothing more is
-    /// compared.
+    /// Compares this run's next event, and returns whether the runs are still equal. Comparison stops at the
+    /// first difference.
     pub fn event(&mut self, line: &Line<'_>) -> bool {
         if self.found.is_some() {
             return false;
@@ -80,7 +80,7 @@ impl<E: Iterator<Item = RecordedEvent>> Lockstep<E> {
         false
     }
 
-    /// This run is over: the first event that differs, if any does.
+    /// Ends the comparison, and returns the first difference, if any.
     #[must_use]
     pub fn end(mut self) -> Option<Divergence> {
         self.found.or_else(|| {

@@ -133,7 +133,7 @@ impl Event<'_> {
         event.dispatched()
     }
 
-    /// The number of its kind, a protection's own kinds included: every kind has its own, below
+    /// The number of its kind, including protection-specific kinds. Numbers are unique and below
     /// [`KIND_NUMBERS`](super::mask::KIND_NUMBERS).
     #[doc(hidden)]
     #[inline]
@@ -156,7 +156,7 @@ impl Event<'_> {
         }
     }
 
-    /// Appends its encoding, as of an event that happened at `at`.
+    /// Appends the encoding of the event and its time `at`.
     #[doc(hidden)]
     #[inline]
     pub fn encode(&self, at: SimTime, out: &mut Vec<u8>) {
@@ -191,17 +191,17 @@ impl Event<'_> {
         }
     }
 
-    /// Says in words what happened.
+    /// Appends a description of the event.
     ///
     /// # Errors
-    /// Those of `out`.
+    /// If writing to `out` fails.
     #[doc(hidden)]
     pub fn say(&self, out: &mut String, names: &Names) -> fmt::Result {
         let whose: Whose<'_> = &|did| (names.account_of)(did).map(|node| node.0);
         match *self {
             Self::Booted { wall, .. } => write!(out, "wall {wall}"),
             Self::Ready { .. } | Self::Quiesced => Ok(()),
-            // A panic's message may have lines of its own.
+            // A panic message may span several lines, so collapse its whitespace.
             Self::Panicked { message, .. } => {
                 message.split_whitespace().try_for_each(|word| write!(out, "{word} "))
             }
@@ -267,7 +267,7 @@ impl Event<'_> {
     }
 }
 
-/// A message as a line goes on, where there is one.
+/// Formats an optional message id as the suffix of a timeline line.
 #[doc(hidden)]
 pub struct OfMessage(pub Option<MessageId>);
 
@@ -277,7 +277,7 @@ impl fmt::Display for OfMessage {
     }
 }
 
-/// Which copy of a message it is, as a line goes on. The original goes without saying.
+/// Formats a copy number as the suffix of a timeline line. The original has no suffix.
 #[doc(hidden)]
 pub struct Copy(pub u32);
 

@@ -6,9 +6,9 @@ use super::event::Event;
 use crate::units::SimTime;
 use sha2::{Digest, Sha256};
 
-/// Events between two checkpoints.
+/// The number of events between two checkpoints.
 pub const CHECKPOINT_EVENTS: u64 = 1_024;
-/// Encoded bytes that are gathered before they are hashed.
+/// The number of encoded bytes to buffer before hashing.
 const BUFFER_BYTES: usize = 4_096;
 
 /// The fingerprint of the events so far.
@@ -23,7 +23,7 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// Takes one event in.
+    /// Adds an event to the hash.
     #[inline]
     pub fn record(&mut self, at: SimTime, event: &Event<'_>) {
         if self.buffer.len() >= BUFFER_BYTES {
@@ -37,7 +37,7 @@ impl Fingerprint {
         self.events += 1;
     }
 
-    /// Counts one event that is not taken in.
+    /// Counts an event without hashing it.
     pub fn skip(&mut self) {
         self.events += 1;
     }
@@ -47,7 +47,7 @@ impl Fingerprint {
         &self.buffer[self.last..]
     }
 
-    /// Events so far.
+    /// The number of events so far.
     pub const fn events(&self) -> u64 {
         self.events
     }

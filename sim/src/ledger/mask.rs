@@ -1,6 +1,6 @@
-//! Sets of kinds of events: what an invariant reads.
+//! Sets of event kinds, with which an invariant selects the events that it reads.
 
-/// How many numbers a kind of event may have: every kind's number is below this.
+/// The exclusive upper bound on the numbers of event kinds.
 pub const KIND_NUMBERS: usize = 64;
 
 /// The mask of these variants of [`EventKind`](super::event::EventKind).
@@ -22,7 +22,7 @@ impl EventMask {
     /// No kind.
     pub const NONE: Self = Self(0);
 
-    /// The kinds of these numbers.
+    /// The set of the kinds with these numbers.
     pub const fn of(numbers: &[u8]) -> Self {
         let mut bits = 0;
         let mut at = 0;
@@ -33,7 +33,7 @@ impl EventMask {
         Self(bits)
     }
 
-    /// Whether it holds the kind of this number.
+    /// Whether the set contains the kind with this number.
     pub const fn holds(self, number: u8) -> bool {
         self.0 >> number & 1 == 1
     }

@@ -68,7 +68,7 @@ pub trait Monitor: Send {
 pub struct Readers {
     /// Runs the checkers.
     pub monitor: Box<dyn Monitor>,
-    /// What a timeline calls things.
+    /// The names to use in a timeline.
     pub names: Names,
     /// Which traffic an event is about.
     pub subjects: Box<dyn Subjects>,
@@ -81,7 +81,7 @@ pub struct LedgerOptions {
     pub invariants: selection::InvariantSelection,
     /// Skips hashing, to measure its cost. The fingerprint is then that of an empty run.
     pub unhashed: bool,
-    /// Takes every event as a line of the timeline.
+    /// Receives every event as a timeline line.
     #[doc(hidden)]
     pub sink: Option<Sink>,
 }
@@ -196,11 +196,11 @@ impl Ledger {
 
     /// Produces the outcome. `whole` is false if the run was cut short.
     pub fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool) -> Outcome {
-        let figures = self.readers.monitor.finish(at, view, whole, &mut self.broken);
+        let outcome = self.readers.monitor.finish(at, view, whole, &mut self.broken);
         let mut violations = std::mem::take(&mut self.broken);
         violations.sort_by_key(|violation| violation.at);
         let events = self.fingerprint.events();
         let (fingerprint, checkpoints) = std::mem::take(&mut self.fingerprint).finish();
-        Outcome { fingerprint, checkpoints, events, violations, ..figures }
+        Outcome { fingerprint, checkpoints, events, violations, ..outcome }
     }
 }

@@ -6,30 +6,30 @@ use crate::units::{FaultId, Lane, Life, NodeId, SimTime};
 use groundhog_engine::identity::Did;
 use std::collections::BTreeMap;
 
-/// Columns of a line before what happened: time, place, kind.
+/// The width of the time, node and kind columns that precede an event's description.
 pub const HEAD_COLUMNS: usize = 35;
 
-/// Whose account a DID is.
+/// Maps a DID to the node that owns the account.
 pub type AccountOf = Box<dyn Fn(&Did) -> Option<NodeId> + Send>;
 
-/// What things are called.
+/// The names of accounts, lanes and faults in a timeline.
 pub struct Names {
-    /// The node of an account; strangers are called by their DIDs.
+    /// Finds the node of an account. Unknown accounts are shown as DIDs.
     pub account_of: AccountOf,
-    /// What the protection calls its lanes, by number.
+    /// The protection's lane names, by number.
     pub lanes: &'static [&'static str],
     /// What each fault does, in words.
     pub faults: BTreeMap<FaultId, String>,
 }
 
 impl Names {
-    /// Those of a run of `plan`.
+    /// Creates the names for a run of `plan`.
     pub fn new(account_of: AccountOf, lanes: &'static [&'static str], plan: &Plan) -> Self {
         let labels = plan.faults.iter().map(|fault| (fault.id, plan.told(fault).label()));
         Self { account_of, lanes, faults: labels.collect() }
     }
 
-    /// What a lane is called.
+    /// The name of a lane.
     pub fn lane(&self, lane: Lane) -> &'static str {
         self.lanes.get(usize::from(lane.0)).copied().unwrap_or("traffic")
     }
@@ -43,10 +43,10 @@ impl Names {
     }
 }
 
-/// A line without its time and its place, for whoever says those beside it.
+/// Strips the time and node from a line, for callers that show them separately.
 pub fn without_time_and_place(line: &str) -> &str {
     let after_time = line.split_once(" s ").map_or(line, |(_, rest)| rest);
-    // A place, or nothing, stands before the first space.
+    // The node, which may be empty, ends at the first space.
     after_time.split_once(' ').map_or(after_time, |(_, rest)| rest).trim_start()
 }
 

@@ -6,28 +6,28 @@ use super::names::{Names, line_head};
 use crate::outcome::Violation;
 use crate::units::{Lane, Life, NodeId, SimTime};
 
-/// One line of a timeline: an event, and what it was seen to be.
+/// One line of a timeline: an event with its text and context.
 #[derive(Clone, Copy, Debug)]
 pub struct Line<'a> {
-    /// The event's place in the run, from 0.
+    /// The event's index in the run, from 0.
     pub index: u64,
     /// True simulated time.
     pub at: SimTime,
     /// Where it happened, if at one node.
     pub node: Option<NodeId>,
-    /// Who was at work.
+    /// The task or world step that caused it.
     pub doer: Doer,
-    /// The traffic that it is about, in order; none for most events of the disk.
+    /// The traffic that it concerns, in order. Empty for most disk events.
     pub subjects: &'a [Subject],
-    /// What the protection calls its lanes, by number.
+    /// The protection's lane names, by number.
     pub lanes: &'static [&'static str],
     /// The event itself.
     pub event: &'a Event<'a>,
     /// The text.
     pub text: &'a str,
-    /// Its encoding, which alone tells two events apart.
+    /// Its encoding. Unlike the text, this distinguishes any two different events.
     pub encoded: &'a [u8],
-    /// What invariants said to it. What they say once the run is over is in the outcome alone.
+    /// The violations that this event caused. Those found at the end of the run appear only in the outcome.
     pub broken: &'a [Violation],
 }
 
@@ -42,12 +42,12 @@ impl Line<'_> {
         self.text.get(self.head().len()..).unwrap_or_default().trim()
     }
 
-    /// What the lane of some traffic is called.
+    /// The name of a subject's lane.
     pub fn lane(&self, subject: &Subject) -> &'static str {
         self.lanes.get(usize::from(subject.lane.0)).copied().unwrap_or("traffic")
     }
 
-    /// The node and life that the event names, or else those of the task that was at work.
+    /// The node and incarnation that the event names, or else those of the running task.
     pub fn place(&self) -> (Option<NodeId>, Option<Life>) {
         let (node, life) = self.event.place();
         match self.doer.place() {
@@ -57,22 +57,22 @@ impl Line<'_> {
     }
 }
 
-/// Takes the lines of a timeline.
+/// Receives the lines of a timeline.
 pub type Sink = Box<dyn FnMut(&Line<'_>) + Send>;
 
 /// Traffic of one kind between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Subject {
-    /// Who sends it.
+    /// The sender.
     pub origin: NodeId,
-    /// Whom it is for.
+    /// The final receiver.
     pub destination: NodeId,
     /// The lane that it travels on.
     pub lane: Lane,
 }
 
-/// Says which traffic an event is about, for whoever looks for some.
+/// Determines which traffic each event concerns, so that a timeline can be filtered.
 pub trait Subjects: Send {
-    /// The subjects of one event, in order and each once. Is told of every event in order.
+    /// The distinct subjects of an event, in order. Must be called for every event, in order.
     fn of(&mut self, at: SimTime, event: &Event<'_>, names: &Names) -> &[Subject];
 }

@@ -1,4 +1,4 @@
-//! When faults were on, for shading.
+//! Collects the intervals in which faults were active, which charts show as shading.
 
 use super::event::Event;
 use crate::outcome::FaultSpan;
@@ -6,12 +6,12 @@ use crate::plan::{DiskFault, FaultKind, Plan};
 use crate::units::{FaultId, NodeId, SimTime};
 use std::collections::BTreeMap;
 
-/// Reads when faults begin and end.
+/// Builds a [`FaultSpan`] for each fault from the events of a run.
 #[derive(Default)]
 pub struct FaultSpans {
     spans: Vec<FaultSpan>,
-    /// Where the span of each fault stands that is on, with the node that it took down until that boots again.
-    lasting: BTreeMap<FaultId, (usize, Option<NodeId>)>,
+    /// For each active fault, the index of its span and the node that it crashed, if any.
+    active: BTreeMap<FaultId, (usize, Option<NodeId>)>,
 }
 
 impl FaultSpans {
@@ -20,17 +20,17 @@ impl FaultSpans {
     pub fn event(&mut self, at: SimTime, event: &Event<'_>, plan: &Plan) {
         match *event {
             Event::FaultBegan { fault } => self.began(at, fault, plan),
-            // One that takes a node down ends when that boots again.
-            Event::Booted { node, .. } => self.end(at, |_, taken_down| taken_down == Some(node)),
-            Event::Quiesced => self.end(at, |_, taken_down| taken_down.is_none()),
+            // The span of a crash ends when the node boots again.
+            Event::Booted { node, .. } => self.end(at, |_, crashed| crashed == Some(node)),
+            Event::Quiesced => self.end(at, |_, crashed| crashed.is_none()),
             Event::FaultEnded { fault } => {
-                self.end(at, |lasting, taken_down| lasting == fault && taken_down.is_none());
+                self.end(at, |active, crashed| active == fault && crashed.is_none());
             }
             _ => {}
         }
     }
 
-    /// The run is over: every span, in order of its begin.
+    /// Closes the open spans at the end of the run, and returns all spans in order of start.
     pub fn finish(&mut self, at: SimTime) -> Vec<FaultSpan> {
         self.end(at, |_, _| true);
         std::mem::take(&mut self.spans)
@@ -38,21 +38,27 @@ impl FaultSpans {
 
     fn began(&mut self, at: SimTime, id: FaultId, plan: &Plan) {
         let Some(fault) = plan.faults.iter().find(|fault| fault.id == id) else { return };
-        let told = plan.told(fault);
-        let (taken_down, is_over) = match fault.kind {
+        let description = plan.told(fault);
+        let (crashed, is_over) = match fault.kind {
             FaultKind::Crash { node, .. } => (Some(node), false),
             FaultKind::Disk { fault: DiskFault::WriteBack, .. } => (None, true),
-            _ => (None, !told.lasts),
+            _ => (None, !description.lasts),
         };
         if !is_over {
-            self.lasting.insert(id, (self.spans.len(), taken_down));
+            self.active.insert(id, (self.spans.len(), crashed));
         }
-        self.spans.push(FaultSpan { fault: id, kind: told.kind, label: told.label(), from: at, until: at });
+        self.spans.push(FaultSpan {
+            fault: id,
+            kind: description.kind,
+            label: description.label(),
+            from: at,
+            until: at,
+        });
     }
 
     fn end(&mut self, at: SimTime, ends: impl Fn(FaultId, Option<NodeId>) -> bool) {
-        for (_, (place, _)) in self.lasting.extract_if(.., |fault, (_, down)| ends(*fault, *down)) {
-            self.spans[place].until = at;
+        for (_, (index, _)) in self.active.extract_if(.., |fault, (_, down)| ends(*fault, *down)) {
+            self.spans[index].until = at;
         }
     }
 }

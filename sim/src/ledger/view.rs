@@ -109,7 +109,7 @@ pub trait View {
     fn explain(&self, _violation: &Violation, _explanation: Explanation) {}
 }
 
-/// What an open would find now.
+/// The record that a boot would load now.
 pub(crate) fn load_visible_record(
     view: &(impl View + ?Sized),
     node: NodeId,
