@@ -1,23 +1,31 @@
-"""Measures how many mutants of the engine the scenarios and the corpus kill."""
+"""Measures how many mechanical mutants or realistic regressions of the engine Groundhog catches."""
 
 import argparse
 import os
 import sys
 import tomllib
 from collections import Counter
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import TypeVar
 
-from build import MeasurementError, build, rejected_ids
-from mutants import PROTECTIONS, Mutant, find_mutants
+from build import build, rejected_ids
+from errors import MeasurementError
+from mutants import GROUPS, Mutant, find_mutants
+from regressions import Regression, read_regressions
+from scores import REGRESSIONS, print_scores, read_floors
 from search import Search, Verdict
-from trials import corpus_trials, scenario_trials
+from trials import Trial, corpus_trials, nightly_trials, scenario_trials
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 WORK = ROOT / "target/mutation"
 BINARY = WORK / "target/debug/groundhog"
-REQUIRED_PERCENT = 95
+MUTANT_SEEDS = 100
+REGRESSION_SEEDS = 2
+
+Edit = TypeVar("Edit", Mutant, Regression)
 
 
 def positive_integer(text: str) -> int:
@@ -29,14 +37,20 @@ def positive_integer(text: str) -> int:
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python3 scenarios/mutation", description=__doc__)
     add = parser.add_argument
-    add("filters", nargs="*", metavar="FILTER", help="a mutant id, or part of a path [default: all]")
-    add("--seeds", type=positive_integer, default=100, help="seeds per scenario [default: 100]")
+    add("filters", nargs="*", metavar="FILTER", help="an id, name, group or part of a path [default: all]")
+    add("--regressions", action="store_true", help="run the realistic regressions against nightly's phases")
+    seeds = f"seeds per scenario [default: {MUTANT_SEEDS}, or {REGRESSION_SEEDS} with --regressions]"
+    add("--seeds", type=positive_integer, help=seeds)
     add("--scenario", action="append", help="run only this scenario, or `corpus`; repeatable")
     add("--jobs", type=positive_integer, default=os.cpu_count(), help="number of parallel runs")
     add("--excluded", action="store_true", help="fail if an excluded mutant has an effect")
-    add("--list", action="store_true", help="list the mutants without building them")
+    add("--list", action="store_true", help="list the edits and check that they still apply")
     add("--no-build", action="store_true", help="reuse the last build; scenarios are read again")
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.regressions and options.excluded:
+        parser.error("--excluded applies only to mechanical mutants")
+    options.seeds = options.seeds or (REGRESSION_SEEDS if options.regressions else MUTANT_SEEDS)
+    return options
 
 
 def read_exclusions(mutants: list[Mutant]) -> dict[str, str]:
@@ -59,29 +73,44 @@ def read_exclusions(mutants: list[Mutant]) -> dict[str, str]:
     return exclusions
 
 
-def select(mutants: list[Mutant], filters: list[str]) -> list[Mutant]:
-    selected: set[Mutant] = set()
+def matches(edit: Mutant | Regression, text: str) -> bool:
+    names = (edit.name, edit.area) if isinstance(edit, Regression) else (edit.group,)
+    return text in (edit.id, *names) or text in str(edit.path)
+
+
+def select(edits: list[Edit], filters: list[str]) -> list[Edit]:
     for text in filters:
-        matches = {mutant for mutant in mutants if text == mutant.id or text in str(mutant.path)}
-        if not matches:
-            raise MeasurementError(f"no mutant matches {text!r}; see --list")
-        selected |= matches
-    return [mutant for mutant in mutants if not filters or mutant in selected]
+        if not any(matches(edit, text) for edit in edits):
+            raise MeasurementError(f"nothing matches {text!r}; see --list")
+    return [edit for edit in edits if not filters or any(matches(edit, text) for text in filters)]
 
 
-def measure(
-    mutants: list[Mutant], exclusions: dict[str, str], options: argparse.Namespace
+def select_trials(trials: list[Trial], names: list[str] | None, group: str) -> list[Trial]:
+    if not names:
+        return trials
+    if missing := set(names) - {trial.name.split()[0] for trial in trials}:
+        raise MeasurementError(f"{min(missing)!r} is not a scenario of {group}, or its share of --seeds is 0")
+    return [trial for trial in trials if trial.name.split()[0] in names]
+
+
+def judge_all(edits: Sequence[Edit], judge: Callable[[Edit], Verdict], jobs: int) -> Counter[str]:
+    """Prints and counts the verdicts."""
+    tally: Counter[str] = Counter()
+    with ThreadPoolExecutor(jobs) as pool:
+        for edit, verdict in zip(edits, pool.map(judge, edits), strict=True):
+            evidence = f"  [{verdict.evidence}]" if verdict.evidence else ""
+            print(f"{verdict.kind:9} {edit}{evidence}", flush=True)
+            tally[verdict.kind] += 1
+    return tally
+
+
+def measure_group(
+    group: str, mutants: list[Mutant], exclusions: dict[str, str], options: argparse.Namespace
 ) -> Counter[str]:
-    """Judges mutants of one protection and counts the verdicts."""
-    protection = mutants[0].protection
-    trials = scenario_trials(ROOT, protection, options.seeds) + corpus_trials(ROOT, WORK, protection)
-    if options.scenario:
-        trials = [trial for trial in trials if trial.name.split()[0] in options.scenario]
-        if missing := set(options.scenario) - {trial.name.split()[0] for trial in trials}:
-            raise MeasurementError(
-                f"{min(missing)!r} is not a scenario of {protection}, or its share of --seeds is 0"
-            )
-    search = Search(BINARY, trials, WORK / "hints.txt")
+    trials = []
+    for protection in GROUPS[group].protections:
+        trials += scenario_trials(ROOT, protection, options.seeds) + corpus_trials(ROOT, WORK, protection)
+    search = Search(BINARY, select_trials(trials, options.scenario, group), WORK)
 
     def judge(mutant: Mutant) -> Verdict:
         if mutant.id in exclusions and not options.excluded:
@@ -93,59 +122,63 @@ def measure(
             raise MeasurementError(f"{mutant} is excluded, but has an effect in {verdict.evidence}")
         return Verdict("excluded", verdict.kind)
 
-    tally: Counter[str] = Counter()
+    return judge_all(mutants, judge, options.jobs)
+
+
+def measure_mutants(
+    mutants: list[Mutant], exclusions: dict[str, str], options: argparse.Namespace
+) -> dict[str, Counter[str]]:
+    rejected = rejected_ids(WORK)
+    for mutant in mutants:
+        if mutant.id in rejected:
+            print(f"{'unviable':9} {mutant}")
+    tallies = {}
+    for group in GROUPS:
+        viable = [mutant for mutant in mutants if mutant.group == group and mutant.id not in rejected]
+        if viable:
+            tallies[group] = measure_group(group, viable, exclusions, options)
+    return tallies
+
+
+def measure_regressions(regressions: list[Regression], options: argparse.Namespace) -> Counter[str]:
+    trials = []
+    for protection in sorted({name for group in GROUPS.values() for name in group.protections}):
+        trials += nightly_trials(ROOT, WORK, protection, options.seeds)
+    search = Search(BINARY, select_trials(trials, options.scenario, "the catalogue"), WORK)
+    print(f"running {len(search.trials)} trials without any edit", file=sys.stderr)
     with ThreadPoolExecutor(options.jobs) as pool:
-        for mutant, verdict in zip(mutants, pool.map(judge, mutants), strict=True):
-            evidence = f"  [{verdict.evidence}]" if verdict.evidence else ""
-            print(f"{verdict.kind:9} {mutant}{evidence}", flush=True)
-            tally[verdict.kind] += 1
-    return tally
+        list(pool.map(search.survey, search.trials))
+    return judge_all(regressions, search.judge, options.jobs)
 
 
-def percent(part: int, whole: int) -> str:
-    return f"{part / whole:.1%}" if whole else "-"
-
-
-def print_scores(tallies: dict[str, Counter[str]]) -> bool:
-    """Returns whether every protection reaches the required score."""
-    row = "{:10} {:>8} {:>7} {:>9} {:>7} {:>9}"
-    print("\n" + row.format("protection", "mutants", "killed", "excluded", "raw", "adjusted"))
-    passed = True
-    for protection, tally in tallies.items():
-        killed = tally["killed"]
-        observable = tally.total() - tally["excluded"]
-        scores = (percent(killed, tally.total()), percent(killed, observable))
-        print(row.format(protection, tally.total(), killed, tally["excluded"], *scores))
-        passed &= killed * 100 >= observable * REQUIRED_PERCENT
-    return passed
+def print_list(edits: Sequence[Mutant | Regression], exclusions: dict[str, str]) -> None:
+    for edit in edits:
+        print(edit)
+        if edit.id in exclusions:
+            print(f"        excluded: {exclusions[edit.id]}")
 
 
 def main() -> int:
     options = parse_arguments()
     mutants = find_mutants(ROOT)
+    regressions = read_regressions(ROOT, HERE / "regressions.toml")
     exclusions = read_exclusions(mutants)
-    selected = select(mutants, options.filters)
+    floors = read_floors(HERE / "floors.toml")
+    selected_mutants = [] if options.regressions else select(mutants, options.filters)
+    selected_regressions = select(regressions, options.filters) if options.regressions else []
     if options.list:
-        for mutant in selected:
-            print(mutant)
-            if mutant.id in exclusions:
-                print(f"        excluded: {exclusions[mutant.id]}")
+        print_list([*selected_mutants, *selected_regressions], exclusions)
         return 0
     if not options.no_build:
-        print(f"building {len(mutants)} mutants in {WORK}", file=sys.stderr)
-        build(ROOT, WORK, mutants)
+        print(f"building {len(mutants)} mutants and {len(regressions)} regressions in {WORK}", file=sys.stderr)
+        build(ROOT, WORK, mutants, regressions)
     elif not BINARY.exists():
         raise MeasurementError("nothing has been built yet; run without --no-build")
-    rejected = rejected_ids(WORK)
-    for mutant in selected:
-        if mutant.id in rejected:
-            print(f"{'unviable':9} {mutant}")
-    tallies = {}
-    for protection in PROTECTIONS:
-        viable = [m for m in selected if m.protection == protection and m.id not in rejected]
-        if viable:
-            tallies[protection] = measure(viable, exclusions, options)
-    return 0 if print_scores(tallies) else 1
+    if options.regressions:
+        tallies = {REGRESSIONS: measure_regressions(selected_regressions, options)}
+    else:
+        tallies = measure_mutants(selected_mutants, exclusions, options)
+    return 0 if print_scores(tallies, floors) else 1
 
 
 if __name__ == "__main__":

@@ -1,18 +1,16 @@
-"""Builds one binary with every mutant, from a copy of the working tree."""
+"""Builds one binary with every mutant and regression, from a copy of the working tree."""
 
 import json
 import os
 import subprocess
 from pathlib import Path
 
+from errors import MeasurementError
 from mutants import Mutant
+from regressions import Regression
 
 
-class MeasurementError(Exception):
-    """The score cannot be measured."""
-
-
-def mutated_sources(root: Path, mutants: list[Mutant]) -> dict[Path, bytes]:
+def mutated_sources(root: Path, mutants: list[Mutant], regressions: list[Regression]) -> dict[Path, bytes]:
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
     listing = subprocess.run(command, cwd=root, check=True, stdout=subprocess.PIPE, text=True)
     paths = [Path(name) for name in listing.stdout.split("\0")]
@@ -21,6 +19,10 @@ def mutated_sources(root: Path, mutants: list[Mutant]) -> dict[Path, bytes]:
         lines = sources[mutant.path].split(b"\n")
         lines[mutant.line - 1] = mutant.replacement.encode()
         sources[mutant.path] = b"\n".join(lines)
+    for regression in regressions:
+        text_lines = sources[regression.path].decode().split("\n")
+        regression.apply(text_lines)
+        sources[regression.path] = "\n".join(text_lines).encode()
     sources[Path("engine/src/switch.rs")] = Path(__file__).with_name("switch.rs").read_bytes()
     # Macros are only visible to later modules, so the switch follows the crate's documentation.
     crate = Path("engine/src/lib.rs")
@@ -61,11 +63,11 @@ def rejected_ids(work: Path) -> set[str]:
     return set(file.read_text().split()) if file.exists() else set()
 
 
-def build(root: Path, work: Path, mutants: list[Mutant]) -> None:
+def build(root: Path, work: Path, mutants: list[Mutant], regressions: list[Regression]) -> None:
     rejected = rejected_ids(work)
     while True:
         viable = [mutant for mutant in mutants if mutant.id not in rejected]
-        write_tree(work / "tree", mutated_sources(root, viable))
+        write_tree(work / "tree", mutated_sources(root, viable, regressions))
         newly_rejected = compile_tree(work, viable)
         if not newly_rejected:
             break

@@ -8,11 +8,28 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
-PROTECTIONS = ("guard", "registry", "receipts", "streams")
+
+@dataclass(frozen=True)
+class Group:
+    """Folders of the engine that are scored together, and the protections whose scenarios run them."""
+
+    folders: tuple[str, ...]
+    protections: tuple[str, ...]
+
+
+GROUPS = {
+    "shared": Group(("commit", "identity", "store"), ("guard", "streams")),
+    "guard": Group(("guard",), ("guard",)),
+    "registry": Group(("registry",), ("registry",)),
+    "receipts": Group(("receipts",), ("receipts",)),
+    "streams": Group(("streams",), ("streams",)),
+}
 
 # Tests, injected bugs, configuration and diagnostics are not part of a protection's decisions.
-SKIPPED_FILES = re.compile(r"test|bugs|events|error|counters|inspect|evidence|digest|config|limits")
-SKIPPED_LINES = re.compile(r"bug|BUG|assert|observe|report|count|tell|\blet\b")
+SKIPPED_FILES = re.compile(
+    r"test|bugs|events|error|counters|inspect|evidence|digest|config|limits|unserialised|memo|store/look"
+)
+SKIPPED_LINES = re.compile(r"bug|BUG|assert|observe|\.step\(|report|count|tell|\blet\b")
 
 CONDITION = re.compile(r"(?P<keyword>\s*(?:\} else )?if )(?P<condition>.+) \{")
 STATEMENT = re.compile(r"\s*\*?[a-z_]+\.[a-z_.]+(\(.*\)\??| [-+|]?= .*);")
@@ -27,7 +44,7 @@ class Mutant:
     """One edit. Its id depends on the file, function and text, so it survives unrelated changes."""
 
     id: str
-    protection: str
+    group: str
     path: Path
     line: int
     edit: str
@@ -60,11 +77,14 @@ def mutate_line(line: str) -> tuple[str, str] | None:
     return None
 
 
-def mutants_in(source: str, protection: str, path: Path) -> Iterator[Mutant]:
-    production_code = source.split("#[cfg(test)]\nmod tests {")[0]
+def production_code(source: str) -> str:
+    return source.split("#[cfg(test)]\nmod tests {")[0]
+
+
+def mutants_in(source: str, group: str, path: Path) -> Iterator[Mutant]:
     occurrences: Counter[str] = Counter()
     function = None
-    for number, (previous, line) in enumerate(pairwise(production_code.split("\n")), 2):
+    for number, (previous, line) in enumerate(pairwise(production_code(source).split("\n")), 2):
         function = FUNCTION.match(line) or function
         if previous.endswith("=") and STATEMENT.fullmatch(line):
             continue
@@ -77,14 +97,15 @@ def mutants_in(source: str, protection: str, path: Path) -> Iterator[Mutant]:
         occurrences[key] += 1
         mutant_id = hashlib.sha256(f"{key} {occurrences[key]}".encode()).hexdigest()[:7]
         replacement = replacement.replace("MUTANT_ID", f"0x{mutant_id}")
-        yield Mutant(mutant_id, protection, path, number, edit, replacement)
+        yield Mutant(mutant_id, group, path, number, edit, replacement)
 
 
 def find_mutants(root: Path) -> list[Mutant]:
     mutants: list[Mutant] = []
-    for protection in PROTECTIONS:
-        for file in sorted((root / "engine/src" / protection).rglob("*.rs")):
+    for name, group in GROUPS.items():
+        files = (file for folder in group.folders for file in (root / "engine/src" / folder).rglob("*.rs"))
+        for file in sorted(files):
             path = file.relative_to(root)
             if not SKIPPED_FILES.search(str(path)):
-                mutants.extend(mutants_in(file.read_text(), protection, path))
+                mutants.extend(mutants_in(file.read_text(), name, path))
     return mutants

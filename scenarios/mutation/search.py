@@ -1,17 +1,20 @@
 """Searches for a trial that kills a mutant, trying the most promising ones first."""
 
+import hashlib
+import json
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from threading import Lock
 
-from build import MeasurementError
+from errors import MeasurementError
 from mutants import Mutant
-from trials import PASSED, Trial, TrialResult, run_trial
+from regressions import Regression
+from trials import PASSED, SLOWER, Trial, TrialResult, run_trial
 
 # From the least to the most evidence that a surviving mutant has an effect.
-SURVIVALS = ("unreached", "same", "changed", "unclear")
+SURVIVALS = ("unreached", "passed", "same", "changed", "unclear")
 # Confirming a livelock takes millions of polls.
 MINIMUM_TIMEOUT_SECONDS = 120
 TIMEOUT_FACTOR = 10
@@ -24,29 +27,48 @@ class Verdict:
 
 
 class Search:
-    def __init__(self, binary: Path, trials: list[Trial], hints_file: Path) -> None:
+    def __init__(self, binary: Path, trials: list[Trial], work: Path) -> None:
         self.binary = binary
+        self.work = work
         self.trials = trials
         self.surveys: dict[Trial, TrialResult] = {}
         self.survey_locks = {trial: Lock() for trial in trials}
         self.kills: Counter[tuple[Path, Trial]] = Counter()
         # Earlier kills only decide the order of the trials. Every kill is repeated.
-        self.hints_file = hints_file
-        lines = hints_file.read_text().splitlines() if hints_file.exists() else []
+        self.hints_file = work / "hints.txt"
+        lines = self.hints_file.read_text().splitlines() if self.hints_file.exists() else []
         self.hints = dict(line.split(" ", 1) for line in lines if " " in line)
 
     def survey(self, trial: Trial) -> TrialResult:
         """The result without any mutant, which also lists the mutants that the trial reaches."""
         with self.survey_locks[trial]:
             if trial not in self.surveys:
-                self.surveys[trial] = run_trial(self.binary, trial, "survey", None)
+                self.surveys[trial] = self.saved_survey(trial)
         result = self.surveys[trial]
         if result.exit_code not in PASSED:
             command = " ".join(trial.arguments)
-            raise MeasurementError(f"`{command}` exits with {result.exit_code} without any mutant")
+            raise MeasurementError(
+                f"`{command}` exits with {result.exit_code} without any mutant\n{result.output}"
+            )
         return result
 
-    def ordered_trials(self, mutant: Mutant) -> Iterator[Trial]:
+    def saved_survey(self, trial: Trial) -> TrialResult:
+        """Runs are deterministic, so a passing survey stays valid until the binary or an input changes."""
+        binary = self.binary.stat()
+        inputs = [file.read_bytes() for file in trial.inputs]
+        key = repr((binary.st_mtime_ns, binary.st_size, trial.arguments, inputs))
+        file = self.work / "surveys" / f"{hashlib.sha256(key.encode()).hexdigest()}.json"
+        if file.exists():
+            return TrialResult(**json.loads(file.read_text()))
+        result = run_trial(self.binary, trial, "survey", None)
+        if result.exit_code in PASSED:
+            file.parent.mkdir(exist_ok=True)
+            temporary = file.with_suffix(".tmp")
+            temporary.write_text(json.dumps(asdict(result)))
+            temporary.replace(file)
+        return result
+
+    def ordered_trials(self, mutant: Mutant | Regression) -> Iterator[Trial]:
         def expected_cost(trial: Trial) -> float:
             return self.survey(trial).seconds / (1 + 4 * self.kills[mutant.path, trial])
 
@@ -56,21 +78,27 @@ class Search:
         for stage in sorted({trial.stage for trial in others}):
             yield from sorted((t for t in others if t.stage == stage), key=expected_cost)
 
-    def attempt(self, mutant: Mutant, trial: Trial) -> Verdict:
+    def attempt(self, mutant: Mutant | Regression, trial: Trial) -> Verdict:
         baseline = self.survey(trial)
         if mutant.id not in baseline.reached:
             return Verdict("unreached")
         timeout = MINIMUM_TIMEOUT_SECONDS + TIMEOUT_FACTOR * baseline.seconds
         result = run_trial(self.binary, trial, mutant.id, timeout)
         evidence = ", ".join([trial.name, *result.failures[:1]])
-        if result.kills():
-            return Verdict("killed", evidence)
+        if result.exit_code == SLOWER:
+            evidence += ", slowdown"
         if result.exit_code not in PASSED:
-            return Verdict("unclear", evidence)
+            log = self.work / "logs" / f"{mutant.id}.txt"
+            log.parent.mkdir(exist_ok=True)
+            log.write_text(f"MUTANT={mutant.id} groundhog {' '.join(trial.arguments)}\n{result.output}")
+            return Verdict("killed" if trial.is_kill(result) else "unclear", evidence)
+        # Baseline checks and the corpus report no fingerprints.
+        if not result.fingerprints:
+            return Verdict("passed", evidence)
         is_same = result.fingerprints == baseline.fingerprints
         return Verdict("same" if is_same else "changed", evidence)
 
-    def judge(self, mutant: Mutant) -> Verdict:
+    def judge(self, mutant: Mutant | Regression) -> Verdict:
         strongest = Verdict("unreached")
         for trial in self.ordered_trials(mutant):
             verdict = self.attempt(mutant, trial)
