@@ -71,6 +71,7 @@ mod text;
 pub mod timeline;
 mod totals;
 mod trace;
+mod untested;
 mod write;
 
 pub use compare::{CompareError, Comparison, Measured, compare, measured};
@@ -100,6 +101,7 @@ pub use {
     terminal::{terminal_about, terminal_nightly},
     text::{labelled, table, wrapped},
     totals::cut_id,
+    untested::not_tested,
     write::{PLAN, write_nights, write_sizing, write_with_timelines},
 };
 

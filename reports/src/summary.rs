@@ -6,9 +6,11 @@ use crate::failure::{Exit, Failure};
 use crate::format::hex;
 use crate::report::{Part, PointRate, Report, ScenarioFacts};
 use crate::totals::Totals;
+use crate::untested;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Adjustment;
 use groundhog_sim::plan::swarm::{Levels, PerKind};
+use groundhog_sim::tested::Untested;
 use serde::Serialize;
 
 /// The format version of the JSON summary.
@@ -47,6 +49,8 @@ enum Of<'a> {
         totals: Box<Totals>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         adjusted: Vec<Adjustment>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        not_tested: Vec<Untested>,
         violations_listed: &'a [Violation],
     },
     Campaign {
@@ -65,6 +69,8 @@ struct ScenarioSummary<'a> {
     totals: &'a Totals,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     adjusted: Vec<Adjustment>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_tested: Vec<Untested>,
     point_rates: Vec<PointRate<'a>>,
     /// Why coverage targets are not enforced, or `null` if they are.
     coverage_not_judged: Option<&'a str>,
@@ -86,6 +92,7 @@ pub fn summary(report: &Report<'_>) -> String {
             // A single run reports its swarm levels instead of seed counts per level.
             totals: Box::new(Totals { swarm: PerKind::default(), ..scenarios[0].totals.clone() }),
             adjusted: scenarios[0].totals.adjustments(),
+            not_tested: untested::of_totals(&scenarios[0].totals),
             violations_listed: &outcome.violations[..outcome.violations.len().min(MAX_VIOLATIONS)],
         },
         None => Of::Campaign { command, parts, scenarios: scenarios.iter().map(of_scenario).collect() },
@@ -109,6 +116,7 @@ fn of_scenario(scenario: &ScenarioFacts) -> ScenarioSummary<'_> {
         exit_code: scenario.exit().code(),
         totals: &scenario.totals,
         adjusted: scenario.totals.adjustments(),
+        not_tested: untested::of_totals(&scenario.totals),
         point_rates: scenario.point_rates(),
         coverage_not_judged: scenario.not_judged.as_deref(),
         coverage_missed: scenario.missed(),

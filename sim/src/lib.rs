@@ -91,6 +91,8 @@ pub mod protection;
 pub mod protections;
 mod recovery;
 pub mod run;
+#[doc(hidden)]
+pub mod tested;
 pub mod units;
 #[doc(hidden)]
 pub mod words;

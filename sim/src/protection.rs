@@ -138,6 +138,16 @@ pub trait Protection: Send + Sync + 'static {
     /// Called when a timer set with [`World::due_at`] fires.
     fn due(&self, _world: &mut World, _number: u32) {}
 
+    /// The amount of work, other than the backlog of messages, for which a run continues past its planned end.
+    fn unfinished(&self, _world: &World) -> u64 {
+        0
+    }
+
+    /// Whether the disk operations of a node that is not ready yet take no simulated time.
+    fn has_instant_boots(&self, _plan: &Plan) -> bool {
+        false
+    }
+
     /// Whether a node that is down may boot now.
     fn boots(&self, _world: &World, _node: NodeId) -> bool {
         true

@@ -34,12 +34,16 @@ const ACCEPTING: &[&str] = &[
 const TRACED: &[(&str, &str)] = &[
     ("exec", include_str!("../../exec/exec.toml")),
     ("exec-sweep", include_str!("../../exec/exec-sweep.toml")),
+    ("steady-exec", include_str!("../../exec/steady-exec.toml")),
 ];
 const UNTRACED: &[(&str, &str)] =
     &[("exec-process-crashes", include_str!("../../exec/exec-process-crashes.toml"))];
 
 /// The runs of an external program are short, so one seed proves little.
 const DEFAULT_SEEDS: &str = "20";
+
+const CPU_ASSUMPTION: &str = "Only the program's file operations are timed. Its own CPU time counts as exec.cpu_us for each \
+    request, which is 0 by default.";
 
 #[derive(Args)]
 #[group(skip)]
@@ -148,6 +152,9 @@ pub fn extend(cli: Command) -> Command {
 pub fn install(mut matches: &ArgMatches) -> Result<()> {
     if !is_requested() {
         return Ok(());
+    }
+    if matches.subcommand_name() == Some("size") {
+        text::err(format_args!("note: {CPU_ASSUMPTION}\n"));
     }
     while let Some((_, inner)) = matches.subcommand() {
         matches = inner;

@@ -1,7 +1,7 @@
 //! The scenario keys of all protections, for `groundhog list keys` and the manual.
 
+use crate::support::registration::documented;
 use groundhog_sim::plan::{Key, Notation};
-use groundhog_sim::protection;
 
 /// A key and the protections that define it identically.
 pub struct SharedKey {
@@ -13,7 +13,7 @@ pub struct SharedKey {
 pub fn all() -> Vec<SharedKey> {
     let definition = |key: &'static Key| (key.path, key.about, key.default, &key.range);
     let mut keys: Vec<SharedKey> = Vec::new();
-    for protection in protection::all() {
+    for protection in documented() {
         for key in protection.vocabulary().keys() {
             match keys.iter_mut().find(|shared| definition(shared.key) == definition(key)) {
                 Some(shared) => shared.protections.push(protection.id()),

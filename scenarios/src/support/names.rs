@@ -2,7 +2,7 @@
 
 use crate::support::catalogue::{CATALOGUE, Entry, SEEDS, plans, questions, scenario_of};
 use crate::support::invocation::{command, subcommands};
-use crate::support::registration::BROUGHT;
+use crate::support::registration::{BROUGHT, documented};
 use crate::support::{behaviours, keys, scenario_file};
 use clap::ValueEnum;
 use groundhog_engine::bugs::Bug;
@@ -108,7 +108,26 @@ pub fn everything() -> Vec<Named> {
         let more = vec![("options", command([typed.get_name(), "--help"]))];
         Named { sense: "command", name: typed.get_name(), about, more }
     });
-    listed.chain(words).chain(brought).chain(LADDER.iter().map(percentile)).chain(commands).collect()
+    listed
+        .chain(unlisted_invariants())
+        .chain(words)
+        .chain(brought)
+        .chain(LADDER.iter().map(percentile))
+        .chain(commands)
+        .collect()
+}
+
+/// The invariants of `exec`, if this invocation has no external program.
+fn unlisted_invariants() -> Vec<Named> {
+    let listed = protection::invariants();
+    let all = documented().iter().flat_map(|protection| protection.vocabulary().all_invariants());
+    let named = |about: About| Named {
+        sense: Kind::Invariants.one(),
+        name: about.id,
+        about: about.states.to_owned(),
+        more: invariant_more(&about),
+    };
+    all.filter(|about| !listed.contains(about)).map(named).collect()
 }
 
 fn percentile(step: &Percentile) -> Named {

@@ -1,8 +1,8 @@
 //! Generates the manual's reference pages, and checks that the committed copies are current.
 
+use crate::support::registration::documented;
 use crate::support::{keys, scenario_file};
 use groundhog_sim::invariants::InvariantKind;
-use groundhog_sim::protection;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -44,7 +44,7 @@ fn keys_page() -> String {
     let mut sections: BTreeMap<&str, BTreeMap<String, String>> = BTreeMap::new();
     for keys::SharedKey { key, protections } in keys::all() {
         let (section, name) = key.path.split_once('.').expect("a path starts with its section");
-        let is_universal = protections.len() == protection::all().len();
+        let is_universal = protections.len() == documented().len();
         let users = if is_universal { "all protections".to_owned() } else { protections.join(", ") };
         let rows = sections.entry(section).or_default().entry(users).or_default();
         *rows += &row(&[&format!("`{name}`"), &key.format(key.default), &keys::range(key), key.about]);
@@ -60,7 +60,7 @@ fn keys_page() -> String {
 
 fn invariants_page() -> String {
     let mut page = INVARIANTS_INTRODUCTION.to_owned();
-    for protection in protection::all() {
+    for protection in documented() {
         let vocabulary = protection.vocabulary();
         page += &format!("\n## `{}`\n", protection.id());
         page += &header(&["Invariant", "Kind", "Statement"]);
@@ -71,7 +71,9 @@ fn invariants_page() -> String {
             };
             page += &row(&[&format!("`{}`", invariant.id), kind, invariant.states]);
         }
-        page += &header(&["Tolerated deviation", "Meaning"]);
+        if !vocabulary.deviations.is_empty() {
+            page += &header(&["Tolerated deviation", "Meaning"]);
+        }
         for deviation in &vocabulary.deviations {
             page += &row(&[&format!("`{}`", deviation.id), deviation.means]);
         }

@@ -1,8 +1,9 @@
 //! The protections, scenarios and regression cases that a third party registers.
 
-use groundhog_sim::protection::Protected;
+use groundhog_sim::external;
+use groundhog_sim::protection::{self, Protected};
 use std::path::PathBuf;
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 
 /// Set in a third-party command.
 pub static BROUGHT: OnceLock<Own> = OnceLock::new();
@@ -16,6 +17,13 @@ pub struct Own {
     pub scenarios: &'static [(&'static str, &'static str)],
     /// The file name and JSON text of each regression case.
     pub corpus: &'static [(&'static str, &'static str)],
+}
+
+/// The protections that the manual and `explain` describe. They include `exec`, which is registered only with `-- COMMAND`.
+pub fn documented() -> &'static [Protected] {
+    static WITH_EXEC: LazyLock<Vec<Protected>> =
+        LazyLock::new(|| [protection::all(), &[external::protection()]].concat());
+    if BROUGHT.get().is_some() { protection::all() } else { &WITH_EXEC }
 }
 
 /// A folder of Groundhog's repository, if it exists here. Third-party commands never write to it.

@@ -16,6 +16,7 @@ mod invariants;
 mod mappings;
 mod mirror;
 mod node;
+mod numbering;
 mod pipe;
 mod process;
 mod protection;
@@ -24,6 +25,7 @@ mod replays;
 mod sessions;
 mod settings;
 mod trace;
+mod wire;
 mod workspace;
 
 pub use command::{ExternalProgram, SetupError};

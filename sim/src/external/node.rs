@@ -3,16 +3,23 @@
 use super::directory::Operation;
 use super::event::{ProgramEvent, Step};
 use super::mirror::{self, Mirror};
-use super::protocol::{Answer, Header, NUMBER_LIMIT, Numbered, Opened, Request, VERSION, Verdict};
+use super::protocol::{Answer, Decision, NUMBER_LIMIT, Numbered, Opened, Request, VERSION, Verdict};
 use super::sessions::{self, Session};
-use super::settings::Config;
-use crate::program::{Message, Packet, Peer, Work};
+use super::settings::{Config, is_traced};
+use super::wire::{self, Wire};
+use crate::program::tried::TopicReport;
+use crate::program::{Abilities, Message, Packet, Peer, Work};
+use crate::tested::Topic;
 use crate::units::Life;
 use crate::world::disk::Disk;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+const NEED_TRACING: [Topic; 5] =
+    [Topic::Durability, Topic::StrictDisk, Topic::Sweep, Topic::Corruption, Topic::Backups];
 
 /// Why a boot ended without a simulated crash.
 enum Stop {
@@ -32,10 +39,12 @@ struct Boot {
     peer: Peer,
     mirror: Mirror,
     is_ready: bool,
+    config: Config,
 }
 
 pub async fn run(peer: Peer) {
-    let mut boot = Boot { mirror: Mirror::new(peer.host().clone()), peer, is_ready: false };
+    let mut boot =
+        Boot { mirror: Mirror::new(peer.host().clone()), config: peer.config(), peer, is_ready: false };
     let Err(stop) = boot.serve().await;
     match stop {
         Stop::Aborted(cause) => boot.abort(cause),
@@ -61,11 +70,12 @@ impl Boot {
             return Err(Stop::NotReady);
         }
         self.is_ready = true;
+        self.declare(&opened);
         self.peer.ready();
         loop {
             match self.peer.next().await {
-                Work::Send(message) => self.send(&message, opened.sends).await?,
-                Work::Packet(packet) => self.receive(packet).await?,
+                Work::Send(message) => self.send(message, &opened).await?,
+                Work::Packet(packet) => self.receive(packet, &opened).await?,
             }
         }
     }
@@ -84,42 +94,126 @@ impl Boot {
             boot: self.peer.life().0,
             at_ms: self.now_ms(),
             seed: self.peer.random(0) % NUMBER_LIMIT,
-            parameter: self.peer.config::<Config>().parameter,
+            parameter: self.config.parameter,
         };
         self.ask(&request).await
     }
 
-    async fn send(&mut self, message: &Message, is_numbered_by_program: bool) -> Result<(), Stop> {
+    /// Enables the attacks that the program has declared, and reports which ones cannot be tried.
+    fn declare(&self, opened: &Opened) {
+        let reasons: Vec<_> = opened.expected_refusals.iter().flatten().cloned().map(intern).collect();
+        let mut abilities = Abilities::new().expected_refusals(&reasons);
+        let mut unavailable = Vec::new();
+        if opened.authenticates {
+            abilities = abilities.authenticates(wire::forged);
+        } else {
+            unavailable.push(Topic::Forgeries);
+        }
+        if opened.retries {
+            abilities = abilities.retries();
+        } else {
+            unavailable.push(Topic::Retries);
+        }
+        match opened.number_bits {
+            Some(bits) => abilities = abilities.number_bits(bits.0),
+            None => unavailable.push(Topic::NumberGaps),
+        }
+        if !is_traced() {
+            unavailable.extend(NEED_TRACING);
+        }
+        self.peer.declare(abilities);
+        for topic in unavailable {
+            self.peer.observe(&TopicReport::Unavailable(topic));
+        }
+    }
+
+    async fn send(&mut self, mut message: Message, opened: &Opened) -> Result<(), Stop> {
         let stamp_ms = self.now_ms();
         let from = self.peer.id().0;
-        let to = message.to.0;
-        let (number, id) = if is_numbered_by_program {
-            let number = self.ask::<Numbered>(&Request::Send { at_ms: stamp_ms, to }).await?.number.0;
-            self.report(Step::Numbered { to: message.to, number });
-            // The program may have a counter for each receiver.
-            (number, format!("{from}-{to}-{number}"))
+        let stable_id =
+            opened.retries.then(|| self.session(|session| session.numbering.stable_id(message.id)));
+        let number = if opened.sends {
+            self.ask_for_number(&message, stable_id, opened).await?
         } else {
-            self.session(|session| session.last_number += 1);
-            let number = self.session(|session| session.last_number);
-            (number, format!("{from}-{number}"))
+            self.session(|session| session.numbering.next(message.skip_to(), opened.max_number()))
         };
-        let header = Header { from, to, number, id, stamp_ms, token: message.challenge() };
-        let mut bytes = serde_json::to_vec(&header).expect("a header consists of numbers and strings");
-        // The size is fixed, so that random numbers do not change the timing.
-        const HEADER_BYTES: usize = 192;
-        bytes.resize(HEADER_BYTES + message.bytes as usize, b' ');
-        self.peer.send(message, bytes.into());
+        let Some(number) = number else {
+            self.peer.withhold(&message);
+            return Ok(());
+        };
+        if message.skip_to().is_some_and(|skip_to| number < skip_to) {
+            message = message.without_skip();
+        }
+        let wire = Wire {
+            from,
+            to: message.to.0,
+            number,
+            sends: opened.sends,
+            stamp_ms,
+            token: message.challenge(),
+            message: stable_id,
+            unsigned: 0,
+            forged: false,
+        };
+        if message.copy == 0 {
+            self.peer.name_message(message.id, &wire.message_name());
+        }
+        self.peer.send(&message, wire.encode(message.bytes));
         Ok(())
     }
 
-    async fn receive(&mut self, packet: Packet) -> Result<(), Stop> {
-        let header = serde_json::from_slice(&packet.bytes).expect("the network does not corrupt packets");
-        match self.ask(&Request::Packet { at_ms: self.now_ms(), header: &header }).await? {
+    /// Returns `None` if the program withholds the packet.
+    async fn ask_for_number(
+        &mut self,
+        message: &Message,
+        stable_id: Option<u64>,
+        opened: &Opened,
+    ) -> Result<Option<u64>, Stop> {
+        let reply = self.peer.take_reply(message);
+        let request = Request::Send {
+            at_ms: self.now_ms(),
+            to: message.to.0,
+            message: stable_id.map(|id| wire::message_field(self.peer.id().0, id)),
+            reply: reply.map(|reply| serde_json::from_slice(&reply).expect("a reply is stored as JSON")),
+            skip_to: message.skip_to(),
+        };
+        self.spend_cpu_time().await;
+        let Numbered::Number(number) = self.ask(&request).await? else { return Ok(None) };
+        if number > opened.max_number() {
+            let cause =
+                format!("the program gave a packet the number {number}, which exceeds its number_bits");
+            return Err(Stop::Aborted(cause));
+        }
+        // A retry may reuse a number of its own message.
+        let is_reused =
+            opened.retries && !self.session(|session| session.numbering.record(message.id, number));
+        if !is_reused {
+            self.report(Step::Numbered { to: message.to, number });
+        }
+        Ok(Some(number))
+    }
+
+    async fn receive(&mut self, packet: Packet, opened: &Opened) -> Result<(), Stop> {
+        let header = Wire::decode(&packet.bytes).header(opened);
+        let request = Request::Packet { at_ms: self.now_ms(), header: &header };
+        self.spend_cpu_time().await;
+        let Decision { verdict, reply } = self.ask(&request).await?;
+        if let Some(reply) = reply {
+            self.peer.reply(&packet, reply.to_string().into());
+        }
+        match verdict {
             Verdict::Accept => self.peer.act(packet),
             Verdict::Refuse { reason } => self.peer.refuse(packet, reason.map_or("unspecified", intern)),
             Verdict::Challenge { token } => self.peer.challenge(packet, token.0),
         }
         Ok(())
+    }
+
+    async fn spend_cpu_time(&self) {
+        if self.config.cpu_us > 0 {
+            self.peer.host().sleep(Duration::from_micros(self.config.cpu_us)).await;
+            self.peer.observe(&TopicReport::Tried(Topic::CpuTime));
+        }
     }
 
     /// Returns the program's answer once the simulated disk has completed the operations that preceded it.

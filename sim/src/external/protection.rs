@@ -1,17 +1,20 @@
 //! Presents the external program to the simulator.
 
 use super::invariants::{NoExit, NumberOnce};
+use super::protocol::NUMBER_BITS;
 use super::sessions::{self, Session};
-use super::settings::{self, Exec};
-use super::{node, replays};
+use super::settings::{self, Exec, TIMING, Timing};
+use super::{node, replays, wire};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::{Draft, PlanError, Scenario};
+use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
-use crate::program::{default_invariants, protected};
+use crate::program::{Abilities, default_invariants, protected};
 use crate::protection::{EXTERNAL_ID, Protected, Protection, Setup, Vocabulary};
 use crate::world::network::Frame;
 use crate::world::{Node, World};
+use bytes::Bytes;
 use std::sync::Arc;
 
 /// The protection `exec`, whose nodes run the [installed](super::ExternalProgram::install) program.
@@ -25,6 +28,16 @@ struct Proxy;
 impl Program for Proxy {
     const ID: &'static str = EXTERNAL_ID;
     const SECTIONS: &'static [Section] = &[Exec::SECTION];
+    const OPTIONAL_SECTIONS: &'static [Section] = &[Timing::SECTION];
+
+    /// A plan does not depend on the program, so it has every attack. Those that the program does not declare have no effect.
+    fn abilities(&self) -> Abilities {
+        Abilities::new().authenticates(wire::forged).retries().number_bits(NUMBER_BITS)
+    }
+
+    fn altered(&self, packet: &Bytes) -> Bytes {
+        wire::altered(packet)
+    }
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         settings::conflict(scenario)
@@ -53,6 +66,8 @@ impl Protection for Supervised {
     fn draw(&self, draft: &mut Draft) {
         self.0.draw(draft);
         replays::generate(draft);
+        let timed_boots: u8 = draft.roll(&TIMING.timed_boots, &mut draft.dice(TIMING.timed_boots.path, 0));
+        draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
     }
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
@@ -112,6 +127,18 @@ impl Protection for Supervised {
 
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
         self.0.act(world, index, ordinal);
+    }
+
+    fn due(&self, world: &mut World, number: u32) {
+        self.0.due(world, number);
+    }
+
+    fn unfinished(&self, world: &World) -> u64 {
+        self.0.unfinished(world)
+    }
+
+    fn has_instant_boots(&self, plan: &Plan) -> bool {
+        self.0.has_instant_boots(plan)
     }
 
     fn ready(&self, world: &mut World, node: NodeId) {

@@ -2,13 +2,16 @@
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 pub const VERSION: u32 = 1;
 
 pub const MAX_ANSWER_BYTES: usize = 16_384;
 
-/// JavaScript represents every integer below this exactly.
-pub const NUMBER_LIMIT: u64 = 1 << 53;
+/// JavaScript represents every integer of this width exactly.
+pub const NUMBER_BITS: u32 = 53;
+
+pub const NUMBER_LIMIT: u64 = 1 << NUMBER_BITS;
 
 #[derive(Serialize)]
 #[serde(tag = "do", rename_all = "lowercase")]
@@ -24,6 +27,12 @@ pub enum Request<'a> {
     Send {
         at_ms: u64,
         to: u16,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        message: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        reply: Option<Value>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        skip_to: Option<u64>,
     },
     Packet {
         at_ms: u64,
@@ -38,8 +47,8 @@ impl Request<'_> {
     }
 }
 
-/// The fields that a packet carries on the wire, which a replay repeats.
-#[derive(Serialize, Deserialize)]
+/// The fields of a packet, which a replay repeats.
+#[derive(Serialize)]
 pub struct Header {
     pub from: u16,
     pub to: u16,
@@ -48,6 +57,13 @@ pub struct Header {
     pub stamp_ms: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<u64>,
+    pub unsigned: u64,
+    /// Only for a receiver that authenticates packets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authentic: Option<bool>,
+    /// Only from a sender that retries messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
 }
 
 /// The answer to one kind of request.
@@ -69,25 +85,86 @@ pub trait Answer: DeserializeOwned {
     }
 }
 
-#[derive(Debug, PartialEq, Deserialize)]
+/// The answer to `open`, with everything that the program declares.
+#[derive(Debug, Default, PartialEq, Deserialize)]
 pub struct Opened {
     pub ready: bool,
     /// Whether the program numbers its own packets.
     #[serde(default)]
     pub sends: bool,
+    #[serde(default)]
+    pub authenticates: bool,
+    #[serde(default)]
+    pub retries: bool,
+    pub number_bits: Option<NumberBits>,
+    pub expected_refusals: Option<Vec<String>>,
+}
+
+impl Opened {
+    /// The highest packet number that the program supports.
+    pub fn max_number(&self) -> u64 {
+        self.number_bits.map_or(NUMBER_LIMIT, |bits| 1 << bits.0) - 1
+    }
 }
 
 impl Answer for Opened {
     const EXPECTED: &'static str = r#"{"ready":true}"#;
 }
 
+/// The declared width of packet numbers, limited to the [`NUMBER_BITS`] that the protocol can carry.
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
+#[serde(try_from = "u32")]
+pub struct NumberBits(pub u32);
+
+impl TryFrom<u32> for NumberBits {
+    type Error = &'static str;
+
+    fn try_from(bits: u32) -> Result<Self, Self::Error> {
+        match bits {
+            1..=u64::BITS => Ok(Self(bits.min(NUMBER_BITS))),
+            _ => Err("number_bits must be from 1 to 64"),
+        }
+    }
+}
+
+/// The answer to `send`.
 #[derive(Debug, PartialEq, Deserialize)]
-pub struct Numbered {
-    pub number: Number,
+#[serde(try_from = "NumberedFields")]
+pub enum Numbered {
+    Number(u64),
+    Withheld,
+}
+
+#[derive(Deserialize)]
+struct NumberedFields {
+    number: Option<Number>,
+    #[serde(default)]
+    withhold: bool,
+}
+
+impl TryFrom<NumberedFields> for Numbered {
+    type Error = &'static str;
+
+    fn try_from(fields: NumberedFields) -> Result<Self, Self::Error> {
+        match (fields.number, fields.withhold) {
+            (Some(number), false) => Ok(Self::Number(number.0)),
+            (None, true) => Ok(Self::Withheld),
+            (None, false) => Err("missing field `number`"),
+            (Some(_), true) => Err("a withheld packet has no number"),
+        }
+    }
 }
 
 impl Answer for Numbered {
-    const EXPECTED: &'static str = r#"{"number":N}"#;
+    const EXPECTED: &'static str = r#"{"number":N} or {"withhold":true}"#;
+}
+
+/// The answer to `packet`.
+#[derive(Debug, PartialEq, Deserialize)]
+pub struct Decision {
+    #[serde(flatten)]
+    pub verdict: Verdict,
+    pub reply: Option<Value>,
 }
 
 #[derive(Debug, PartialEq, Deserialize)]
@@ -98,7 +175,7 @@ pub enum Verdict {
     Challenge { token: Number },
 }
 
-impl Answer for Verdict {
+impl Answer for Decision {
     const EXPECTED: &'static str = r#"{"verdict":"accept"} or {"verdict":"refuse"}"#;
 }
 
@@ -130,12 +207,22 @@ mod tests {
 
     #[test]
     fn answers_may_have_unknown_fields_and_windows_line_endings() {
-        assert_eq!(Verdict::parse(b"{\"took\": 3, \"verdict\": \"accept\"}\r"), Ok(Verdict::Accept));
+        let verdict = |line: &[u8]| Decision::parse(line).map(|decision| decision.verdict);
+        assert_eq!(verdict(b"{\"took\": 3, \"verdict\": \"accept\"}\r"), Ok(Verdict::Accept));
+        assert_eq!(verdict(br#"{"verdict":"refuse","reason":null}"#), Ok(Verdict::Refuse { reason: None }));
         assert_eq!(
-            Verdict::parse(br#"{"verdict":"refuse","reason":null}"#),
-            Ok(Verdict::Refuse { reason: None })
+            Opened::parse(br#"{"ready":true,"v":2}"#),
+            Ok(Opened { ready: true, ..Opened::default() })
         );
-        assert_eq!(Opened::parse(br#"{"ready":true,"v":2}"#), Ok(Opened { ready: true, sends: false }));
+    }
+
+    #[test]
+    fn numbers_stay_within_the_declared_width_and_the_protocol() {
+        let max = |bits: i32| {
+            let line = format!(r#"{{"ready":true,"number_bits":{bits}}}"#);
+            Opened::parse(line.as_bytes()).ok().map(|opened| opened.max_number())
+        };
+        assert_eq!([8, 64, 0, 65, -1].map(max), [Some(255), Some(NUMBER_LIMIT - 1), None, None, None]);
     }
 
     #[test]
@@ -145,6 +232,7 @@ mod tests {
         {
             assert!(Numbered::parse(line.as_bytes()).unwrap_err().starts_with("malformed answer"), "{line}");
         }
-        assert!(Verdict::parse(br#"{"verdict":"Accept"}"#).unwrap_err().contains("unknown variant"));
+        assert!(Numbered::parse(br#"{"number":1,"withhold":true}"#).unwrap_err().contains("has no number"));
+        assert!(Decision::parse(br#"{"verdict":"Accept"}"#).unwrap_err().contains("unknown variant"));
     }
 }

@@ -1,57 +1,27 @@
 //! Aims replays at the packets that a crash is most likely to lose. Real processes are too slow to rely on random replays.
 
 use super::settings::EXEC;
-use crate::plan::draw::machines::MACHINES;
-use crate::plan::{Action, Draft, Entry, FaultKind, When};
-use crate::program::{Act, Manner, Recorded};
-use crate::units::{ActionId, NodeId};
-use std::collections::BTreeMap;
+use crate::plan::{Draft, FaultKind, When};
+use crate::program::add_action;
+use crate::program::attacks::generate::{final_replays, replay_after_faults};
+use crate::program::attacks::{Attack, Selection};
 
-/// A program is assumed to be ready within the time of this many flushes.
-const STARTUP_FLUSHES: u64 = 16;
-
-/// The last replays come after an eighth of the settling time, when every node is up, and before a quarter, when traffic resumes.
-const SETTLE_DIVISOR: u64 = 5;
+/// The number of each sender's latest packets that are replayed with an unsigned field changed, in every run.
+const ALTERED_REPLAYS: u32 = 2;
 
 pub fn generate(draft: &mut Draft) {
-    let count = draft.roll(&EXEC.recent_replays, &mut draft.dice(EXEC.recent_replays.path, 0));
-    let startup_us = draft.scenario.draw(&MACHINES.flush_us).bounds().1.cast_unsigned() * STARTUP_FLUSHES;
-    let last_us = draft.chaos_us + (draft.end_us - draft.chaos_us) / SETTLE_DIVISOR;
-    let mut replays = Vec::new();
-    let mut replay = |packet: Recorded, at_us| {
-        replays.push(Action {
-            id: ActionId(0),
-            at_us,
-            node: packet.from,
-            act: Entry::of(&Act::Replay(packet)),
-        });
-    };
-    for fault in &draft.faults {
-        if let (When::Time { us }, FaultKind::Crash { node, down_us, .. }) = (fault.at, &fault.kind) {
-            for packet in latest_packets(draft, us, count).filter(|packet| packet.to == *node) {
-                replay(packet, last_us.min(us + down_us + startup_us));
+    let latest = draft.roll(&EXEC.recent_replays, &mut draft.dice(EXEC.recent_replays.path, 0));
+    let recent = Selection { latest, older: false, altered: false };
+    if latest > 0 {
+        for fault in draft.faults.clone() {
+            // Crashes that wait for a trigger have no time yet, and `crashes.recent_replays` covers them.
+            if let (When::Time { us: us @ 1.. }, FaultKind::Crash { node, .. }) = (fault.at, fault.kind) {
+                add_action(draft, us + 1, node, &Attack::ReplayAccepted(recent));
             }
         }
     }
-    latest_packets(draft, draft.chaos_us, count).for_each(|packet| replay(packet, last_us));
-    draft.actions.extend(replays);
-}
-
-/// For each sender and receiver, the last `count` packets that are due before a time.
-fn latest_packets(draft: &Draft, before_us: u64, count: u64) -> impl Iterator<Item = Recorded> {
-    let mut sent: BTreeMap<(NodeId, NodeId), u64> = BTreeMap::new();
-    for action in &draft.actions {
-        if let Ok(Act::Send(burst)) = action.act.read() {
-            let due = before_us.saturating_sub(action.at_us).div_ceil(burst.every_us.max(1));
-            *sent.entry((action.node, burst.to)).or_default() += due.min(burst.count.into());
-        }
+    if latest > final_replays(draft) {
+        replay_after_faults(draft, recent);
     }
-    sent.into_iter().flat_map(move |((from, to), total)| {
-        (total.saturating_sub(count)..total).map(move |number| Recorded {
-            from,
-            to,
-            number,
-            manner: Manner::Plain,
-        })
-    })
+    replay_after_faults(draft, Selection { latest: ALTERED_REPLAYS, older: false, altered: true });
 }

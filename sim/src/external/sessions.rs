@@ -2,6 +2,7 @@
 
 use super::ExternalProgram;
 use super::directory::Directory;
+use super::numbering::Numbering;
 use super::process::{Process, Response};
 use super::protocol::Request;
 use super::workspace::NodeDirectory;
@@ -19,8 +20,7 @@ pub struct Session {
     process: Option<Process>,
     /// The same at every boot, in case the program stores absolute paths.
     home: Option<NodeDirectory>,
-    /// The last packet number that the simulator assigned for a program that does not number its own.
-    pub last_number: u64,
+    pub numbering: Numbering,
     /// The number of disk operations at the last answer that took effect.
     pub answered_operations: u64,
     /// The files that were changed through a mapping.

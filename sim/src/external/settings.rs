@@ -4,6 +4,7 @@ use super::ExternalProgram;
 use crate::plan::check::ensure;
 use crate::plan::crash_model::Point;
 use crate::plan::draw::clocks::TOLERANCE_MS;
+use crate::plan::scenario::WAIT_US;
 use crate::plan::{Death, DiskFault, FaultKind, Plan, PlanError, Scenario, When};
 use crate::program::Act;
 use serde::Deserialize;
@@ -11,7 +12,7 @@ use serde::Deserialize;
 crate::section! {
     /// The external program.
     EXEC Exec exec {
-        /// Number of each sender's latest packets that are replayed to a node after it restarts from a timed crash, and again when the faults end.
+        /// Number of each sender's latest accepted packets that are replayed to a node after it restarts from a timed crash, and again when the faults end.
         recent_replays = 4, 0..=1_000;
         /// Largest difference between two clocks that the program must tolerate, in milliseconds.
         clock_tolerance_ms = 5_000, TOLERANCE_MS;
@@ -20,9 +21,21 @@ crate::section! {
     }
 }
 
+crate::section! {
+    /// The simulated time that an external program takes.
+    TIMING Timing exec {
+        /// The program's own CPU time for each send and packet request, in microseconds. Its real CPU time is not measured.
+        cpu_us = 0, WAIT_US;
+        /// With 1, the file operations of a boot take simulated time. With 0, the load and the faults wait until the node is ready.
+        timed_boots = 0, 0..=1;
+    }
+}
+
 #[derive(Deserialize)]
 pub struct Config {
     pub parameter: u64,
+    #[serde(default)]
+    pub cpu_us: u64,
 }
 
 /// Each node needs two processes and five descriptors, in every parallel run.
@@ -52,10 +65,6 @@ const UNSUPPORTED: &[(&[&str], &str)] = &[
     ),
     (&["machines.disk_ignores_case_per_mille"], NO_CASE_FOLDING),
     (&["crashes.in_commit"], "an external program reports no commit steps; use crashes.at_operation"),
-    (
-        &["load.altered_per_mille"],
-        "the packets of an external program have no field that an attacker can alter",
-    ),
 ];
 
 /// Keys that must be 0 without tracing, because the simulated disk is not used.

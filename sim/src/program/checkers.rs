@@ -1,6 +1,8 @@
 //! Feeds a program's events to its invariants and to the delivery accounting.
 
+use super::attacks::forgeries::{Forgery, ForgeryStep};
 use super::prelude::*;
+use super::tried::Tried;
 use crate::invariants::View;
 use crate::invariants::checker::Checkers;
 use crate::latency::Latency;
@@ -25,6 +27,8 @@ pub(super) struct Tally {
     backlog: Explained,
     refused: BTreeMap<&'static str, u64>,
     latency: Latency,
+    /// Only for an external program.
+    tried: Option<Tried>,
 }
 
 impl Tally {
@@ -39,6 +43,7 @@ impl Tally {
             backlog: Explained::default(),
             refused: BTreeMap::new(),
             latency: Latency::default(),
+            tried: plan.protection.is_external().then(|| Tried::new(plan)),
         }
     }
 
@@ -63,7 +68,12 @@ impl Tally {
                     self.lose(message, LossCause::REFUSED);
                 }
             }
-            _ => {}
+            Some(_) => {}
+            None => {
+                if let Some(Forgery { step: ForgeryStep::Refused(why), .. }) = event.seen() {
+                    *self.refused.entry(why).or_default() += 1;
+                }
+            }
         }
     }
 }
@@ -76,6 +86,9 @@ impl Monitor for Tally {
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
         self.backlog.track(event);
         self.totals.event(at, event, &self.plan);
+        if let Some(tried) = &mut self.tried {
+            tried.event(event);
+        }
         match *event {
             Event::Intended { message, .. } => *self.endings.entry(message) = Ending::Unexplained,
             Event::NotSent { message, cause, .. }
@@ -89,6 +102,9 @@ impl Monitor for Tally {
     }
 
     fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
+        if let Some(tried) = &mut self.tried {
+            tried.observation(node, value);
+        }
         self.checkers.observation(at, node, value, view, &mut self.unreported);
     }
 
@@ -100,6 +116,9 @@ impl Monitor for Tally {
         let refused = Shape::Counts(take(&mut self.refused));
         outcome.figures.shift_insert(1, "refused", Figure::new("Refused packets", "packets", refused));
         self.checkers.finish(&self.plan, &(at, view), whole, broken, &mut outcome);
+        if let Some(tried) = self.tried.take() {
+            tried.finish(view, &mut outcome);
+        }
         outcome
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! A plan stores it in [`Plan::own`], which the shrinker never simplifies, so a minimal case violates the same guarantee.
 
+use super::plan_fields::PlanFields;
 use super::{Accepted, ActedOnce, Judge};
 use crate::invariants::About;
 use crate::plan::check::ensure;
@@ -22,8 +23,8 @@ crate::section! {
         horizon_ms = 0, TIME_MS;
         /// Whether the horizon starts when a message is accepted, or restarts with each refused duplicate.
         horizon_from = 0, 0..=1;
-        /// Whether a new packet that arrives in order must be accepted, may be challenged after a boot, or may be refused.
-        new_packets = 0, 0..=2;
+        /// Whether a new packet that arrives in order must be accepted, may be challenged after a boot, may be refused, or may always be challenged.
+        new_packets = 0, 0..=3;
         /// Maximum percentage of new messages that may be refused in one run, including reordered ones. Fractions are allowed.
         max_refused_percent = 100_000_000, 0..=HUNDRED_PERCENT;
     }
@@ -31,7 +32,7 @@ crate::section! {
 
 pub(crate) const SCOPES: &[&str] = &["node", "group"];
 pub(crate) const HORIZON_STARTS: &[&str] = &["accept", "last-seen"];
-pub(crate) const NEW_PACKET_RULES: &[&str] = &["accept", "challenge", "may-refuse"];
+pub(crate) const NEW_PACKET_RULES: &[&str] = &["accept", "challenge", "may-refuse", "always-challenge"];
 
 /// The keys of `[guarantee]`. A program has those that its invariants read: see [`Program::invariants`](super::Program::invariants).
 pub const GUARANTEE_SECTION: Section = Keys::SECTION;
@@ -61,6 +62,7 @@ pub(super) enum NewPackets {
     Accept,
     Challenge,
     MayRefuse,
+    AlwaysChallenge,
 }
 
 /// The guarantee of one plan.
@@ -80,23 +82,15 @@ impl Default for Guarantee {
     }
 }
 
-/// The top-level plan fields of a program.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PlanFields {
-    #[serde(default)]
-    guarantee: Guarantee,
-}
-
 impl Guarantee {
     fn from_keys(value: impl Fn(&Key) -> i64) -> Self {
-        use NewPackets::{Accept, Challenge, MayRefuse};
+        use NewPackets::{Accept, AlwaysChallenge, Challenge, MayRefuse};
         let index = |key| value(key) as usize;
         Self {
             scope: [Scope::Node, Scope::Group][index(&GUARANTEE.scope)],
             horizon_ms: value(&GUARANTEE.horizon_ms).unsigned_abs(),
             horizon_from: [HorizonStart::Accept, HorizonStart::LastSeen][index(&GUARANTEE.horizon_from)],
-            new_packets: [Accept, Challenge, MayRefuse][index(&GUARANTEE.new_packets)],
+            new_packets: [Accept, Challenge, MayRefuse, AlwaysChallenge][index(&GUARANTEE.new_packets)],
             max_refused_micropercent: value(&GUARANTEE.max_refused_percent),
         }
     }
@@ -108,20 +102,20 @@ impl Guarantee {
         });
         if guarantee != Self::default() {
             draft.check_dependencies(DEPENDENCIES);
-            draft.own = Entry::of(&PlanFields { guarantee });
+            draft.own = Entry::of(&PlanFields { guarantee, ..PlanFields::default() });
         }
         guarantee
     }
 
     /// The guarantee of a checked plan.
     pub fn of(plan: &Plan) -> Self {
-        // A direct implementation of `Protection` has other plan fields, and may still use the default invariants.
-        plan.own.read().map(|fields: PlanFields| fields.guarantee).unwrap_or_default()
+        PlanFields::of(plan).guarantee
     }
 
     /// Rejects unknown fields, values out of range, and guarantees that have no key in `section`.
     pub fn check(plan: &Plan, section: &Section) -> Result<(), PlanError> {
-        let PlanFields { guarantee } = plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
+        let PlanFields { guarantee, .. } =
+            plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
         for (key, value) in [
             (&GUARANTEE.scope, guarantee.scope as i64),
             (&GUARANTEE.horizon_ms, guarantee.horizon_ms.try_into().unwrap_or(i64::MAX)),

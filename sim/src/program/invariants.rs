@@ -1,5 +1,6 @@
 //! The trait for writing a program's invariants.
 
+use super::Abilities;
 use super::prelude::*;
 use crate::cases::CaseCounts;
 use crate::invariants::{Effect, Explanation, InvariantKind, View};
@@ -76,6 +77,7 @@ pub struct Found<'a> {
     invariant: &'static str,
     broken: &'a mut Vec<Violation>,
     met: &'a mut Met,
+    declared: &'a Declared,
     /// The number of tolerated deviations at this event.
     excused: u64,
 }
@@ -87,7 +89,40 @@ struct Met {
     cases: CaseCounts,
 }
 
+/// An observation: the name by which a program knows a message.
+#[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only an external program names messages"))]
+pub(super) struct MessageName {
+    pub message: MessageId,
+    pub name: String,
+}
+
+/// What the nodes have declared about themselves and their messages.
+#[derive(Default)]
+struct Declared {
+    is_external: bool,
+    abilities: BTreeMap<NodeId, Abilities>,
+    names: BTreeMap<MessageId, String>,
+}
+
 impl Found<'_> {
+    /// The name by which the program knows a message, or else its id.
+    pub(crate) fn name(&self, message: MessageId) -> String {
+        self.declared.names.get(&message).cloned().unwrap_or_else(|| message.to_string())
+    }
+
+    /// Whether a node has declared that it is right to refuse new messages for this reason.
+    pub(crate) fn is_expected(&self, node: NodeId, reason: &str) -> bool {
+        self.declared.abilities.get(&node).is_some_and(|abilities| abilities.expects(reason))
+    }
+
+    /// Tells the author of an external program how to declare a refusal as expected. Returns `None` for a Rust program.
+    pub(crate) fn external_refusal_hint(&self, reason: &str) -> Option<String> {
+        let reason = serde_json::Value::from(reason);
+        self.declared
+            .is_external
+            .then(|| format!(r#"add "expected_refusals":[{reason}] to the answer to open"#))
+    }
+
     /// Counts a case that the invariant judged, whatever the result.
     pub fn checked(&mut self) {
         self.met.cases.checked += 1;
@@ -151,12 +186,14 @@ impl Found<'_> {
 struct Judged<J> {
     judge: J,
     met: Met,
+    declared: Declared,
 }
 
 /// Wraps a [`Judge`] as an [`Invariant`].
 pub fn judged<J: Judge>(judge: J) -> Box<dyn Invariant> {
     let points = J::POINTS.iter().map(|point| (*point, 0)).collect();
-    Box::new(Judged { judge, met: Met { deviations: BTreeMap::new(), points, cases: CaseCounts::default() } })
+    let met = Met { deviations: BTreeMap::new(), points, cases: CaseCounts::default() };
+    Box::new(Judged { judge, met, declared: Declared::default() })
 }
 
 impl<J: Judge> Judged<J> {
@@ -169,7 +206,15 @@ impl<J: Judge> Judged<J> {
         call: impl FnOnce(&mut J, &mut Found<'_>),
     ) {
         let checked_before = self.met.cases.checked;
-        let mut found = Found { at, view, invariant: J::ABOUT.id, broken, met: &mut self.met, excused: 0 };
+        let mut found = Found {
+            at,
+            view,
+            invariant: J::ABOUT.id,
+            broken,
+            met: &mut self.met,
+            declared: &self.declared,
+            excused: 0,
+        };
         call(&mut self.judge, &mut found);
         let excused = found.excused.min(found.met.cases.checked - checked_before);
         self.met.cases.checked -= excused;
@@ -187,6 +232,7 @@ impl<J: Judge> Invariant for Judged<J> {
     }
 
     fn begin(&mut self, plan: &Plan) {
+        self.declared.is_external = plan.protection.is_external();
         self.judge.begin(plan);
     }
 
@@ -202,7 +248,13 @@ impl<J: Judge> Invariant for Judged<J> {
         view: &dyn View,
         broken: &mut Vec<Violation>,
     ) {
-        self.call(at, view, broken, |judge, found| judge.observation(node, value, found));
+        if let Some(abilities) = value.downcast_ref::<Abilities>() {
+            self.declared.abilities.insert(node, abilities.clone());
+        } else if let Some(MessageName { message, name }) = value.downcast_ref() {
+            self.declared.names.insert(*message, name.clone());
+        } else {
+            self.call(at, view, broken, |judge, found| judge.observation(node, value, found));
+        }
     }
 
     fn end(&mut self, at: SimTime, view: &dyn View, broken: &mut Vec<Violation>) {

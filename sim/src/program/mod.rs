@@ -7,7 +7,8 @@
 //! To run a program, use `groundhog_scenarios::SimTest` in a `#[test]`, or pass the result of [`protected`] to
 //! `groundhog_scenarios::main_with`.
 
-mod attacks;
+mod abilities;
+pub(crate) mod attacks;
 mod checkers;
 mod checks;
 mod event;
@@ -15,11 +16,14 @@ pub(crate) mod guarantee;
 mod invariants;
 mod metrics;
 mod peer;
+pub(crate) mod plan_fields;
 pub(crate) mod settle_time;
 mod transport;
+pub(crate) mod tried;
 mod work;
 mod workload;
 
+pub use abilities::{Abilities, Forge};
 #[cfg(feature = "guard")]
 pub(crate) use checks::SILENT_AFTER_FAILED_READ;
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
@@ -28,6 +32,8 @@ pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
 pub use peer::{CHALLENGE, Peer};
 pub use work::{Message, Packet, Told, Work};
+#[cfg(feature = "external")]
+pub(crate) use workload::add_action;
 #[cfg(feature = "guard")]
 pub(crate) use workload::has_replays;
 #[doc(hidden)]
@@ -65,11 +71,13 @@ use crate::recovery::{READY, RESOURCES};
 use crate::world::network::Frame;
 use crate::world::{DATA_DIRECTORY, Node, World};
 use attacks::Attack;
+use attacks::generate::Attacks;
 use bytes::Bytes;
 use checkers::Tally;
-use checks::{AcceptedAsGuaranteed, Delivers, RefusalBound};
+use checks::{AcceptedAsGuaranteed, Authentic, Delivers, RefusalBound};
 use groundhog_engine::host::disk::DiskPath;
 use guarantee::Guarantee;
+use plan_fields::PlanFields;
 use prelude::*;
 use serde_json::Value;
 use std::sync::Arc;
@@ -99,6 +107,8 @@ pub trait Program: Send + Sync + 'static {
 
     /// Reasons for which a healthy node may refuse every new message of a sender, such as a full table or a quarantine.
     /// `recovery/delivers` skips these refusals, so the program's own invariants should check them. See also [`WITHHELD`].
+    ///
+    /// `program/accepted` still reports them. To exempt a reason from both, use [`Abilities::expected_refusals`].
     const EXPECTED_REFUSALS: &'static [&'static str] = &[];
 
     /// Whether an idle node keeps no file open, and no task that it has spawned through its host since it became ready.
@@ -141,6 +151,11 @@ pub trait Program: Send + Sync + 'static {
         packet.clone()
     }
 
+    /// Enables the attacks that need the program's cooperation: forged packets, retries and gaps in numbers.
+    fn abilities(&self) -> Abilities {
+        Abilities::new()
+    }
+
     /// The invariants to check, most severe first. Checks for panics, threads and recovery are always added.
     ///
     /// If the list has [`ActedOnce`], scenarios can set the scope and horizon of `[guarantee]`. If it has [`Accepted`], they
@@ -158,8 +173,12 @@ pub fn default_invariants() -> Vec<Box<dyn Invariant>> {
 /// The program's invariants, followed by those that every program has.
 fn invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Invariant>> {
     let mut all = program.invariants();
+    let abilities = program.abilities();
+    if abilities.forge.is_some() {
+        all.insert(0, judged(Authentic));
+    }
     if let Some(accepted) = all.iter_mut().find(|invariant| invariant.about().id == Accepted::ID) {
-        if guarantee != Guarantee::default() {
+        if guarantee != Guarantee::default() || abilities.declares_anything() {
             *accepted = judged(AcceptedAsGuaranteed::default());
         }
         all.push(judged(RefusalBound::default()));
@@ -205,6 +224,11 @@ pub fn protected<P: Program>(program: P) -> Protected {
     if !guarantee_keys.keys.is_empty() {
         sections.push(guarantee_keys);
     }
+    let has_attacks = (!guarantee_keys.keys.is_empty() || program.abilities().declares_anything())
+        && sections.iter().all(|section| section.name != Attacks::SECTION.name);
+    if has_attacks {
+        sections.push(Attacks::SECTION);
+    }
     let vocabulary = Vocabulary {
         sections: merged(sections.iter().map(with_effect)),
         nodes: &["to", "from", "target"],
@@ -218,7 +242,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
         deviations: P::DEVIATIONS.to_vec(),
         coverage: P::COVERAGE.to_vec(),
     };
-    Programmed { program: Arc::new(program), vocabulary, guarantee_keys }.into()
+    Programmed { program: Arc::new(program), vocabulary, guarantee_keys, has_attacks }.into()
 }
 
 /// Maps a DID to its node.
@@ -252,6 +276,8 @@ fn is_optional<P: Program>(key: &Key) -> bool {
 struct Programmed<P> {
     program: Arc<P>,
     guarantee_keys: Section,
+    /// Whether its scenarios have the common `[attacks]` section.
+    has_attacks: bool,
     vocabulary: Vocabulary,
 }
 
@@ -275,9 +301,16 @@ impl<P: Program> Protection for Programmed<P> {
             draft.unused(&[key], remedy);
         }
         let guarantee = Guarantee::generate(draft, &self.guarantee_keys);
+        let abilities = self.program.abilities();
+        if self.has_attacks {
+            attacks::generate::long_bursts(draft, &abilities);
+        }
         let routes = workload::generate_sends(draft, &senders);
         workload::generate_replays(draft, &routes);
-        attacks::generate(draft, guarantee, &routes);
+        attacks::guarantee::generate(draft, guarantee, &routes);
+        if self.has_attacks {
+            attacks::generate::attacks(draft, &abilities, &routes);
+        }
         draft.draw_faults();
         workload::generate_store_faults(draft);
     }
@@ -318,8 +351,13 @@ impl<P: Program> Protection for Programmed<P> {
         let invariants = invariants(&*self.program, Guarantee::of(plan))
             .into_iter()
             .filter(|asked| selection.takes(asked.about().id, asked.about().kind));
+        // An external program declares its abilities at each boot.
+        let abilities =
+            if plan.protection.is_external() { Abilities::new() } else { self.program.abilities() };
+        let program = Arc::clone(&self.program);
+        let alter = Box::new(move |packet: &Bytes| program.altered(packet));
         Ok(Setup {
-            kept: Box::new(Transport::new(plan, workload::acts_of(plan)?)),
+            kept: Box::new(Transport::new(plan, workload::acts_of(plan)?, &abilities, alter)),
             store_root: DiskPath::new(DATA_DIRECTORY),
             gives_out: EventMask::ALL,
             readers: Readers {
@@ -349,7 +387,19 @@ impl<P: Program> Protection for Programmed<P> {
     }
 
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
-        transport::act(world, index, ordinal, &|packet| self.program.altered(packet));
+        transport::act(world, index, ordinal);
+    }
+
+    fn due(&self, world: &mut World, timer: u32) {
+        attacks::retries::due(world, timer);
+    }
+
+    fn unfinished(&self, world: &World) -> u64 {
+        transport::unfinished(world)
+    }
+
+    fn has_instant_boots(&self, plan: &Plan) -> bool {
+        PlanFields::of(plan).instant_boots
     }
 
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
@@ -357,7 +407,7 @@ impl<P: Program> Protection for Programmed<P> {
     }
 
     fn ready(&self, world: &mut World, node: NodeId) {
-        transport::replay_recent(world, node);
+        transport::ready(world, node);
     }
 
     fn died(&self, world: &mut World, node: NodeId) {

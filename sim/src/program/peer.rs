@@ -1,5 +1,7 @@
 //! A program's handle to its node.
 
+use super::attacks::forgeries::{Forgery, ForgeryStep};
+use super::attacks::retries;
 use super::event::Seen;
 use super::transport::{self, Transport};
 use super::work::{Message, Packet, Told, Work};
@@ -164,21 +166,20 @@ impl Peer {
 
     /// Accepts a packet: the application acts on it now. Whatever prevents a second act after a crash must already be durable.
     pub fn act(&self, packet: Packet) {
-        let event = Seen::Acted {
-            message: packet.id(),
-            node: self.id(),
-            life: self.life(),
-            copy: packet.copy,
-            intended_ns: packet.sent.message.intended.0,
-            sent_ns: packet.sent.at.0,
-        };
-        self.0.alive(|world| transport::accepted(world, self.id(), &packet));
-        self.decide(&packet, event);
+        self.0.alive(|world| {
+            self.record_decision(world, &packet, None);
+            retries::after_decision(world, &packet, true);
+            transport::decided(world, self.id(), packet, true);
+        });
     }
 
     /// Refuses a packet. `why` is a kebab-case label, such as `replay`, by which reports count refusals.
     pub fn refuse(&self, packet: Packet, why: &'static str) {
-        self.decide(&packet, self.refusal(&packet, why));
+        self.0.alive(|world| {
+            self.record_decision(world, &packet, Some(why));
+            retries::after_decision(world, &packet, false);
+            transport::decided(world, self.id(), packet, false);
+        });
     }
 
     /// Refuses a packet as [`CHALLENGE`] and sends `token` to its sender, to be echoed as proof of freshness.
@@ -187,13 +188,23 @@ impl Peer {
     /// [`Message::challenge`]. A message is retried at most eight times. Challenging a replay or a network duplicate causes no
     /// retry. The scenario must permit challenges with `guarantee.new_packets`.
     pub fn challenge(&self, packet: Packet, token: u64) {
-        self.decide(&packet, self.refusal(&packet, CHALLENGE));
-        self.0.alive(|world| transport::request_retry(world, self.id(), &packet, token));
+        self.0.alive(|world| {
+            self.record_decision(world, &packet, Some(CHALLENGE));
+            transport::request_retry(world, self.id(), &packet, token);
+            transport::decided(world, self.id(), packet, false);
+        });
     }
 
-    fn refusal(&self, packet: &Packet, why: &'static str) -> Seen {
-        let Packet { copy, in_order, .. } = *packet;
-        Seen::Refused { message: packet.id(), node: self.id(), life: self.life(), copy, in_order, why }
+    /// Attaches a reply to the decision that follows. If the program declares [`retries`](super::Abilities::retries), the sender
+    /// is then likely to retry the message, and can [read the reply](Self::take_reply). A reply to an attacker's packet or to a
+    /// network duplicate is dropped.
+    pub fn reply(&self, packet: &Packet, reply: Bytes) {
+        self.0.alive(|world| retries::reply(world, packet, reply));
+    }
+
+    /// The receiver's [`reply`](Self::reply) to the previous copy of a message that is being retried.
+    pub fn take_reply(&self, message: &Message) -> Option<Bytes> {
+        self.0.alive(|world| world.kept_mut::<Transport>().retries.take_reply(message.id)).flatten()
     }
 
     /// Records [`Seen::Blamed`] for custom invariants: the node penalizes a peer because of this packet, which must still be
@@ -223,7 +234,7 @@ impl Peer {
 
     /// Declares the name that this node's engine uses for a message. `name` is called only for a timeline.
     #[cfg_attr(
-        not(any(feature = "guard", feature = "registry", feature = "receipts")),
+        not(any(feature = "external", feature = "guard", feature = "registry", feature = "receipts")),
         expect(dead_code, reason = "only the built-in programs declare names")
     )]
     pub(crate) fn alias(&self, message: MessageId, kind: AliasKind, name: impl FnOnce(Whose<'_>) -> String) {
@@ -243,10 +254,36 @@ impl Peer {
         self.0.alive(|world| world.observe(self.id(), value));
     }
 
-    fn decide(&self, packet: &Packet, seen: Seen) {
-        self.0.alive(|world| {
-            transport::inbox(world, self.id()).packets.remove(&packet.frame);
-            world.see(&seen);
+    /// Records that the node acts on a packet, or refuses it for a reason.
+    fn record_decision(&self, world: &mut World, packet: &Packet, refusal: Option<&'static str>) {
+        let node = self.id();
+        if !packet.is_authentic() {
+            let step = refusal.map_or(ForgeryStep::Accepted, ForgeryStep::Refused);
+            return world.see(&Forgery { from: packet.sent.by, to: node, step });
+        }
+        let Packet { copy, in_order, ref sent, .. } = *packet;
+        let message = packet.id();
+        let life = self.life();
+        world.see(&match refusal {
+            Some(why) => Seen::Refused { message, node, life, copy, in_order, why },
+            None => {
+                let intended_ns = sent.message.intended.0;
+                Seen::Acted { message, node, life, copy, intended_ns, sent_ns: sent.at.0 }
+            }
         });
+    }
+}
+
+#[cfg(feature = "external")]
+impl Peer {
+    /// Declares this node's abilities before it becomes ready. Those of an external program are not known earlier.
+    pub(crate) fn declare(&self, abilities: super::Abilities) {
+        self.0.alive(|world| world.kept_mut::<Transport>().abilities[self.id().index()] = abilities);
+    }
+
+    /// Makes violations and timelines call a message by the name that the program knows.
+    pub(crate) fn name_message(&self, message: MessageId, name: &str) {
+        self.observe(&super::invariants::MessageName { message, name: name.to_owned() });
+        self.alias(message, AliasKind::Preferred, |_| name.to_owned());
     }
 }

@@ -16,8 +16,12 @@ const OVERHEAD_BYTES: u64 = 1_024;
 fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
     plan.actions.iter().filter_map(|action| match Step::read(&action.act).ok()? {
         Step::Send(burst) => Some((action, burst)),
-        Step::Replay { target, .. } => Some((action, Burst { to: target, count: 1, every_us: 0, bytes: 0 })),
-        Step::Restore(_) => None,
+        Step::NumberGaps { to, count, every_us } => Some((action, Burst { to, count, every_us, bytes: 0 })),
+        Step::Replay { target: to, .. } | Step::Forge { to, .. } | Step::Retry { to, .. } => {
+            Some((action, Burst { to, count: 1, every_us: 0, bytes: 0 }))
+        }
+        // A run drains until these replays are decided.
+        Step::ReplayAccepted(_) | Step::Restore(_) => None,
     })
 }
 

@@ -2,13 +2,18 @@
 //!
 //! A program receives each message and packet once. Whatever it still holds when its node crashes is recorded as lost.
 
+use super::abilities::Abilities;
+use super::attacks::history::{self, History};
+use super::attacks::retries::{self, Retries};
+use super::attacks::{forgeries, gaps};
 use super::event::{RETRY_REQUESTED, Seen, TAKEN};
 use super::guarantee::Guarantee;
-use super::work::{Message, Packet, Sent, Told, Work};
+use super::tried::Decided;
+use super::work::{Message, OnWire, Packet, Sent, Tampering, Told, Work};
 use super::workload::{Burst, Manner, PutBack, Step};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
-use crate::plan::Plan;
+use crate::plan::{Action, Plan};
 use crate::units::{ActionId, FrameNumber, Lane, MessageId, NodeId, SimTime};
 use crate::world::World;
 use crate::world::disk::Disk;
@@ -21,18 +26,20 @@ use std::sync::Arc;
 use std::task::Waker;
 
 /// A receiver that challenges every retry would otherwise keep the run going forever.
-const MAX_RETRIES: u32 = 8;
+pub(super) const MAX_RETRIES: u32 = 8;
 
 /// These distinguish the random link behaviour of a frame from that of a packet or a replay with the same number.
 const CONTROL_SALT: u64 = u64::MAX;
 const CHALLENGE_SALT: u64 = u64::MAX - 1;
 const RECENT_REPLAY_SALT: u64 = 1 << 63;
 
-/// A recorded packet.
-type OnWire = (Arc<Sent>, Bytes);
+/// The payload size of a message that tests a gap in the numbers.
+const GAP_MESSAGE_BYTES: u32 = 16;
+
+/// [`Program::altered`](super::Program::altered).
+pub(super) type Alter = Box<dyn Fn(&Bytes) -> Bytes + Send>;
 
 /// The simulator's state for one run of a program.
-#[derive(Default)]
 pub(super) struct Transport {
     acts: Vec<Step>,
     nodes: Vec<Inbox>,
@@ -49,11 +56,19 @@ pub(super) struct Transport {
     /// A cache, because deriving a key is slow.
     pub accounts: BTreeMap<NodeId, Did>,
     has_horizon: bool,
+    /// Whether the run counts what it has [tried](super::tried).
+    counts_topics: bool,
+    alter: Alter,
+    /// What each node has declared.
+    pub abilities: Vec<Abilities>,
+    pub history: History,
+    pub forgeries: Vec<forgeries::Armed>,
+    pub retries: Retries,
 }
 
 #[derive(Default)]
 pub(super) struct Inbox {
-    work: Queue<Work>,
+    pub work: Queue<Work>,
     pub told: Queue<Told>,
     /// Messages that the program has taken and not sent.
     pub messages: BTreeSet<MessageId>,
@@ -74,7 +89,7 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    fn push(&mut self, one: T) {
+    pub fn push(&mut self, one: T) {
         self.waiting.push_back(one);
         if let Some(waker) = self.waker.take() {
             waker.wake();
@@ -91,16 +106,56 @@ impl<T> Queue<T> {
 }
 
 impl Transport {
-    pub fn new(plan: &Plan, acts: Vec<Step>) -> Self {
-        let replays = acts.iter().filter_map(|act| match act {
-            Step::Replay { recorded, .. } => Some(((recorded.from, recorded.to, recorded.number), None)),
-            Step::Send(_) | Step::Restore(_) => None,
-        });
-        let recorded = replays.collect();
-        let nodes = plan.nodes.iter().map(|_| Inbox::default()).collect();
-        let has_horizon = Guarantee::of(plan).horizon_ms > 0;
-        Self { acts, nodes, recorded, accepted: RecentlyAccepted::new(plan), has_horizon, ..Self::default() }
+    pub fn new(plan: &Plan, acts: Vec<Step>, abilities: &Abilities, alter: Alter) -> Self {
+        let mut recorded = BTreeMap::new();
+        let mut history = History::default();
+        for act in &acts {
+            match act {
+                Step::Replay { recorded: packet, .. } => {
+                    recorded.insert((packet.from, packet.to, packet.number), None);
+                }
+                Step::ReplayAccepted(_) => history.is_kept = true,
+                _ => {}
+            }
+        }
+        Self {
+            acts,
+            nodes: plan.nodes.iter().map(|_| Inbox::default()).collect(),
+            recorded,
+            accepted: RecentlyAccepted::new(plan),
+            snapshots: BTreeMap::new(),
+            passed: BTreeMap::new(),
+            told: BTreeMap::new(),
+            accounts: BTreeMap::new(),
+            has_horizon: Guarantee::of(plan).horizon_ms > 0,
+            counts_topics: plan.protection.is_external(),
+            alter,
+            abilities: vec![abilities.clone(); plan.nodes.len()],
+            history,
+            forgeries: Vec::new(),
+            retries: Retries::default(),
+        }
     }
+
+    /// Whether the node is waiting for work.
+    pub fn is_idle(&self, node: NodeId) -> bool {
+        self.nodes[node.index()].work.waker.is_some()
+    }
+
+    pub fn altered(&self, (sent, bytes): OnWire) -> OnWire {
+        (Arc::new(Sent { tampering: Some(Tampering::Altered), ..*sent }), (self.alter)(&bytes))
+    }
+}
+
+/// Work that a run with replays of accepted packets must wait for. Replays are not part of the backlog of messages.
+pub(super) fn unfinished(world: &World) -> u64 {
+    let transport = world.kept::<Transport>();
+    if !transport.history.is_kept {
+        return 0;
+    }
+    let held: usize =
+        transport.nodes.iter().map(|inbox| inbox.work.waiting.len() + inbox.packets.len()).sum();
+    held as u64 + u64::from(world.has_frames_in_flight())
 }
 
 pub(super) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {
@@ -110,7 +165,10 @@ pub(super) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {
 /// Hands the next item to a program, or registers `waker`.
 pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Option<Work> {
     let inbox = inbox(world, node);
-    let work = inbox.work.pop(waker)?;
+    let Some(work) = inbox.work.pop(waker) else {
+        history::replay_to_idle_nodes(world);
+        return None;
+    };
     match &work {
         Work::Send(message) => {
             inbox.messages.insert(message.id);
@@ -119,7 +177,7 @@ pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Optio
             if !packet.duplicate {
                 inbox.packets.insert(packet.frame, packet.message());
             }
-            if world.kept::<Transport>().has_horizon {
+            if world.kept::<Transport>().has_horizon && packet.is_authentic() {
                 note(world, node, packet, TAKEN);
             }
         }
@@ -140,26 +198,31 @@ pub(super) fn first_due_us(world: &World, index: u32) -> u64 {
     }
 }
 
-/// Executes an action for the `ordinal`-th time. `alter` is [`Program::altered`](super::Program::altered).
-pub(super) fn act(world: &mut World, index: u32, ordinal: u32, alter: &dyn Fn(&Bytes) -> Bytes) {
+/// Executes an action for the `ordinal`-th time.
+pub(super) fn act(world: &mut World, index: u32, ordinal: u32) {
     let plan = Arc::clone(&world.plan);
     let action = &plan.actions[index as usize];
     let node = action.node;
     match world.kept::<Transport>().acts[index as usize].clone() {
-        Step::Send(Burst { to, count, every_us, bytes }) => {
-            if ordinal + 1 < count {
-                let after_us = every_us.saturating_mul(u64::from(ordinal) + 1);
-                world.act_again(SimTime::from_us(action.at_us.saturating_add(after_us)), index, ordinal + 1);
+        Step::Send(burst) => offer(world, index, ordinal, &burst, None),
+        Step::NumberGaps { to, count, every_us } => {
+            let bits = world.kept::<Transport>().abilities[node.index()].number_bits;
+            if let skip_to @ Some(_) = bits.and_then(|bits| gaps::number(bits, ordinal)) {
+                offer(
+                    world,
+                    index,
+                    ordinal,
+                    &Burst { to, count, every_us, bytes: GAP_MESSAGE_BYTES },
+                    skip_to,
+                );
             }
-            let id = MessageId { action: action.id, ordinal };
-            world.record(&Event::Intended { message: id, node, to, lane: Lane(0) });
-            if world.is_ready(node) {
-                let message =
-                    Message { id, copy: 0, first_copy: 0, token: None, intended: world.now(), to, bytes };
-                inbox(world, node).work.push(Work::Send(message));
-            } else {
-                world.record(&Event::NotSent { message: id, node, cause: LossCause::NOT_READY });
-            }
+        }
+        Step::ReplayAccepted(selection) => history::arm(world, action.id, node, selection),
+        Step::Forge { to, ahead } => {
+            world.kept_mut::<Transport>().forgeries.push(forgeries::Armed { from: node, to, ahead });
+        }
+        Step::Retry { to, after_us } => {
+            world.kept_mut::<Transport>().retries.armed.push(retries::Armed { from: node, to, after_us });
         }
         Step::Restore(_) if ordinal == 0 => {
             let copy = Box::new(world.disk(node).clone());
@@ -172,46 +235,74 @@ pub(super) fn act(world: &mut World, index: u32, ordinal: u32, alter: &dyn Fn(&B
         }
         Step::Replay { recorded, target } => {
             let name = (recorded.from, recorded.to, recorded.number);
-            let found = world.kept::<Transport>().recorded[&name].clone();
-            let is_sent = found.is_some_and(|(sent, bytes)| {
-                let bytes = if recorded.manner == Manner::Altered { alter(&bytes) } else { bytes };
-                let identity = [sent.number, u64::from(action.id.0) + 1];
-                if world.connection(node, target).is_some() {
-                    world.name_replayed(|| format!("message {}", sent.message.id));
-                }
-                send_frame(world, (node, target), (None, REPLAYED), identity, sent, bytes)
-            });
-            if !is_sent {
-                world.record(&Event::ReplayMissed { node });
-            }
+            let transport = world.kept::<Transport>();
+            let Some(packet) = transport.recorded[&name].clone() else {
+                return world.record(&Event::ReplayMissed { node });
+            };
+            let packet = if recorded.manner == Manner::Altered { transport.altered(packet) } else { packet };
+            replay(world, (node, target), u64::from(action.id.0) + 1, packet);
         }
     }
 }
 
-/// Records a packet that a node acts on.
-pub(super) fn accepted(world: &mut World, node: NodeId, packet: &Packet) {
-    let recorded = || (packet.from, (Arc::clone(&packet.sent), packet.bytes.clone()));
-    world.kept_mut::<Transport>().accepted.record(node, recorded);
+/// Hands one message of a burst to its sender, and schedules the next.
+fn offer(world: &mut World, index: u32, ordinal: u32, burst: &Burst, skip_to: Option<u64>) {
+    let Action { id: action, at_us, node, .. } = world.plan.actions[index as usize];
+    let Burst { to, count, every_us, bytes } = *burst;
+    if ordinal + 1 < count {
+        let after_us = every_us.saturating_mul(u64::from(ordinal) + 1);
+        world.act_again(SimTime::from_us(at_us.saturating_add(after_us)), index, ordinal + 1);
+    }
+    let id = MessageId { action, ordinal };
+    world.record(&Event::Intended { message: id, node, to, lane: Lane(0) });
+    if !world.is_ready(node) {
+        return world.record(&Event::NotSent { message: id, node, cause: LossCause::NOT_READY });
+    }
+    let intended = world.now();
+    let message =
+        Message { id, copy: 0, first_copy: 0, token: None, skip_to, is_repeat: false, intended, to, bytes };
+    inbox(world, node).work.push(Work::Send(message));
 }
 
-/// Replays the packets that a node accepted last, if it has just restarted from a crash.
-pub(super) fn replay_recent(world: &mut World, node: NodeId) {
+/// Releases a packet that a node has decided, and remembers it for replays if the node acts on it.
+pub(super) fn decided(world: &mut World, node: NodeId, packet: Packet, is_accepted: bool) {
+    let transport = world.kept_mut::<Transport>();
+    transport.nodes[node.index()].packets.remove(&packet.frame);
+    if is_accepted && packet.is_authentic() {
+        transport.accepted.record(node, || (packet.from, packet.on_wire()));
+        transport.history.record(node, &packet);
+    }
+    if transport.counts_topics {
+        world.observe(node, &Decided { packet, is_accepted });
+    }
+}
+
+/// Shows a node's abilities to the invariants. If it has restarted from a crash, replays the packets that it accepted last.
+pub(super) fn ready(world: &mut World, node: NodeId) {
+    let abilities = world.kept::<Transport>().abilities[node.index()].clone();
+    if abilities.declares_anything() || world.plan.protection.is_external() {
+        world.observe(node, &abilities);
+    }
     if !world.is_exposed_by_crash(node) {
         return;
     }
     let salt = RECENT_REPLAY_SALT + u64::from(world.life(node).0);
-    for (from, (sent, bytes)) in world.kept::<Transport>().accepted.of(node) {
-        if world.connection(from, node).is_some() {
-            world.name_replayed(|| format!("message {}", sent.message.id));
-        }
-        if !send_frame(world, (from, node), (None, REPLAYED), [sent.number, salt], sent, bytes) {
-            world.record(&Event::ReplayMissed { node: from });
-        }
+    for (from, packet) in world.kept::<Transport>().accepted.of(node) {
+        replay(world, (from, node), salt, packet);
     }
 }
 
+/// Sends a recorded packet as an attacker at `from`.
+pub(super) fn replay(world: &mut World, (from, to): (NodeId, NodeId), salt: u64, (sent, bytes): OnWire) {
+    if world.connection(from, to).is_none() {
+        return world.record(&Event::ReplayMissed { node: from });
+    }
+    world.name_replayed(|| format!("message {}", sent.message.id));
+    send_frame(world, (from, to), (None, REPLAYED), [sent.number, salt], sent, bytes);
+}
+
 /// Sends a frame, or returns false if the nodes are not connected.
-fn send_frame(
+pub(super) fn send_frame(
     world: &mut World,
     (from, to): (NodeId, NodeId),
     (message, copy): (Option<MessageId>, u32),
@@ -244,10 +335,11 @@ pub(super) fn send(world: &mut World, from: NodeId, message: &Message, bytes: By
     let (passed, _) = kept.passed.entry((from, to)).or_default();
     let number = *passed;
     *passed += 1;
-    let sent = Arc::new(Sent { message: *message, by: from, number, at: now });
+    let sent = Arc::new(Sent { message: *message, by: from, number, at: now, tampering: None });
     if let Some(place @ None) = kept.recorded.get_mut(&(from, to, number)) {
         *place = Some((Arc::clone(&sent), bytes.clone()));
     }
+    forgeries::precede(world, &sent, &bytes);
     if !send_frame(world, (from, to), (Some(message.id), message.copy), [number, 0], sent, bytes) {
         let cause = world.network().disconnection_cause(from, to);
         world.record(&Event::NotSent { message: message.id, node: from, cause });
@@ -279,7 +371,7 @@ pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, to
         });
     }
     let copy = packet.copy + 1;
-    let retry = Arc::new(Message { copy, first_copy: copy, token: Some(token), ..message });
+    let retry = Arc::new(Message { copy, first_copy: copy, token: Some(token), skip_to: None, ..message });
     let bytes = Bytes::copy_from_slice(&token.to_be_bytes());
     if !send_frame(
         world,
@@ -310,10 +402,12 @@ pub(super) fn received(world: &mut World, frame: Frame, duplicate: bool) {
     let from_life = world.life(from);
     let kept = world.kept_mut::<Transport>();
     let (_, highest) = kept.passed.entry((sent.by, to)).or_default();
-    let is_original = copy == sent.message.first_copy && !duplicate;
+    let is_forged = sent.tampering == Some(Tampering::Forged);
+    let copy = if is_forged { REPLAYED } else { copy };
+    let is_original = copy == sent.message.first_copy && !duplicate && !sent.message.is_repeat;
     let in_order = is_original && *highest < Some(sent.number);
-    // The number of a redirected packet belongs to another route.
-    if sent.message.to == to {
+    // The number of a redirected packet belongs to another route, and a forgery must not displace the genuine packet.
+    if sent.message.to == to && !is_forged {
         *highest = (*highest).max(Some(sent.number));
     }
     let connection = generation.0;

@@ -34,6 +34,9 @@ pub struct Message {
     /// The value of `copy` when the program received this message.
     pub(super) first_copy: u32,
     pub(super) token: Option<u64>,
+    pub(super) skip_to: Option<u64>,
+    /// Whether the application sends it again after a verdict other than a challenge. The receiver may refuse such a retry.
+    pub(super) is_repeat: bool,
     /// The receiver.
     pub to: NodeId,
     /// The payload size that the scenario requests.
@@ -44,6 +47,18 @@ impl Message {
     /// The token to echo, if this is a retry after [`Peer::challenge`](super::Peer::challenge).
     pub const fn challenge(&self) -> Option<u64> {
         self.token
+    }
+
+    /// The number to give this packet, unless the sender's counter is already higher. Only a program that declares
+    /// [`number_bits`](super::Abilities::number_bits) is asked to skip numbers.
+    pub const fn skip_to(&self) -> Option<u64> {
+        self.skip_to
+    }
+
+    /// This message as it is sent by a program that has ignored [`skip_to`](Self::skip_to).
+    #[cfg(feature = "external")]
+    pub(crate) const fn without_skip(self) -> Self {
+        Self { skip_to: None, ..self }
     }
 }
 
@@ -74,18 +89,37 @@ impl Packet {
         self.sent.message.id
     }
 
+    pub(super) fn is_authentic(&self) -> bool {
+        self.sent.tampering != Some(Tampering::Forged)
+    }
+
+    pub(super) fn on_wire(&self) -> OnWire {
+        (Arc::clone(&self.sent), self.bytes.clone())
+    }
+
     /// The message that is lost if this packet is lost; `None` for a replay.
     pub(super) fn message(&self) -> Option<MessageId> {
         (self.copy != REPLAYED).then_some(self.sent.message.id)
     }
 }
 
+/// A recorded packet.
+pub(super) type OnWire = (Arc<Sent>, Bytes);
+
+/// What an attacker has done to the bytes of a packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tampering {
+    Altered,
+    Forged,
+}
+
 /// The simulator's record of a sent packet.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Sent {
     pub message: Message,
     pub by: NodeId,
     /// Its index among the packets from this sender to this receiver.
     pub number: u64,
     pub at: SimTime,
+    pub tampering: Option<Tampering>,
 }

@@ -1,7 +1,7 @@
 //! The workload of a program (sends, replays and restored snapshots) and the faults that corrupt its store.
 
-use super::attacks::Attack;
-use crate::plan::check::ensure;
+use super::attacks::{Attack, Selection};
+use crate::plan::check::{MAX_RUN_US, ensure, within};
 use crate::plan::draw::adjust::{Dependency, LONGER_CHAOS};
 use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
@@ -67,8 +67,8 @@ const DEPENDENCIES: &[Dependency] = &[
     Dependency { keys: &["stores.put_back_ms"], any_of: &["stores.put_backs"] },
 ];
 
-/// An action in a program's plan. With `guarantee.scope = "group"`, plans also have `redirect` actions, which this type does
-/// not cover.
+/// An action in a program's plan. Plans can also have the actions of `[attacks]` and of `guarantee.scope = "group"`, which
+/// this type does not cover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Act {
@@ -165,6 +165,24 @@ pub(super) enum Step {
     Send(Burst),
     Replay { recorded: Recorded, target: NodeId },
     Restore(PutBack),
+    ReplayAccepted(Selection),
+    Forge { to: NodeId, ahead: u64 },
+    Retry { to: NodeId, after_us: u64 },
+    NumberGaps { to: NodeId, count: u32, every_us: u64 },
+}
+
+impl From<Attack> for Step {
+    fn from(attack: Attack) -> Self {
+        match attack {
+            Attack::Redirect { from, to, number, target } => {
+                Self::Replay { recorded: Recorded { from, to, number, manner: Manner::Plain }, target }
+            }
+            Attack::ReplayAccepted(selection) => Self::ReplayAccepted(selection),
+            Attack::Forge { to, ahead } => Self::Forge { to, ahead },
+            Attack::Retry { to, after_us } => Self::Retry { to, after_us },
+            Attack::NumberGaps { to, count, every_us } => Self::NumberGaps { to, count, every_us },
+        }
+    }
 }
 
 impl Step {
@@ -176,9 +194,13 @@ impl Step {
                 let target = if recorded.manner == Manner::Returned { recorded.from } else { recorded.to };
                 Ok(Self::Replay { recorded, target })
             }
-            Err(_) if entry.fields().get("do").is_some_and(|kind| kind == "redirect") => {
-                let Attack::Redirect { from, to, number, target } = entry.read()?;
-                Ok(Self::Replay { recorded: Recorded { from, to, number, manner: Manner::Plain }, target })
+            Err(_)
+                if entry
+                    .fields()
+                    .get("do")
+                    .is_some_and(|kind| Attack::KINDS.iter().any(|known| kind == known)) =>
+            {
+                entry.read::<Attack>().map(Self::from)
             }
             Err(error) => Err(error),
         }
@@ -199,7 +221,16 @@ pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Step>, PlanError> {
                 check_message_size(action.id, *bytes)?;
                 *to
             }
-            Step::Replay { target, .. } => *target,
+            Step::NumberGaps { to, count, .. } => {
+                ensure(*count > 0, place, "`count` must be at least 1")?;
+                *to
+            }
+            Step::Replay { target: to, .. } | Step::Forge { to, .. } => *to,
+            Step::Retry { to, after_us } => {
+                within(format_args!("after_us of action {}", action.id.0), *after_us, 0, MAX_RUN_US)?;
+                *to
+            }
+            Step::ReplayAccepted(_) => return Ok(act),
             Step::Restore(PutBack { taken_us, .. }) => {
                 ensure(*taken_us <= action.at_us, place, "`taken_us` must not be after `at_us`")?;
                 return Ok(act);
@@ -310,7 +341,7 @@ pub(super) fn generate_replays(draft: &mut Draft, routes: &BurstsByRoute) {
     }
 }
 
-pub(super) fn add_action(draft: &mut Draft, at_us: u64, node: NodeId, act: &impl Serialize) {
+pub(crate) fn add_action(draft: &mut Draft, at_us: u64, node: NodeId, act: &impl Serialize) {
     draft.actions.push(Action { id: ActionId(0), at_us, node, act: Entry::of(act) });
 }
 

@@ -101,13 +101,17 @@ impl World {
         let slow_factor = factors.max().unwrap_or(1);
         let first = self.disk_answers.meta(group[0]).expect("the slot is open");
         let node = first.node;
-        let first_ns = first.latency_ns(&self.plan, &self.disks[first.node.index()]);
+        let first_ns = first.latency_ns(&self.plan, &self.disks[node.index()]);
         let merged_ns = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
         let mut latency_ns = first_ns + merged_ns * (group.len() as u64 - 1);
         if first.queued_as() == DiskOperation::FlushDirectory
             && let Some(queues) = self.disk_queues.get_mut(&first.node)
         {
             latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
+        }
+        if self.has_instant_boots && !self.is_ready(node) {
+            // Time must still advance, or a long boot would count as a livelock.
+            latency_ns = 1;
         }
         let done = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
         self.capacity.use_disk(node, self.timeline.now()..done);

@@ -62,10 +62,15 @@ impl Drain {
 }
 
 impl World {
+    /// Whether a frame that has been sent may still arrive.
+    pub(crate) fn has_frames_in_flight(&self) -> bool {
+        self.last_arrival_due >= self.now()
+    }
+
     /// Ends the run, or schedules another check if work is still in progress.
     pub(super) fn end_or_drain(&mut self) {
         let backlog = self.ledger.backlog();
-        let unfinished = backlog + self.recovering_nodes();
+        let unfinished = backlog + self.recovering_nodes() + self.protection().unfinished(self);
         if unfinished == 0 {
             self.ended = true;
             return;

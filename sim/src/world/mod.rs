@@ -151,6 +151,7 @@ pub struct World {
     explanations: Explanations,
     checks_readiness: bool,
     resource_audit: Option<ResourceAudit>,
+    has_instant_boots: bool,
     /// Present once the run has passed its planned end with work in progress.
     drain: Option<Drain>,
     /// The latest arrival time of any frame sent so far.
@@ -215,6 +216,7 @@ impl World {
                 explanations: Explanations::default(),
                 checks_readiness: invariants.takes(READY.id, READY.kind),
                 resource_audit: audits_resources.then(ResourceAudit::default),
+                has_instant_boots: plan.protection.has_instant_boots(&plan),
                 drain: None,
                 last_arrival_due: SimTime(0),
                 ended: false,

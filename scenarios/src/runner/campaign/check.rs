@@ -219,9 +219,14 @@ pub fn not_the_same(saw: String) -> Failure {
 
 /// Adds a hint on what usually makes node code nondeterministic.
 pub fn with_usual_causes(failure: Failure) -> Failure {
-    let causes = "statics or other state shared between runs; HashMap or HashSet order; system clocks (use Host); OS \
-        randomness, as in rand::rng and tokio::select! (use Peer::random); threads; real files or sockets; addresses or \
-        process ids";
+    let causes = if external::is_active() {
+        "background threads or timers; the real clock (use at_ms); random numbers (derive them from the seed in open); the \
+         order of hash tables; process ids"
+    } else {
+        "statics or other state shared between runs; HashMap or HashSet order; system clocks (use Host); OS \
+         randomness, as in rand::rng and tokio::select! (use Peer::random); threads; real files or sockets; addresses or \
+         process ids"
+    };
     failure.detail("usual causes", causes)
 }
 

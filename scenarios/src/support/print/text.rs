@@ -47,6 +47,14 @@ pub fn err(text: impl Display) {
     let _ = write!(std::io::stderr().lock(), "{}", escape(&text.to_string(), colour()));
 }
 
+/// Prints a labelled line. It is wrapped only on a terminal, so that `grep LABEL` finds all of it.
+pub fn one_line(label: &str, text: &str) {
+    let label = format!("{label}   ");
+    let text =
+        if std::io::stdout().is_terminal() { wrapped(text, width(), label.len()) } else { text.to_owned() };
+    out(&format!("{label}{text}\n"));
+}
+
 /// Writes something as JSON to the output.
 pub fn json(value: &impl Serialize) {
     out(&as_json(value));

@@ -1,5 +1,6 @@
 //! `groundhog exec` with real programs.
 
+mod attacks;
 mod commands;
 mod crashes;
 mod examples;

@@ -1,5 +1,6 @@
 //! Under the guarantee that a design makes, its known bug fails and the fix passes.
 
+mod abilities;
 mod designs;
 
 use designs::Cache;

@@ -1,6 +1,7 @@
 //! Checks `program/accepted`.
 
 use crate::program::CHALLENGE;
+use crate::program::attacks::forgeries::{Forgery, ForgeryStep};
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{Guarantee, NewPackets, Scope};
 use crate::program::prelude::*;
@@ -13,31 +14,48 @@ impl Judge for Accepted {
     const ID: &'static str = "program/accepted";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node does not refuse a message that arrives for the first time and in order, across \
-        crashes and restarts, unless the scenario's guarantee allows it.";
+        crashes and restarts, unless the scenario's guarantee allows it or the program declares the reason.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Seen::Acted { .. } | Seen::Refused { .. }) = event.seen::<Seen>() {
             found.checked();
         }
         if let Some(Seen::Refused { message, node, copy, in_order: true, why, .. }) = event.seen::<Seen>() {
-            let retry = if copy > 0 { "the retry of " } else { "" };
-            let mut text =
-                format!("refused {retry}message {message}, which had arrived first and in order: {why}");
-            if why == CHALLENGE {
-                text += "; if that is by design, set guarantee.new_packets=challenge";
-            }
-            found.violated(ViolationSubject::message(node, message).with_crash(SimTime(0)), text);
+            report_refusal(found, node, (message, copy), why, "");
         }
     }
 }
 
-/// Replaces [`Accepted`] in a run with a guarantee. The exceptions need state, which that unit struct cannot hold.
+/// `remark` is added to the statement that the packet was new.
+fn report_refusal(
+    found: &mut Found<'_>,
+    node: NodeId,
+    (message, copy): (MessageId, u32),
+    why: &str,
+    remark: &str,
+) {
+    let retry = if copy > 0 { "the retry of " } else { "" };
+    let name = found.name(message);
+    let mut text =
+        format!("refused {retry}message {name}, which had arrived first and in order{remark}: {why}");
+    if why == CHALLENGE {
+        text += "; if that is by design, set guarantee.new_packets=challenge for challenges after a boot, or \
+            always-challenge";
+    } else if let Some(hint) = found.external_refusal_hint(why) {
+        text += &format!("; if that is by design, {hint}");
+    }
+    found.violated(ViolationSubject::message(node, message).with_crash(SimTime(0)), text);
+}
+
+/// Replaces [`Accepted`] in a run with a guarantee or abilities. The exceptions need state, which that unit struct cannot hold.
 #[derive(Default)]
 pub(in crate::program) struct AcceptedAsGuaranteed {
     guarantee: Guarantee,
     /// Messages that have not been acted on.
     pending: BTreeMap<MessageId, Route>,
     boots: BTreeMap<NodeId, Boot>,
+    /// The senders and receivers of forgeries that were decided.
+    forged: BTreeSet<(NodeId, NodeId)>,
 }
 
 #[derive(Clone, Copy)]
@@ -55,6 +73,11 @@ struct Boot {
 
 impl AcceptedAsGuaranteed {
     fn track(&mut self, event: &Event<'_>) {
+        if let Some(Forgery { from, to, step: ForgeryStep::Accepted | ForgeryStep::Refused(_) }) =
+            event.seen()
+        {
+            self.forged.insert((from, to));
+        }
         match (*event, event.seen::<Seen>()) {
             (Event::Intended { message, node, to, .. }, _) => {
                 self.pending.insert(message, Route { sender: node, receiver: to });
@@ -75,23 +98,31 @@ impl AcceptedAsGuaranteed {
             _ => {}
         }
     }
-}
 
-impl Boot {
-    /// Describes what is wrong with a challenge, if anything.
-    fn needless_challenge(&self, message: MessageId, copy: u32, sender: NodeId) -> Option<String> {
-        if self.challenged.contains(&message) {
-            return Some(format!(
-                "challenged the retry of message {message}, which answered its last challenge"
-            ));
-        }
+    /// Reports a challenge that the guarantee does not permit.
+    fn check_challenge(
+        &self,
+        route: Route,
+        node: NodeId,
+        (message, copy): (MessageId, u32),
+        found: &mut Found<'_>,
+    ) {
+        let Some(boot) = self.boots.get(&node) else { return };
+        let name = found.name(message);
+        let sender = route.sender;
         // Any other retry carries the token of an earlier boot.
-        if copy == 0 && self.accepted_senders.contains(&sender) {
-            return Some(format!(
-                "challenged message {message} although it had accepted a packet from {sender} since it booted"
-            ));
-        }
-        None
+        let is_needless = copy == 0 && boot.accepted_senders.contains(&sender);
+        let text = if boot.challenged.contains(&message) {
+            format!("challenged the retry of message {name}, which answered its last challenge")
+        } else if is_needless && self.guarantee.new_packets != NewPackets::AlwaysChallenge {
+            format!(
+                "challenged message {name} although it had accepted a packet from {sender} since it booted; if \
+                 that is by design, set guarantee.new_packets=always-challenge"
+            )
+        } else {
+            return;
+        };
+        found.violated(ViolationSubject::message(node, message), text);
     }
 }
 
@@ -111,17 +142,20 @@ impl Judge for AcceptedAsGuaranteed {
             return Accepted.event(event, found);
         };
         // If an attacker's copy was acted on first, this one must be refused.
-        let Some(route) = self.pending.get(&message) else { return found.checked() };
+        let Some(route) = self.pending.get(&message).copied() else { return found.checked() };
         match self.guarantee.new_packets {
             NewPackets::MayRefuse => found.skipped(),
-            NewPackets::Challenge if why == CHALLENGE => {
+            NewPackets::Challenge | NewPackets::AlwaysChallenge if why == CHALLENGE => {
                 found.checked();
-                let boot = self.boots.entry(node).or_default();
-                if let Some(text) = boot.needless_challenge(message, copy, route.sender) {
-                    found.violated(ViolationSubject::message(node, message), text);
-                }
+                self.check_challenge(route, node, (message, copy), found);
             }
-            NewPackets::Challenge | NewPackets::Accept => Accepted.event(event, found),
+            _ if found.is_expected(node, why) => found.skipped(),
+            _ => {
+                found.checked();
+                let follows_forgery = self.forged.contains(&(route.sender, node));
+                let remark = if follows_forgery { ", but after a forged packet" } else { "" };
+                report_refusal(found, node, (message, copy), why, remark);
+            }
         }
     }
 }

@@ -98,7 +98,8 @@ impl ActedOnce {
         }
         let again =
             if earlier.node == node { "twice".to_owned() } else { format!("after {} did", earlier.node) };
-        let mut text = format!("acted on message {message} {again} (t={}, t={now})", earlier.at);
+        let mut text =
+            format!("acted on message {} {again} (t={}, t={now})", found.name(message), earlier.at);
         if horizon_ms > 0 {
             text += &format!(", within the horizon of {}", time(horizon_ms * 1_000));
         }

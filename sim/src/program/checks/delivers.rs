@@ -72,17 +72,18 @@ impl Delivers {
         node.ready_since.is_some() || node.restarts > TOLERATED_RESTARTS
     }
 
-    fn refusal(&self, reason: &'static str) -> Fate {
-        if self.expected_refusals.contains(&reason) { Fate::Excused } else { Fate::Refused(reason) }
+    fn refusal(&self, node: NodeId, reason: &'static str, found: &Found<'_>) -> Fate {
+        let is_expected = self.expected_refusals.contains(&reason) || found.is_expected(node, reason);
+        if is_expected { Fate::Excused } else { Fate::Refused(reason) }
     }
 
-    fn fate_in(&self, event: &Event<'_>) -> Option<(MessageId, Fate)> {
+    fn fate_in(&self, event: &Event<'_>, found: &Found<'_>) -> Option<(MessageId, Fate)> {
         if let Event::NotSent { message, cause, .. }
         | Event::FrameLost { message: Some(message), cause, .. } = *event
         {
             let fate = match cause {
                 LossCause::LINK_LOSS | LossCause::LANE_FULL => Fate::Excused,
-                LossCause::REFUSED => self.refusal(WITHHELD),
+                LossCause::REFUSED => self.refusal(self.messages.get(&message)?.ends[0], WITHHELD, found),
                 _ => Fate::Lost(cause.id()),
             };
             return Some((message, fate));
@@ -90,7 +91,9 @@ impl Delivers {
         match event.seen::<Seen>()? {
             Seen::Acted { message, .. } => Some((message, Fate::Delivered)),
             Seen::Refused { copy: REPLAYED, .. } | Seen::Blamed { .. } | Seen::Noted { .. } => None,
-            Seen::Refused { message, in_order: true, why, .. } => Some((message, self.refusal(why))),
+            Seen::Refused { message, node, in_order: true, why, .. } => {
+                Some((message, self.refusal(node, why, found)))
+            }
             // An overtaken message may be refused, but refusing a duplicate does not excuse refusing the original.
             Seen::Refused { message, .. } => match self.messages.get(&message)?.fate {
                 Fate::Refused(_) => None,
@@ -143,7 +146,7 @@ impl Judge for Delivers {
                 }
             }
             _ => {
-                if let Some((id, fate)) = self.fate_in(event)
+                if let Some((id, fate)) = self.fate_in(event, found)
                     && let Some(message) = self.messages.get_mut(&id)
                 {
                     message.fate = message.fate.max(fate);
@@ -194,9 +197,9 @@ impl Judge for Delivers {
             let cause = match last.fate {
                 Fate::Lost(cause) => format!("lost ({cause})"),
                 Fate::Refused(reason) => {
-                    format!(
-                        "refused as {reason}; if that is by design, list it in Program::EXPECTED_REFUSALS"
-                    )
+                    let hint = found.external_refusal_hint(reason);
+                    let hint = hint.as_deref().unwrap_or("list it in Program::EXPECTED_REFUSALS");
+                    format!("refused as {reason}; if that is by design, {hint}")
                 }
                 _ => "never decided".to_owned(),
             };

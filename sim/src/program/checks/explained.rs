@@ -53,6 +53,7 @@ impl Judge for Explained {
     fn end(&mut self, found: &mut Found<'_>) {
         if let Some(first) = self.0.iter().min() {
             let total = self.0.len();
+            let first = found.name(*first);
             let text =
                 format!("message {first} was not acted on, refused or lost ({total} unresolved in total)");
             found.broken(None::<NodeId>, text);

@@ -2,6 +2,7 @@
 
 mod accepted;
 mod acted_once;
+mod authentic;
 mod delivers;
 mod explained;
 mod refusal_bound;
@@ -11,6 +12,7 @@ mod tests;
 pub use accepted::Accepted;
 pub(super) use accepted::AcceptedAsGuaranteed;
 pub use acted_once::ActedOnce;
+pub(super) use authentic::Authentic;
 pub(super) use delivers::Delivers;
 #[cfg(feature = "guard")]
 pub(crate) use delivers::SILENT_AFTER_FAILED_READ;

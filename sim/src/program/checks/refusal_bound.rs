@@ -73,6 +73,7 @@ impl Judge for RefusalBound {
         if refused > allowed
             && let Some((message, why)) = self.refusals().next()
         {
+            let message = found.name(message);
             let text = format!(
                 "receivers refused {} of {}, such as {message} ({why}); the guarantee allows {} %",
                 count(refused),

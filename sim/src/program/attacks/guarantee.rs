@@ -1,35 +1,19 @@
 //! Generates the replays that test a stated guarantee, in addition to the workload's ordinary replays.
 
-use super::guarantee::{Guarantee, HorizonStart, Scope};
-use super::workload::{BurstsByRoute, LOAD, add_action, sample_packet};
-use super::{Act, Manner, Recorded};
+use super::Attack;
 use crate::plan::check::MAX_RUN_US;
 use crate::plan::{Dice, Draft};
+use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
+use crate::program::workload::{BurstsByRoute, LOAD, add_action, sample_packet};
+use crate::program::{Act, Manner, Recorded};
 use crate::units::NodeId;
-use crate::words::nth;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// Three replays show whether a renewed entry can be renewed again.
 const RENEWING_REPLAYS: usize = 3;
 
-/// Actions that the public [`Act`] has no variant for.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
-pub(super) enum Attack {
-    /// Replays a packet, identified as in [`Recorded`], to `target` instead of its receiver.
-    Redirect { from: NodeId, to: NodeId, number: u64, target: NodeId },
-}
-
-impl Attack {
-    pub fn describe(self, node: NodeId) -> String {
-        let Self::Redirect { from, to, number, target } = self;
-        let nth = nth(number.saturating_add(1));
-        format!("an attacker at {node} sends {target} a copy of the {nth} message from {from} to {to}")
-    }
-}
-
 /// Attacks `load.replays` more packets. A long horizon extends the run beyond the period with faults.
-pub(super) fn generate(draft: &mut Draft, guarantee: Guarantee, routes: &BurstsByRoute) {
+pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, routes: &BurstsByRoute) {
     let horizon_us = guarantee.horizon_ms * 1_000;
     if guarantee.scope == Scope::Node && horizon_us == 0 {
         return;

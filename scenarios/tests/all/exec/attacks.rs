@@ -1,0 +1,147 @@
+//! The default scenarios attack without options, and a pass lists what it did not test.
+
+use super::Project;
+use crate::common::{assert_exit, groundhog, json, out};
+
+/// The default attacks, without the crashes that an in-memory window cannot survive.
+const IN_MEMORY: &str = "exec --no-trace --no-shrink --set crashes.at_time=0";
+
+fn project() -> Project {
+    let project = Project::new();
+    std::fs::write(project.path("window.py"), include_str!("window.py")).unwrap();
+    project
+}
+
+/// The ids of what a passing command did not test.
+fn untested(project: &Project, line: &str) -> Vec<String> {
+    let summary = json(&project.run(&line.replacen(" -- ", " --json -- ", 1)));
+    assert_eq!(summary["verdict"], "PASSED", "{summary}");
+    let topics = summary["scenarios"][0]["not_tested"].as_array().unwrap();
+    topics.iter().map(|topic| topic["id"].as_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn each_defect_is_found_and_described_in_the_terms_of_the_protocol() {
+    let project = project();
+    for (mode, seeds, expected) in [
+        ("unsigned", "--seeds 1", "program/acted-once"),
+        ("unscoped", "--seeds 2", "program/accepted"),
+        ("trusts", "--seeds 1", "program/authentic"),
+        ("records-forgeries", "--seeds 2", "but after a forged packet"),
+        ("renumbers", "--seeds 1", "acted on message m"),
+        ("replies", "--seeds 1 --set attacks.retries=0", "program/acted-once"),
+        ("truncates", "--seed 2", "program/accepted"),
+        ("wraps", "--seed 2", "exec/number-once"),
+        ("bounded", "--seed 5", "program/acted-once"),
+        ("spent", "--seeds 1", r#"add "expected_refusals":["spent"] to the answer to open"#),
+    ] {
+        let text = project.expect(&format!("{IN_MEMORY} {seeds} -- python3 window.py {mode}"), 1, expected);
+        assert!(!text.contains("Program::") && !text.contains("not tested  "), "{text}");
+        assert!(!text.lines().next().unwrap().contains('#'), "{text}");
+    }
+    for mode in ["withholds", "spent-declared"] {
+        project.expect(&format!("{IN_MEMORY} --seeds 3 -- python3 window.py {mode}"), 0, "PASSED");
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn only_what_never_reached_the_program_is_listed_as_not_tested() {
+    let expected = [
+        "durability",
+        "crashes",
+        "other-receivers",
+        "strict-disk",
+        "sweep",
+        "corruption",
+        "backups",
+        "disk-errors",
+        "cpu-time",
+    ];
+    assert_eq!(
+        untested(&project(), &format!("{IN_MEMORY} --seeds 6 -- python3 window.py correct")),
+        expected
+    );
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_pass_ends_with_what_it_did_not_test() {
+    let project = Project::new();
+    let output = project.run("exec --seeds 2 --set crashes.power_per_mille=0 -- sh markers.sh nosync");
+    assert_exit(&output, 0, "PASSED");
+    let text = out(&output);
+    let last = text.lines().last().unwrap();
+    assert!(last.starts_with("not tested   durability: no power failure was followed by a replay"), "{text}");
+    for remedy in ["sweep exec-sweep", "--set disk=strict", r#"declare "retries":true"#] {
+        assert!(last.contains(remedy), "{last}");
+    }
+    let options = "--set disk=strict --set guarantee.scope=group --set exec.cpu_us=100";
+    let topics = untested(&project, &format!("exec --seeds 2 {options} -- sh markers.sh bind"));
+    for tested in ["durability", "strict-disk", "other-receivers", "cpu-time"] {
+        assert!(!topics.iter().any(|topic| topic == tested), "{topics:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_slow_start_does_not_hide_a_missing_fsync() {
+    let project = Project::new();
+    let slow_start =
+        format!("for _ in 1 2 3 4 5 6 7 8 9 10; do sync .; done\n{}", include_str!("markers.sh"));
+    std::fs::write(project.path("slow.sh"), slow_start).unwrap();
+    project.expect(
+        "exec --seeds 2 --profile laptop-ssd --no-shrink -- sh slow.sh nosync",
+        1,
+        "program/acted-once",
+    );
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn the_cpu_time_of_a_request_limits_the_rate() {
+    let project = Project::new();
+    let size = |cpu_us: u32| {
+        format!(
+            "size steady-exec --vary traffic.rate_per_s=20..40 --require p90<=20ms --precision 50 --seeds 1 \
+             --confirm-seeds 0 --set exec.cpu_us={cpu_us} --json -- sh markers.sh nosync"
+        )
+    };
+    let free = project.run(&size(0));
+    assert_exit(&free, 0, "CPU time counts as exec.cpu_us");
+    assert_eq!(json(&free)["last_good"], 40.0);
+    assert!(json(&project.run(&size(30_000)))["last_good"].is_null());
+}
+
+#[test]
+#[ignore = "needs strace, python3 and node"]
+fn the_wrappers_in_the_manual_pass() {
+    let project = Project::new();
+    for (interpreter, name, source) in [
+        ("python3", "wrapper.py", include_str!("../../../own/exec/wrappers/wrapper.py")),
+        ("node", "wrapper.js", include_str!("../../../own/exec/wrappers/wrapper.js")),
+    ] {
+        std::fs::write(project.path(name), source).unwrap();
+        project.expect(&format!("exec --seeds 2 --set disk=strict -- {interpreter} {name}"), 0, "PASSED");
+    }
+}
+
+#[test]
+fn the_manual_shows_the_wrappers_as_they_are_shipped() {
+    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/exec.md")).unwrap();
+    for source in [
+        include_str!("../../../own/exec/wrappers/wrapper.py"),
+        include_str!("../../../own/exec/wrappers/wrapper.js"),
+        include_str!("../../../own/exec/wrappers/wrapper.go"),
+    ] {
+        assert!(manual.contains(source), "{source}");
+    }
+}
+
+#[test]
+fn explain_covers_exec_without_a_command() {
+    assert_exit(&groundhog(&["explain", "program/acted-once"]), 0, "at most once");
+    assert_exit(&groundhog(&["explain", "exec.cpu_us"]), 0, "CPU time");
+    assert_exit(&groundhog(&["explain", "guarantee.new_packets"]), 0, "always-challenge");
+}

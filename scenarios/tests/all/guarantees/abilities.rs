@@ -1,0 +1,176 @@
+//! Each attack that a `Program` enables finds its class of bug, and a correct program passes all of them together.
+
+use super::{ACTED_ONCE, assert_violates};
+use groundhog_scenarios::SimTest;
+use groundhog_sim::program::Abilities;
+use groundhog_sim::program::prelude::*;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const ACCEPTED: &str = "program/accepted";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Quirk {
+    None,
+    IgnoresTag,
+    RecordsBeforeTag,
+    RenumbersRetries,
+    RenumbersAfterReply,
+    TruncatesNumbers,
+    KeepsOnly300,
+    ChallengesEverything,
+    /// Refuses every packet with an even number as `spent`, and may declare that reason.
+    RefusesHalf {
+        is_declared: bool,
+    },
+}
+
+/// Remembers the sender and the number of each packet in memory.
+struct Numbers(Quirk);
+
+fn parse(bytes: &[u8]) -> Value {
+    serde_json::from_slice(bytes).unwrap()
+}
+
+impl Program for Numbers {
+    const ID: &'static str = "numbers";
+
+    fn abilities(&self) -> Abilities {
+        let abilities = Abilities::new().retries().number_bits(24).authenticates(|genuine, ahead| {
+            let mut packet = parse(genuine);
+            packet["number"] = (packet["number"].as_u64().unwrap() + ahead).into();
+            packet["tag"] = false.into();
+            packet.to_string().into()
+        });
+        match self.0 {
+            Quirk::RefusesHalf { is_declared: true } => abilities.expected_refusals(&["spent"]),
+            _ => abilities,
+        }
+    }
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        let mut node = Node { quirk: self.0, peer, last: 0, sent: BTreeMap::new(), seen: Vec::new() };
+        Box::pin(async move {
+            node.peer.ready();
+            loop {
+                match node.peer.next().await {
+                    Work::Send(message) => node.send(&message),
+                    Work::Packet(packet) => node.receive(packet),
+                }
+            }
+        })
+    }
+}
+
+struct Node {
+    quirk: Quirk,
+    peer: Peer,
+    last: u64,
+    sent: BTreeMap<MessageId, u64>,
+    seen: Vec<(u64, u64)>,
+}
+
+impl Node {
+    fn send(&mut self, message: &groundhog_sim::program::Message) {
+        let has_reply = self.peer.take_reply(message).is_some_and(|reply| reply == "again");
+        if self.quirk == Quirk::RenumbersRetries || has_reply {
+            self.sent.remove(&message.id);
+        }
+        if !self.sent.contains_key(&message.id) {
+            self.last = (self.last + 1).max(message.skip_to().unwrap_or(0));
+            self.sent.insert(message.id, self.last);
+        }
+        let number = self.sent[&message.id];
+        if number >> 24 > 0 {
+            return self.peer.withhold(message);
+        }
+        let packet =
+            json!({ "from": self.peer.id().0, "number": number, "tag": true, "token": message.challenge() });
+        self.peer.send(message, packet.to_string().into());
+    }
+
+    fn receive(&mut self, packet: groundhog_sim::program::Packet) {
+        let fields = parse(&packet.bytes);
+        let mask = if self.quirk == Quirk::TruncatesNumbers { 0xffff } else { u64::MAX };
+        let key = (fields["from"].as_u64().unwrap(), fields["number"].as_u64().unwrap() & mask);
+        if self.seen.contains(&key) {
+            return self.peer.refuse(packet, "replay");
+        }
+        if fields["tag"] == false && self.quirk != Quirk::IgnoresTag {
+            if self.quirk == Quirk::RecordsBeforeTag {
+                self.seen.push(key);
+            }
+            return self.peer.refuse(packet, "bad-tag");
+        }
+        match self.quirk {
+            Quirk::RefusesHalf { .. } if key.1.is_multiple_of(2) => return self.peer.refuse(packet, "spent"),
+            Quirk::ChallengesEverything if fields["token"].is_null() => {
+                return self.peer.challenge(packet, 1);
+            }
+            Quirk::RenumbersAfterReply => self.peer.reply(&packet, "again".into()),
+            Quirk::KeepsOnly300 if self.seen.len() == 300 => _ = self.seen.remove(0),
+            _ => {}
+        }
+        self.seen.push(key);
+        self.peer.act(packet);
+    }
+}
+
+fn test(quirk: Quirk) -> SimTest {
+    SimTest::new(Numbers(quirk)).seeds(8).set("crashes.at_time", 0).shrink_time(Duration::ZERO)
+}
+
+fn with_long_runs(test: SimTest) -> SimTest {
+    test.set("attacks.long_run_every", 4).set("attacks.final_replays", 1)
+}
+
+#[test]
+fn a_correct_program_passes_every_attack() {
+    with_long_runs(test(Quirk::None)).run();
+}
+
+#[test]
+fn a_forgery_must_neither_be_accepted_nor_block_the_genuine_packet() {
+    assert_violates(&test(Quirk::IgnoresTag), "program/authentic", "forged in the name of node");
+    assert_violates(&test(Quirk::RecordsBeforeTag), ACCEPTED, "but after a forged packet: replay");
+    test(Quirk::RecordsBeforeTag).set("attacks.forgeries", 0).run();
+}
+
+#[test]
+fn a_retry_must_be_recognised_as_the_same_message() {
+    assert_violates(&test(Quirk::RenumbersRetries), ACTED_ONCE, "twice");
+    test(Quirk::RenumbersRetries).set("attacks.retries", 0).run();
+    assert_violates(&test(Quirk::RenumbersAfterReply).set("attacks.retries", 0), ACTED_ONCE, "twice");
+}
+
+#[test]
+fn a_retry_shrinks_to_one_message_and_its_retry() {
+    let shrunk = test(Quirk::RenumbersRetries).shrink_time(Duration::from_secs(600));
+    assert_violates(&shrunk, ACTED_ONCE, "minimal: 2 actions");
+}
+
+#[test]
+fn gaps_find_a_truncated_number() {
+    assert_violates(&test(Quirk::TruncatesNumbers), ACCEPTED, "in order");
+    test(Quirk::TruncatesNumbers).set("attacks.number_gaps_every", 0).run();
+}
+
+#[test]
+fn a_long_run_overflows_a_bounded_cache() {
+    let bounded = test(Quirk::KeepsOnly300).set("load.replays", 0);
+    bounded.run();
+    assert_violates(&with_long_runs(bounded), ACTED_ONCE, "twice");
+}
+
+#[test]
+fn declared_refusals_are_not_blamed() {
+    assert_violates(&test(Quirk::RefusesHalf { is_declared: false }), ACCEPTED, "spent");
+    test(Quirk::RefusesHalf { is_declared: true }).run();
+}
+
+#[test]
+fn a_guarantee_can_permit_a_challenge_for_every_message() {
+    let with = |rule| test(Quirk::ChallengesEverything).set("guarantee.new_packets", rule);
+    assert_violates(&with("challenge"), ACCEPTED, "set guarantee.new_packets=always-challenge");
+    with("always-challenge").run();
+}

@@ -1,0 +1,71 @@
+//! What a program declares about itself, to enable the attacks that need its cooperation.
+
+use super::WITHHELD;
+use bytes::Bytes;
+
+/// Builds a forgery from a genuine packet: one whose number is higher by the second argument, which may be 0, and whose
+/// authentication is invalid.
+pub type Forge = fn(&Bytes, u64) -> Bytes;
+
+/// The result of [`Program::abilities`](super::Program::abilities). By default, nothing is declared.
+///
+/// ```
+/// use groundhog_sim::program::Abilities;
+///
+/// let abilities = Abilities::new().retries().number_bits(32).expected_refusals(&["spent"]);
+/// ```
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct Abilities {
+    pub(super) forge: Option<Forge>,
+    pub(super) retries: bool,
+    pub(super) number_bits: Option<u32>,
+    expected_refusals: Vec<&'static str>,
+}
+
+impl Abilities {
+    /// Declares nothing.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// The program authenticates its packets. Attackers send it the results of `forge` just before the genuine packets. Acting
+    /// on one violates `program/authentic`, and the genuine packets must still be accepted.
+    pub fn authenticates(self, forge: Forge) -> Self {
+        Self { forge: Some(forge), ..self }
+    }
+
+    /// The application retries messages, even if they were accepted. The sender gets [`Work::Send`](super::Work::Send) again
+    /// with the same [`Message::id`](super::Message::id), and the receiver must still act only once. See also
+    /// [`Peer::reply`](super::Peer::reply).
+    pub fn retries(self) -> Self {
+        Self { retries: true, ..self }
+    }
+
+    /// Packet numbers have this many bits. Senders are asked to [skip](super::Message::skip_to) to the numbers around each
+    /// power of two, and may [withhold](super::Peer::withhold) messages once their numbers are used up.
+    ///
+    /// # Panics
+    /// Unless `bits` is from 1 to 64.
+    pub fn number_bits(self, bits: u32) -> Self {
+        assert!((1..=u64::BITS).contains(&bits), "number_bits must be from 1 to 64, not {bits}");
+        Self { number_bits: Some(bits), ..self }
+    }
+
+    /// The program is right to refuse new packets for these reasons. `program/accepted` and `recovery/delivers` count such
+    /// refusals as skipped cases.
+    pub fn expected_refusals(self, reasons: &[&'static str]) -> Self {
+        Self { expected_refusals: reasons.to_vec(), ..self }
+    }
+
+    pub(super) fn expects(&self, reason: &str) -> bool {
+        self.expected_refusals.contains(&reason) || (reason == WITHHELD && self.number_bits.is_some())
+    }
+
+    pub(super) fn declares_anything(&self) -> bool {
+        self.forge.is_some()
+            || self.retries
+            || self.number_bits.is_some()
+            || !self.expected_refusals.is_empty()
+    }
+}

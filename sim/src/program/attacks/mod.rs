@@ -1,0 +1,71 @@
+//! The attacks beyond the timed replays of `[load]`.
+//!
+//! Most of them wait for an event. Their action only arms them, so they find their moment on a disk of any speed.
+
+pub(super) mod forgeries;
+pub(super) mod gaps;
+pub(crate) mod generate;
+pub(super) mod guarantee;
+pub(super) mod history;
+pub(super) mod retries;
+
+use crate::units::NodeId;
+use crate::words::{apart, counted, nth, time};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use history::Selection;
+
+/// Actions that the public [`Act`](super::Act) has no variant for.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) enum Attack {
+    /// Replays a packet, identified as in [`Recorded`](super::Recorded), to `target` instead of its receiver.
+    Redirect { from: NodeId, to: NodeId, number: u64, target: NodeId },
+    /// Replays packets that the node has accepted, as soon as it is ready and idle.
+    ReplayAccepted(Selection),
+    /// Precedes the node's next packet to `to` with a forgery whose number is higher by `ahead`.
+    Forge { to: NodeId, ahead: u64 },
+    /// Makes the node retry the next message that `to` accepts from it.
+    Retry { to: NodeId, after_us: u64 },
+    /// Sends up to `count` messages with the numbers around each power of two.
+    NumberGaps { to: NodeId, count: u32, every_us: u64 },
+}
+
+impl Attack {
+    /// The values of `do`.
+    pub(super) const KINDS: [&str; 5] = ["redirect", "replay-accepted", "forge", "retry", "number-gaps"];
+
+    pub(super) fn describe(self, node: NodeId) -> String {
+        match self {
+            Self::Redirect { from, to, number, target } => {
+                let nth = nth(number.saturating_add(1));
+                format!(
+                    "an attacker at {node} sends {target} a copy of the {nth} message from {from} to {to}"
+                )
+            }
+            Self::ReplayAccepted(Selection { latest, older, altered }) => {
+                let latest = counted(latest.into(), "message");
+                let older = if older { " and some older ones" } else { "" };
+                let altered = if altered { ", with their unsigned parts altered" } else { "" };
+                format!(
+                    "an attacker waits until {node} is idle, and replays the last {latest}{older} that it \
+                     accepted from each sender{altered}"
+                )
+            }
+            Self::Forge { to, ahead } => {
+                let number = forgeries::describe_number(ahead);
+                format!(
+                    "an attacker precedes the next packet from {node} to {to} with a forgery that has {number}"
+                )
+            }
+            Self::Retry { to, after_us } => {
+                format!("{node} retries the next message that {to} accepts from it, {} later", time(after_us))
+            }
+            Self::NumberGaps { to, count, every_us } => {
+                let messages = counted(count.into(), "message");
+                let apart = apart(count, every_us);
+                format!("{node} sends up to {messages} to {to} with numbers around each power of two{apart}")
+            }
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! The top-level plan fields of a program, which are stored in [`Plan::own`].
+
+use super::guarantee::Guarantee;
+use crate::plan::{Plan, is_usual};
+use serde::{Deserialize, Serialize};
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct PlanFields {
+    #[serde(skip_serializing_if = "is_usual")]
+    pub(super) guarantee: Guarantee,
+    /// Whether the plan waits for a node that is starting, because the disk operations of a boot take no simulated time.
+    #[serde(skip_serializing_if = "is_usual")]
+    pub instant_boots: bool,
+}
+
+impl PlanFields {
+    /// The fields of a checked plan.
+    pub fn of(plan: &Plan) -> Self {
+        // A direct implementation of `Protection` has other plan fields, and may still use the default invariants.
+        plan.own.read().unwrap_or_default()
+    }
+}

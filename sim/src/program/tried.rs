@@ -1,0 +1,130 @@
+//! Counts the attacks and faults that really reached a program, for the `not tested` line of a pass.
+
+use super::prelude::*;
+use super::work::{Packet, Tampering};
+use crate::invariants::{EffectCause, View};
+use crate::outcome::Outcome;
+use crate::plan::{Death, DiskProfile};
+use crate::tested::{LONG_RUN_MESSAGES, Tested, Topic};
+use crate::units::REPLAYED;
+use std::any::Any;
+
+/// An observation that only the node's own code can make.
+#[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only an external program reports these"))]
+pub(crate) enum TopicReport {
+    Tried(Topic),
+    /// The program, or the way in which it is run, rules the topic out.
+    Unavailable(Topic),
+}
+
+/// An observation: a node has decided this packet.
+pub(super) struct Decided {
+    pub packet: Packet,
+    pub is_accepted: bool,
+}
+
+/// What a node has been through so far.
+#[derive(Clone, Copy, Default)]
+struct Progress {
+    new_packets: u64,
+    crashes: u64,
+    power_failures: u64,
+}
+
+pub(super) struct Tried {
+    is_disk_strict: bool,
+    nodes: Vec<Progress>,
+    /// The progress of a node when it accepted a message.
+    accepted: BTreeMap<(NodeId, MessageId), Progress>,
+    first_senders: BTreeMap<NodeId, NodeId>,
+    tested: Tested,
+}
+
+impl Tried {
+    pub fn new(plan: &Plan) -> Self {
+        Self {
+            is_disk_strict: plan.profile.disk == DiskProfile::Strict,
+            nodes: vec![Progress::default(); plan.nodes.len()],
+            accepted: BTreeMap::new(),
+            first_senders: BTreeMap::new(),
+            tested: Tested::default(),
+        }
+    }
+
+    pub fn event(&mut self, event: &Event<'_>) {
+        match *event {
+            Event::Died { node, death, .. } => {
+                let progress = &mut self.nodes[node.index()];
+                progress.crashes += 1;
+                progress.power_failures += u64::from(death == Death::Power);
+            }
+            Event::ClockSet { .. } => self.tested.count(Topic::ClockSteps),
+            _ => {}
+        }
+    }
+
+    pub fn observation(&mut self, node: NodeId, value: &dyn Any) {
+        match value.downcast_ref() {
+            Some(TopicReport::Tried(topic)) => self.tested.count(*topic),
+            Some(TopicReport::Unavailable(topic)) => self.tested.rule_out(*topic),
+            None => {}
+        }
+        let Some(Decided { packet, is_accepted }) = value.downcast_ref() else { return };
+        if !packet.is_authentic() {
+            return self.tested.count(Topic::Forgeries);
+        }
+        if packet.copy == REPLAYED {
+            self.replay(node, packet);
+        } else if !packet.duplicate {
+            self.genuine(node, packet);
+        }
+        if *is_accepted {
+            self.accepted.entry((node, packet.id())).or_insert(self.nodes[node.index()]);
+        }
+    }
+
+    fn count_if(&mut self, topic: Topic, has_happened: bool) {
+        if has_happened {
+            self.tested.count(topic);
+        }
+    }
+
+    fn genuine(&mut self, node: NodeId, packet: &Packet) {
+        let message = packet.sent.message;
+        let first_sender = *self.first_senders.entry(node).or_insert(packet.sent.by);
+        self.nodes[node.index()].new_packets += u64::from(packet.copy == 0);
+        self.count_if(Topic::SeveralSenders, packet.sent.by != first_sender);
+        self.count_if(Topic::Reordering, !packet.in_order && !message.is_repeat);
+        self.count_if(Topic::Retries, message.is_repeat && self.accepted.contains_key(&(node, message.id)));
+        self.count_if(Topic::NumberGaps, message.skip_to.is_some());
+    }
+
+    /// A replay tests something only if its message has been accepted.
+    fn replay(&mut self, node: NodeId, packet: &Packet) {
+        let receiver = packet.sent.message.to;
+        let Some(then) = self.accepted.get(&(receiver, packet.id())).copied() else { return };
+        if node != receiver {
+            return self.tested.count(Topic::OtherReceivers);
+        }
+        let now = self.nodes[node.index()];
+        let has_lost_power = now.power_failures > then.power_failures;
+        self.tested.count(Topic::Replays);
+        self.count_if(Topic::AlteredReplays, packet.sent.tampering == Some(Tampering::Altered));
+        self.count_if(Topic::Crashes, now.crashes > then.crashes);
+        self.count_if(Topic::Durability, has_lost_power);
+        self.count_if(Topic::StrictDisk, has_lost_power && self.is_disk_strict);
+        self.count_if(Topic::LongRuns, now.new_packets - then.new_packets >= LONG_RUN_MESSAGES);
+    }
+
+    pub fn finish(mut self, view: &dyn View, outcome: &mut Outcome) {
+        for node in (0..).map(NodeId).take(self.nodes.len()) {
+            for effect in view.damage_read(node, Life(0)) {
+                self.count_if(Topic::Corruption, effect.cause == EffectCause::FlippedBit);
+            }
+            for effect in view.effects(node, Life(0)) {
+                self.count_if(Topic::Backups, effect.cause == EffectCause::Backup);
+            }
+        }
+        self.tested.add_to(outcome);
+    }
+}
