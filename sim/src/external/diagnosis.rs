@@ -1,10 +1,15 @@
-//! Finds the crash behind a violation, what it lost, and the files that it left.
+//! Finds the crashes behind a violation, what they lost, and the files that they left.
 
+use super::account::{self, Crash, FirstTime};
 use super::directory::Directory;
 use super::event::{ProgramEvent, Step};
+use super::invariants::NoExit;
+use super::losses::RequestWork;
+use super::operation::Operation;
 use super::settings::is_traced;
 use crate::ledger::LedgerOptions;
 use crate::ledger::observer::Line;
+use crate::outcome::Violation;
 use crate::program::prelude::*;
 use crate::recovery::READY;
 use crate::run::{RunOptions, run};
@@ -14,11 +19,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// The evidence for one violation.
 #[derive(Clone, Debug, Default)]
 pub struct Diagnosis {
-    /// Descriptions of the file operations that the crash lost.
+    /// Descriptions of all file operations that the crashes behind the violation lost, the most relevant first.
     pub lost: Vec<String>,
-    /// The last lines of standard error, if the program exited.
+    /// The first and the last lines of standard error, if the program exited.
     pub stderr: Vec<String>,
-    files: Option<Arc<Directory>>,
+    /// A short account of those crashes and their losses, one sentence each. Empty if no crash is known to be involved.
+    pub crashes: Vec<String>,
+    /// Whether the node did something twice without crashing in between.
+    pub needs_no_crash: bool,
+    pub(super) files: Option<Arc<Directory>>,
 }
 
 impl Diagnosis {
@@ -38,70 +47,156 @@ enum Unique {
     Number(NodeId, u64),
 }
 
+/// One occurrence of a [`Unique`] action.
+struct Occurrence {
+    /// The number of crashes before it.
+    crashes: usize,
+    first_time: FirstTime,
+}
+
 /// One node's history up to the violation.
 #[derive(Default)]
 struct History {
-    boots: Vec<Diagnosis>,
-    /// The number of boots at the last occurrence of each action.
-    done: BTreeMap<Unique, usize>,
-    /// If the node's latest event repeats an action, the number of boots at the earlier occurrence.
-    repeats: Option<usize>,
-    /// The number of boots when the node last became ready.
-    ready: usize,
+    crashes: Vec<Crash>,
+    /// The operations since the latest answer.
+    unanswered: Vec<Operation>,
+    latest_request: Arc<RequestWork>,
+    done: BTreeMap<Unique, Occurrence>,
+    /// If the node's latest event repeats an action, its previous occurrence.
+    repeated: Option<Occurrence>,
+    /// The number of crashes when the node last became ready.
+    crashes_when_ready: usize,
     stderr: Vec<String>,
 }
 
 impl History {
-    fn follow(&mut self, event: &Event<'_>) {
-        let boots = self.boots.len();
-        self.repeats = None;
-        if let Event::Ready { .. } = event {
-            self.ready = boots;
-            self.stderr.clear();
-        } else if let Some(Seen::Acted { message, .. }) = event.seen() {
-            self.repeats = self.done.insert(Unique::Acceptance(message), boots);
+    fn follow(&mut self, node: NodeId, line: &Line<'_>) {
+        self.repeated = None;
+        match *line.event {
+            Event::Ready { .. } => {
+                self.crashes_when_ready = self.crashes.len();
+                self.stderr.clear();
+            }
+            Event::Died { death, fault, .. } => {
+                let interrupted = std::mem::take(&mut self.unanswered);
+                self.crashes.push(Crash::new(node, line.at, death, fault.is_some(), interrupted));
+            }
+            _ => {}
         }
-        match ProgramEvent::of(event).map(|(_, step)| step) {
-            Some(Step::Started(files)) if boots > 0 && is_traced() => {
-                self.boots.push(Diagnosis { files: Some(files), ..Diagnosis::default() });
+        if let Some(Seen::Acted { message, .. }) = line.event.seen() {
+            self.occurs(Unique::Acceptance(message), "accepted the message");
+        }
+        let Some((_, step)) = ProgramEvent::of(line.event) else { return };
+        match (step, self.crashes.last_mut()) {
+            (Step::Started(files), Some(crash)) if is_traced() => crash.files = Some(files),
+            (Step::Lost(losses), Some(crash)) => crash.losses = losses,
+            (Step::File(operation), _) => self.unanswered.push(operation),
+            (Step::Answered(request), _) => {
+                self.unanswered.clear();
+                self.latest_request = request;
             }
-            Some(Step::Started(_)) => self.boots.push(Diagnosis::default()),
-            Some(Step::Lost(loss)) => self.boots[boots - 1].lost.push(loss),
-            Some(Step::Numbered { to, number }) => {
-                self.repeats = self.done.insert(Unique::Number(to, number), boots)
-            }
-            Some(Step::Exited { stderr, .. }) => self.stderr = stderr,
-            Some(Step::File(_)) | None => {}
+            (Step::Numbered { to, number }, _) => self.occurs(Unique::Number(to, number), "used the number"),
+            (Step::Exited { stderr, .. }, _) => self.stderr = stderr,
+            _ => {}
         }
     }
 
-    /// Blames the first loss since the node was last known to be correct. If that time is unknown, blames the latest loss.
-    fn diagnosis(self, invariant: &str) -> Diagnosis {
-        let since = if invariant == READY.id { Some(self.ready) } else { self.repeats };
-        let suspects: Vec<&Diagnosis> = match since {
-            Some(since) => self.boots[since..].iter().collect(),
-            None => self.boots.iter().rev().collect(),
+    fn occurs(&mut self, action: Unique, did: &'static str) {
+        let first_time = FirstTime { did, request: Arc::clone(&self.latest_request) };
+        self.repeated = self.done.insert(action, Occurrence { crashes: self.crashes.len(), first_time });
+    }
+
+    fn has_repeated_without_crash(&self) -> bool {
+        self.repeated.as_ref().is_some_and(|earlier| earlier.crashes == self.crashes.len())
+    }
+
+    /// Considers only the crashes since the node was last known to be correct. If that time is unknown, it blames none.
+    fn diagnosis(&self, invariant: &str) -> Diagnosis {
+        let latest = &self.crashes[self.crashes.len().saturating_sub(1)..];
+        let diagnosis = match &self.repeated {
+            _ if invariant == READY.id => account::of_crashes(&self.crashes[self.crashes_when_ready..], None),
+            _ if invariant == NoExit::ID => account::of_crashes(latest, None),
+            _ if self.has_repeated_without_crash() => {
+                Diagnosis { needs_no_crash: true, ..Diagnosis::default() }
+            }
+            Some(earlier) => {
+                // Without tracing, it is unknown what the request wrote.
+                let first_time = is_traced().then_some(&earlier.first_time);
+                account::of_crashes(&self.crashes[earlier.crashes..], first_time)
+            }
+            None => Diagnosis {
+                files: latest.first().and_then(|crash| crash.files.clone()),
+                ..Diagnosis::default()
+            },
         };
-        let culprit = suspects.iter().find(|boot| !boot.lost.is_empty()).or(suspects.first());
-        Diagnosis { stderr: self.stderr, ..culprit.copied().cloned().unwrap_or_default() }
+        Diagnosis { stderr: self.stderr.clone(), ..diagnosis }
+    }
+}
+
+/// Collects the evidence for the first violation of one invariant from the lines of a run.
+pub struct Investigation {
+    invariant: String,
+    histories: BTreeMap<NodeId, History>,
+    /// The diagnosis of the first violation, once that has happened.
+    first: Option<Diagnosis>,
+    /// When the invariant was first violated by a repetition that no crash explains.
+    repeated_without_crash: Option<SimTime>,
+}
+
+impl Investigation {
+    /// Starts before the run's first line.
+    pub fn new(invariant: &str) -> Self {
+        let invariant = invariant.to_owned();
+        Self { invariant, histories: BTreeMap::new(), first: None, repeated_without_crash: None }
+    }
+
+    /// Takes the next line.
+    pub fn follow(&mut self, line: &Line<'_>) {
+        if let Some(node) = line.node {
+            self.histories.entry(node).or_default().follow(node, line);
+        }
+        for violation in line.broken.iter().filter(|violation| violation.invariant == self.invariant) {
+            if self.first.is_none() {
+                self.first = Some(self.diagnosis_now(violation));
+            }
+            if self.history(violation).is_some_and(History::has_repeated_without_crash) {
+                self.repeated_without_crash.get_or_insert(violation.at);
+            }
+        }
+    }
+
+    /// Explains `violation`, which must be the run's first of the invariant.
+    pub fn conclude(&self, violation: &Violation) -> Diagnosis {
+        // A violation that is found at the end of the run has no line.
+        let mut diagnosis = self.first.clone().unwrap_or_else(|| self.diagnosis_now(violation));
+        if let Some(at) = self.repeated_without_crash
+            && !diagnosis.crashes.is_empty()
+        {
+            let sentence =
+                format!("it also happened with no crash in between (t={at}), so no fsync would be enough");
+            diagnosis.lost.insert(0, sentence.clone());
+            diagnosis.crashes.insert(0, sentence);
+        }
+        diagnosis
+    }
+
+    fn history(&self, violation: &Violation) -> Option<&History> {
+        self.histories.get(&violation.node?)
+    }
+
+    fn diagnosis_now(&self, violation: &Violation) -> Diagnosis {
+        self.history(violation).map(|history| history.diagnosis(&self.invariant)).unwrap_or_default()
     }
 }
 
 /// Runs the plan again and explains its first violation of `invariant`. Returns `None` if the violation does not recur.
 pub fn diagnose(plan: &Plan, invariant: &str) -> Option<Diagnosis> {
-    let histories = Arc::new(Mutex::new(BTreeMap::<NodeId, History>::new()));
-    let shared = Arc::clone(&histories);
-    let wanted = invariant.to_owned();
-    let mut is_violated = false;
-    let sink = Box::new(move |line: &Line<'_>| {
-        if !is_violated && let Some(node) = line.node {
-            shared.lock().unwrap_or_else(PoisonError::into_inner).entry(node).or_default().follow(line.event);
-        }
-        is_violated |= line.broken.iter().any(|violation| violation.invariant == wanted);
-    });
+    let investigation = Arc::new(Mutex::new(Investigation::new(invariant)));
+    let shared = Arc::clone(&investigation);
+    let sink =
+        Box::new(move |line: &Line<'_>| shared.lock().unwrap_or_else(PoisonError::into_inner).follow(line));
     let ledger = LedgerOptions { sink: Some(sink), ..LedgerOptions::default() };
     let outcome = run(plan, RunOptions { ledger, ..RunOptions::default() }).ok()?;
     let violation = outcome.violations.iter().find(|violation| violation.invariant == invariant)?;
-    let mut histories = histories.lock().unwrap_or_else(PoisonError::into_inner);
-    Some(violation.node.and_then(|node| histories.remove(&node)).unwrap_or_default().diagnosis(invariant))
+    Some(investigation.lock().unwrap_or_else(PoisonError::into_inner).conclude(violation))
 }

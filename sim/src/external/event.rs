@@ -1,6 +1,8 @@
 //! The events of an external program.
 
-use super::directory::{Directory, Operation};
+use super::directory::Directory;
+use super::losses::{Loss, RequestWork};
+use super::operation::Operation;
 use crate::ledger::event::{Event, Seen};
 use crate::units::{Life, NodeId};
 use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
@@ -12,9 +14,11 @@ use std::sync::Arc;
 pub enum Step {
     /// The program starts on these files.
     Started(Arc<Directory>),
-    /// The preceding power failure lost the operation described here.
-    Lost(String),
+    /// What faults have done to the files since the previous boot.
+    Lost(Arc<[Loss]>),
     File(Operation),
+    /// The program's answer takes effect, after this work.
+    Answered(Arc<RequestWork>),
     /// The program gave a number to its own packet.
     Numbered {
         to: NodeId,
@@ -45,6 +49,7 @@ impl ProgramEvent {
             Step::Started(_) => (50, "start"),
             Step::Lost(_) => (51, "lost"),
             Step::File(_) => (52, "call"),
+            Step::Answered(_) => (59, "answer"),
             Step::Numbered { .. } => (53, "number"),
             Step::Exited { .. } => (54, "exit"),
         }
@@ -72,7 +77,12 @@ impl Reported for ProgramEvent {
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         match &self.step {
             Step::Started(_) => out.write_str("the program"),
-            Step::Lost(operation) => out.write_str(operation),
+            Step::Lost(losses) if losses.is_empty() => out.write_str("nothing"),
+            Step::Lost(losses) => {
+                let descriptions: Vec<&str> = losses.iter().map(|loss| loss.description.as_str()).collect();
+                out.write_str(&descriptions.join("; "))
+            }
+            Step::Answered(_) => out.write_str("takes effect"),
             Step::File(operation) => write!(out, "{operation}"),
             Step::Numbered { to, number } => write!(out, "{number} for {to}"),
             Step::Exited { status, .. } => write!(out, "with {status}"),

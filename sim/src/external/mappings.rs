@@ -1,76 +1,50 @@
 //! Finds writes through shared memory mappings, which make no system call.
 
-use super::directory::{Directory, Operation};
+use super::directory::{Directory, FileId, real_path};
+use super::operation::{Operation, UNNAMED};
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 
 /// Changes are rounded to pages, so that their size does not depend on random bytes such as salts.
 const PAGE_BYTES: usize = 4_096;
 
-struct Mapping {
-    path: String,
-    addresses: Range<u64>,
+/// What has happened to a file since it was first mapped.
+#[derive(Default)]
+struct MappedFile {
     is_changed: bool,
     is_flushed: bool,
 }
 
-/// The writable shared mappings that one boot has made, oldest first.
+/// The files of which one boot has made a writable shared mapping.
 #[derive(Default)]
-pub struct Mappings(Vec<Mapping>);
+pub struct Mappings(BTreeMap<FileId, MappedFile>);
 
 impl Mappings {
-    pub fn map(&mut self, path: String, address: u64, length: u64) {
-        let addresses = address..address.saturating_add(length);
-        self.0.push(Mapping { path, addresses, is_changed: false, is_flushed: false });
+    pub fn add(&mut self, file: FileId) {
+        self.0.entry(file).or_default();
     }
 
-    pub fn path_at(&self, address: u64) -> Option<String> {
-        self.0
-            .iter()
-            .rfind(|mapping| mapping.addresses.contains(&address))
-            .map(|mapping| mapping.path.clone())
-    }
-
-    /// Follows the names of mapped files and notes their flushes.
-    pub fn follow(&mut self, operation: &Operation) {
-        match operation {
-            Operation::Flush(path) | Operation::FlushData(path) => {
-                self.of(path).for_each(|mapping| mapping.is_flushed = true)
-            }
-            Operation::Remove(path) => self.0.retain(|mapping| mapping.path != *path),
-            Operation::Rename { from, to } if from != to => {
-                self.0.retain(|mapping| mapping.path != *to);
-                self.of(from).for_each(|mapping| mapping.path.clone_from(to));
-            }
-            _ => {}
+    pub fn note_flush(&mut self, file: FileId) {
+        if let Some(mapped) = self.0.get_mut(&file) {
+            mapped.is_flushed = true;
         }
-    }
-
-    fn of(&mut self, path: &str) -> impl Iterator<Item = &mut Mapping> {
-        self.0.iter_mut().filter(move |mapping| mapping.path == path)
     }
 
     /// One unflushed write for each mapped file below `root` that differs from `expected`.
     pub fn changes(&mut self, root: &Path, expected: &Directory) -> Result<Vec<Operation>, String> {
         let mut writes = Vec::new();
-        let mut compared = Vec::new();
-        // A file's oldest mapping has seen every flush that the others have.
-        for Mapping { path, is_changed, is_flushed, .. } in &mut self.0 {
-            if compared.contains(path) {
-                continue;
-            }
-            compared.push(path.clone());
+        for (file, MappedFile { is_changed, is_flushed }) in &mut self.0 {
+            let Some(path) = expected.name(*file).filter(|path| !path.starts_with(UNNAMED)) else { continue };
             // The program may have removed the file after its answer. The trace will show that next.
-            let actual = std::fs::read(root.join(&*path)).unwrap_or_default();
+            let actual = std::fs::read(real_path(root, path)).unwrap_or_default();
             if let Some(range) = changed_pages(expected.file(path).unwrap_or_default(), &actual) {
                 *is_changed = true;
-                let offset = range.start as u64;
-                let bytes = Bytes::copy_from_slice(&actual[range]);
                 writes.push(Operation::Write {
-                    path: path.clone(),
-                    offset,
-                    bytes,
+                    path: path.to_owned(),
+                    offset: range.start as u64,
+                    bytes: Bytes::copy_from_slice(&actual[range]),
                     is_synchronous: false,
                     is_mapped: true,
                 });

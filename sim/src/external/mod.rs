@@ -8,15 +8,20 @@
 //! If the program hangs, violates the protocol or keeps state that cannot be observed, the run ends with a
 //! [`RunError`](crate::run::RunError) that gives the cause.
 
+mod account;
 mod command;
 mod diagnosis;
 mod directory;
 mod event;
+mod file_name;
 mod invariants;
+mod losses;
 mod mappings;
 mod mirror;
 mod node;
 mod numbering;
+mod operation;
+mod operation_log;
 mod pipe;
 mod process;
 mod protection;
@@ -24,12 +29,16 @@ mod protocol;
 mod replays;
 mod sessions;
 mod settings;
+mod stderr;
 mod trace;
+mod watchdog;
 mod wire;
 mod workspace;
 
 pub use command::{ExternalProgram, SetupError};
-pub use diagnosis::{Diagnosis, diagnose};
+pub use diagnosis::{Diagnosis, Investigation, diagnose};
 pub use invariants::NOT_TESTED_WITHOUT_TRACE;
+pub use operation_log::OperationLog;
 pub use protection::protection;
+pub use stderr::split_abort_reason;
 pub use workspace::shut_down;

@@ -1,8 +1,7 @@
 //! One boot of a node: turns the simulator's work into requests, and the program's answers into decisions.
 
-use super::directory::Operation;
 use super::event::{ProgramEvent, Step};
-use super::mirror::{self, Mirror};
+use super::mirror::Mirror;
 use super::protocol::{Answer, Decision, NUMBER_LIMIT, Numbered, Opened, Request, VERSION, Verdict};
 use super::sessions::{self, Session};
 use super::settings::{Config, is_traced};
@@ -11,11 +10,10 @@ use crate::program::tried::TopicReport;
 use crate::program::{Abilities, Message, Packet, Peer, Work};
 use crate::tested::Topic;
 use crate::units::Life;
-use crate::world::disk::Disk;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::process::ExitStatus;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 const NEED_TRACING: [Topic; 5] =
@@ -43,8 +41,7 @@ struct Boot {
 }
 
 pub async fn run(peer: Peer) {
-    let mut boot =
-        Boot { mirror: Mirror::new(peer.host().clone()), config: peer.config(), peer, is_ready: false };
+    let mut boot = Boot { mirror: Mirror::new(peer.clone()), config: peer.config(), peer, is_ready: false };
     let Err(stop) = boot.serve().await;
     match stop {
         Stop::Aborted(cause) => boot.abort(cause),
@@ -81,11 +78,7 @@ impl Boot {
     }
 
     async fn open(&mut self) -> Result<Opened, Stop> {
-        let contents = Arc::new(self.peer.inspect_disk(mirror::contents));
-        self.report(Step::Started(Arc::clone(&contents)));
-        for loss in self.peer.inspect_disk(|disk| self.session(|session| mirror::new_losses(disk, session))) {
-            self.report(Step::Lost(loss));
-        }
+        let contents = self.mirror.start();
         self.session(|session| session.start(&contents))
             .map_err(|error| format!("cannot start the program: {error}"))?;
         let request = Request::Open {
@@ -219,19 +212,8 @@ impl Boot {
     /// Returns the program's answer once the simulated disk has completed the operations that preceded it.
     async fn ask<A: Answer>(&mut self, request: &Request<'_>) -> Result<A, Stop> {
         let response = self.session(|session| session.ask(request))?;
-        for operation in &response.operations {
-            self.report(Step::File(operation.clone()));
-            self.mirror
-                .apply(operation)
-                .await
-                .map_err(|error| format!("the simulated disk rejected `{operation}`: {error}"))?;
-            if let Operation::Write { path, is_mapped: true, .. } = operation {
-                self.session(|session| session.mapped_files.insert(path.clone()));
-            }
-        }
+        self.mirror.apply(&response.batch, response.answer.is_ok()).await?;
         let line = response.answer.map_err(Stop::Exited)?;
-        let operations = self.peer.inspect_disk(Disk::operations);
-        self.session(|session| session.answered_operations = operations);
         Ok(A::parse(&line)?)
     }
 

@@ -1,11 +1,12 @@
 //! One boot of the program: a real process that answers requests.
 
 use super::ExternalProgram;
-use super::directory::{Directory, Operation};
+use super::directory::Directory;
 use super::pipe::{self, Deadline, Lines, Pipe};
 use super::protocol::{MAX_ANSWER_BYTES, Request, excerpt, extra_output};
-use super::trace::{self, AllowedPaths, Recorder};
-use super::workspace::{NodeDirectory, ProcessGroup};
+use super::stderr::StderrExcerpt;
+use super::trace::{self, AllowedPaths, Batch, Recorder};
+use super::workspace::{self, NodeDirectory, ProcessGroup};
 use std::io::{self, PipeWriter, Write};
 use std::os::fd::AsRawFd;
 use std::path::Path;
@@ -16,16 +17,12 @@ use std::time::Duration;
 const DISK: &str = "disk";
 const SCRATCH: &str = "tmp";
 
-/// How much of the end of standard error is reported.
-const STDERR_BYTES: usize = 2_048;
-const STDERR_LINES: usize = 12;
-
 /// How long the trace may lag behind a change to the real directory.
 const TRACE_LAG: Duration = Duration::from_secs(2);
 
 /// What the program did in response to a request.
 pub struct Response {
-    pub operations: Vec<Operation>,
+    pub batch: Batch,
     /// The line that it wrote, or the status with which it exited instead.
     pub answer: Result<Vec<u8>, ExitStatus>,
 }
@@ -36,6 +33,7 @@ pub struct Process {
     stdin: PipeWriter,
     stdout: Pipe,
     stderr: Pipe,
+    stderr_excerpt: StderrExcerpt,
     trace: Pipe,
     /// strace opens this descriptor through `/proc`.
     _trace_writer: PipeWriter,
@@ -65,7 +63,7 @@ impl Process {
         if program.is_traced {
             let descriptors = Path::new("/proc/self/fd").canonicalize()?;
             let path_of = |writer: &PipeWriter| descriptors.join(writer.as_raw_fd().to_string());
-            command = trace::strace(&path_of(&trace_writer));
+            command = trace::strace(&path_of(&trace_writer), workspace::is_in_memory(&disk));
             command.arg(&program.executable);
             let allowed = AllowedPaths(program.allowed.iter().cloned().chain([home.join(SCRATCH)]).collect());
             let stdout_name = path_of(&stdout_writer).read_link()?;
@@ -82,6 +80,7 @@ impl Process {
             stdin,
             stdout,
             stderr,
+            stderr_excerpt: StderrExcerpt::default(),
             trace,
             _trace_writer: trace_writer,
             recorder,
@@ -101,8 +100,12 @@ impl Process {
             return Err(format!("the program does not read its standard input: {error}"));
         }
         let answer = self.wait_for_answer(&line)?;
-        let operations = self.recorder.as_mut().map_or(Ok(Vec::new()), Recorder::take_operations)?;
-        Ok(Response { operations, answer })
+        if answer.is_err() {
+            // The trace does not show every such failure: a full disk can also end a program with SIGBUS.
+            workspace::check_free_space()?;
+        }
+        let batch = self.recorder.as_mut().map_or(Ok(Batch::default()), Recorder::take_operations)?;
+        Ok(Response { batch, answer })
     }
 
     fn wait_for_answer(&mut self, request: &str) -> Result<Result<Vec<u8>, ExitStatus>, String> {
@@ -160,7 +163,7 @@ impl Process {
 
     fn read(&mut self, deadline: &mut Deadline) -> Result<bool, String> {
         let read = pipe::read_ready([&mut self.trace, &mut self.stdout, &mut self.stderr], deadline);
-        self.stderr.lines.keep_last(STDERR_BYTES);
+        self.stderr_excerpt.take_from(&mut self.stderr.lines);
         read.map_err(|error| format!("cannot read from the program: {error}"))
     }
 
@@ -188,13 +191,10 @@ impl Process {
         }
     }
 
-    /// The last lines of standard error.
+    /// The first and the last lines of standard error.
     pub fn stderr(&mut self) -> Vec<String> {
         // Whatever has been read is still worth reporting if this fails.
         let _ = self.read(&mut Deadline::after(Duration::ZERO));
-        let text = String::from_utf8_lossy(self.stderr.lines.pending());
-        let mut lines: Vec<String> =
-            text.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
-        lines.split_off(lines.len().saturating_sub(STDERR_LINES))
+        self.stderr_excerpt.lines()
     }
 }

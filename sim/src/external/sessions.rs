@@ -2,13 +2,15 @@
 
 use super::ExternalProgram;
 use super::directory::Directory;
+use super::losses::LossTracker;
 use super::numbering::Numbering;
 use super::process::{Process, Response};
 use super::protocol::Request;
+use super::stderr::join_abort_reason;
 use super::workspace::NodeDirectory;
 use crate::units::NodeId;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 
 thread_local! {
@@ -21,12 +23,7 @@ pub struct Session {
     /// The same at every boot, in case the program stores absolute paths.
     home: Option<NodeDirectory>,
     pub numbering: Numbering,
-    /// The number of disk operations at the last answer that took effect.
-    pub answered_operations: u64,
-    /// The files that were changed through a mapping.
-    pub mapped_files: BTreeSet<String>,
-    /// The last lost operation that has been reported.
-    pub reported_loss: u64,
+    pub losses: LossTracker,
 }
 
 pub fn with<T>(node: NodeId, action: impl FnOnce(&mut Session) -> T) -> T {
@@ -54,9 +51,9 @@ impl Session {
         self.process.as_mut().map(Process::stderr).unwrap_or_default()
     }
 
-    /// Appends the end of standard error to the reason for aborting a run.
+    /// Appends standard error to the reason for aborting a run.
     pub fn explain(&mut self, cause: String) -> String {
-        self.stderr().iter().fold(cause, |text, line| format!("{text}\nstderr: {line}"))
+        join_abort_reason(&cause, &self.stderr())
     }
 
     /// Checks that no change to the directory went unobserved, and kills the process.

@@ -1,5 +1,6 @@
 //! Owns all child processes and temporary directories, so that any thread can remove them before this process exits.
 
+use super::watchdog::Watchdog;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process_group, waitpgid};
 use std::io;
@@ -13,6 +14,7 @@ struct Workspace {
     root: TempDir,
     directories: u64,
     groups: Vec<Pid>,
+    watchdog: Watchdog,
 }
 
 /// `None` before [`open`] and after [`shut_down`].
@@ -33,7 +35,7 @@ pub(super) fn open() -> io::Result<()> {
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
     // The trace reports paths with symbolic links resolved.
     let root = TempDir::with_prefix_in("groundhog-exec-", std::env::temp_dir().canonicalize()?)?;
-    *lock() = Some(Workspace { root, directories: 0, groups: Vec::new() });
+    *lock() = Some(Workspace { root, directories: 0, groups: Vec::new(), watchdog: Watchdog::start()? });
     Ok(())
 }
 
@@ -49,6 +51,35 @@ fn kill_and_reap(group: Pid) {
     // This fails only if the group has already ended.
     let _ = kill_process_group(group, Signal::KILL);
     while matches!(waitpgid(group, WaitOptions::empty()), Ok(_) | Err(Errno::INTR)) {}
+}
+
+/// The reason for ending a run in which the real file system failed the program.
+pub(super) fn real_disk_failed(symptom: &str) -> String {
+    format!(
+        "{symptom}: the real file system is full, which is not part of the simulation; free some space or set TMPDIR"
+    )
+}
+
+/// Fails if the real file system is so full that it may be the reason why a program exited.
+pub(super) fn check_free_space() -> Result<(), String> {
+    const MIN_FREE_BYTES: u64 = 64 << 10;
+    let Ok(space) = with(|workspace| Ok(rustix::fs::statvfs(workspace.root.path())?)) else { return Ok(()) };
+    // A file system without a limit reports a total of 0.
+    let lacks_blocks = space.f_blocks > 0 && space.f_bfree.saturating_mul(space.f_frsize) < MIN_FREE_BYTES;
+    let lacks_inodes = space.f_files > 0 && space.f_ffree == 0;
+    if lacks_blocks || lacks_inodes { Err(real_disk_failed("the program exited")) } else { Ok(()) }
+}
+
+/// Whether a directory is on a tmpfs, where an fsync costs nothing.
+#[cfg(target_os = "linux")]
+pub(super) fn is_in_memory(directory: &Path) -> bool {
+    const TMPFS_MAGIC: rustix::fs::FsWord = 0x0102_1994;
+    rustix::fs::statfs(directory).is_ok_and(|file_system| file_system.f_type == TMPFS_MAGIC)
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(super) const fn is_in_memory(_: &Path) -> bool {
+    false
 }
 
 /// The real directory of one node in one run. Dropping it removes the directory.
@@ -95,6 +126,7 @@ impl ProcessGroup {
         with(|workspace| {
             let child = command.process_group(0).spawn()?;
             workspace.groups.push(Pid::from_child(&child));
+            workspace.watchdog.watch(&workspace.groups);
             Ok(Self(child))
         })
     }
@@ -106,6 +138,7 @@ impl Drop for ProcessGroup {
         kill_and_reap(group);
         if let Some(workspace) = lock().as_mut() {
             workspace.groups.retain(|other| *other != group);
+            workspace.watchdog.watch(&workspace.groups);
         }
     }
 }

@@ -4,7 +4,7 @@
 //! power failure keeps durable data and an arbitrary part of the rest.
 
 use super::clock::Clock;
-use super::disk::Disk;
+use super::disk::{Disk, Request};
 use super::machine::SimMachine;
 use super::panics::Panic;
 use super::processor::Processor;
@@ -20,6 +20,7 @@ use crate::plan::{Death, Fault, FaultKind, NodePlan};
 use crate::units::{Life, NodeId};
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::Host;
+use groundhog_engine::host::disk::{DiskError, DiskPath};
 use groundhog_engine::host::observe::{CommitEvent, Step};
 use std::any::Any;
 use std::sync::Arc;
@@ -71,6 +72,15 @@ impl Node {
             world.record_inspection(self.id());
             inspect(&world.disks[self.id().index()])
         })
+    }
+
+    /// Gives a second name to a file. [`Host`] has no such operation.
+    #[cfg_attr(
+        not(feature = "external"),
+        expect(dead_code, reason = "only external programs make hard links")
+    )]
+    pub(crate) async fn link(&self, from: DiskPath, to: DiskPath) -> Result<(), DiskError> {
+        self.machine.submit(Request::Link { from, to }).await.map(drop)
     }
 
     /// The world that the node belongs to.

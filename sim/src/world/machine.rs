@@ -44,7 +44,7 @@ impl SimMachine {
         self.shared.try_with(|world| world.is_alive(self.node, self.life).then(|| act(world))).flatten()
     }
 
-    fn submit(&self, request: Request) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
+    pub(super) fn submit(&self, request: Request) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         let (node, life) = (self.node, self.life);
         // Once submitted, the operation executes even if this future is dropped.
         Box::pin(Wait {

@@ -31,8 +31,8 @@ def misbehave() -> None:
         print("x" * 100_000)
     elif mode == "log":
         Path(sys.argv[2]).write_text("a packet arrived")
-    elif mode == "link":
-        os.link("journal", "backup")
+    elif mode == "symlink":
+        os.symlink("journal", "backup")
     elif mode == "random":
         Path("noise").write_bytes(bytes(1 + os.urandom(1)[0]))
     elif mode == "mmap":

@@ -1,39 +1,56 @@
 //! Observes a program's file operations and standard output with strace.
 
+mod calls;
+mod flushes;
+mod memory;
+mod names;
 mod outside;
 mod parse;
 mod recorder;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod writes;
 
 pub(super) use outside::AllowedPaths;
-pub(super) use recorder::Recorder;
+pub(super) use recorder::{Batch, Recorder};
 
+use calls::{Class, Model};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// strace truncates the data of a longer write.
 const MAX_WRITE_BYTES: usize = 16 << 20;
 
-/// The traced system calls. A `?` marks those that some architectures or versions of strace lack.
-const TRACED: &str = "?open,?creat,openat,?openat2,close,?close_range,dup,?dup2,dup3,fcntl,read,readv,lseek,\
-    write,writev,pwrite64,pwritev,pwritev2,truncate,ftruncate,fallocate,fsync,fdatasync,sync,syncfs,mmap,msync,\
-    ?rename,?renameat,renameat2,?unlink,unlinkat,?mkdir,mkdirat,?rmdir,chdir,fchdir,?fork,?vfork,clone,?clone3,\
-    ?link,linkat,?symlink,symlinkat,?mknod,mknodat,setxattr,lsetxattr,fsetxattr,sendfile,splice,copy_file_range,\
-    connect,accept,accept4,io_uring_setup,io_setup,setsid,setpgid";
+/// Calls whose data is not needed, so strace prints their arguments as plain numbers.
+const RAW: &[&str] = &["read", "readv", "preadv2", "close"];
+
+/// The flushes of a single file.
+const FILE_FLUSHES: [&str; 2] = ["fsync", "fdatasync"];
 
 /// The strace command, without the program to trace.
-pub(super) fn strace(output: &Path) -> Command {
+///
+/// Only the simulated disk has to be durable, so flushes succeed without reaching the kernel. If `flushes_are_free`, those of a single
+/// file do reach it, which lets the program see their errors.
+pub(super) fn strace(output: &Path, flushes_are_free: bool) -> Command {
+    // The `?` makes strace ignore a call that it or this architecture lacks.
+    let set = |names: &[&str]| format!("?{}", names.join(",?"));
+    let traced = calls::names(|class| !matches!(class, Class::Compared | Class::Harmless));
+    let refused = calls::names(|class| class == Class::Refused);
+    let mut skipped = calls::names(|class| matches!(class, Class::Skipped | Class::Modelled(Model::Flush)));
+    // Only the kernel knows whether the range of an msync is valid.
+    skipped.retain(|name| *name != "msync" && !(flushes_are_free && FILE_FLUSHES.contains(name)));
     let mut command = Command::new("strace");
     command.args(["-f", "--seccomp-bpf", "-qq", "-y", "-xx", "-s", &MAX_WRITE_BYTES.to_string()]);
-    command.args(["-e", "signal=none", "-e", "raw=read,readv,close", "-e", &format!("trace={TRACED}")]);
-    // Only the simulated disk has to be durable.
-    command.args(["-e", "inject=fsync,fdatasync,sync,syncfs:retval=0"]);
-    // Asynchronous I/O would bypass the trace. Runtimes fall back to ordinary calls.
-    command.args(["-e", "inject=io_uring_setup,io_setup:error=ENOSYS"]);
-    // Every descendant must stay in the process group that a crash kills.
-    command.args(["-e", "inject=setsid,setpgid:retval=0"]);
+    for option in [
+        "signal=none".to_owned(),
+        format!("raw={}", set(RAW)),
+        format!("trace={}", set(&traced)),
+        format!("inject={}:retval=0", set(&skipped)),
+        format!("inject={}:error=ENOSYS", set(&refused)),
+    ] {
+        command.args(["-e", &option]);
+    }
     command.arg("-o").arg(output).arg("--");
     command
 }
@@ -43,7 +60,8 @@ pub(super) fn check_available() -> Result<(), String> {
     if !cfg!(target_os = "linux") {
         return Err("tracing needs Linux".to_owned());
     }
-    let probe = strace(Path::new("/dev/null")).args(["/bin/sh", "-c", ":"]).stdin(Stdio::null()).output();
+    let probe =
+        strace(Path::new("/dev/null"), false).args(["/bin/sh", "-c", ":"]).stdin(Stdio::null()).output();
     let output = probe.map_err(|error| {
         format!(
             "cannot run strace: {error}. Install it with `apt-get install strace`, `dnf install strace` or `apk add strace`"

@@ -61,13 +61,21 @@ impl Value<'_> {
 
     /// What a descriptor refers to: an absolute path, or a name such as `pipe:[7]`. `None` for a deleted file.
     pub fn target(self) -> Option<PathBuf> {
+        self.last_target().filter(|(_, is_deleted)| !is_deleted).map(|(target, _)| target)
+    }
+
+    /// Like [`target`](Self::target), but a deleted file has its last path, and `true`.
+    pub fn last_target(self) -> Option<(PathBuf, bool)> {
         let (target, after) = self.0.split_once('<')?.1.split_once('>')?;
         let target = decode(target)?;
         // The position of the marker depends on the version of strace.
-        if after.starts_with("(deleted)") || target.ends_with(b" (deleted)") {
-            return None;
-        }
-        Some(OsString::from_vec(target).into())
+        let is_deleted = after.starts_with("(deleted)") || target.ends_with(b" (deleted)");
+        Some((OsString::from_vec(target).into(), is_deleted))
+    }
+
+    /// The number that a pointer such as `[7]` led to when the call began. `None` for `NULL`.
+    pub fn pointee(self) -> Option<u64> {
+        self.0.strip_prefix('[')?.split_once(']')?.0.parse().ok()
     }
 }
 

@@ -1,25 +1,46 @@
-//! The kernel state that the trace leaves implicit: each thread's working directory, descriptors and file offsets.
+//! The kernel state that the trace leaves implicit: each thread's working directory, descriptors, file offsets and mappings.
 
+use super::memory::AddressSpace;
 use super::parse::Call;
+use crate::external::directory::FileId;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
+/// What a descriptor may be used for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// `O_PATH`.
+    PathOnly,
+    Read,
+    Write,
+}
+
 /// An open file description, which duplicated and inherited descriptors share.
 pub struct OpenFile {
+    /// `None` for a directory, and outside the node's disk.
+    pub id: Option<FileId>,
+    pub access: Access,
     pub offset: Cell<u64>,
     pub appends: Cell<bool>,
     /// Whether it was opened with `O_SYNC` or `O_DSYNC`.
     pub is_synchronous: bool,
 }
 
+impl OpenFile {
+    pub fn advance(&self, bytes: u64) {
+        self.offset.update(|offset| offset.saturating_add(bytes));
+    }
+}
+
 /// One thread. Clones share their state.
 #[derive(Clone)]
 pub struct Task {
     directory: Rc<RefCell<PathBuf>>,
-    /// Only the descriptors of files on the node's disk.
+    /// Only the descriptors that were opened by path.
     descriptors: Rc<RefCell<BTreeMap<u64, Rc<OpenFile>>>>,
+    pub memory: Rc<RefCell<AddressSpace>>,
 }
 
 impl Task {
@@ -55,7 +76,9 @@ impl Task {
             ("dup" | "dup2" | "dup3", file) => self.set_file(result, file),
             ("fcntl", file) if call.argument(1).0.starts_with("F_DUPFD") => self.set_file(result, file),
             ("fcntl", Some(file)) if call.has_flag("F_SETFL") => file.appends.set(call.has_flag("O_APPEND")),
-            ("read" | "readv", Some(file)) => file.offset.update(|offset| offset.saturating_add(result)),
+            ("read" | "readv", Some(file)) => file.advance(result),
+            // A position of -1 selects the file's offset.
+            ("preadv2", Some(file)) if call.argument(3).number() == Ok(u64::MAX) => file.advance(result),
             ("lseek", Some(file)) => file.offset.set(result),
             ("close_range", _) if !call.has_flag("CLOSE_RANGE_CLOEXEC") => {
                 let closed = call.argument(0).number()?..=call.argument(1).number().unwrap_or(u64::MAX);
@@ -75,6 +98,8 @@ impl Task {
         Self {
             directory: inherit(&self.directory, call.has_flag("CLONE_FS")),
             descriptors: inherit(&self.descriptors, call.has_flag("CLONE_FILES")),
+            // The child of a vfork shares memory only until it executes another program.
+            memory: inherit(&self.memory, call.has_flag("CLONE_VM") && !call.has_flag("CLONE_VFORK")),
         }
     }
 }
@@ -101,7 +126,8 @@ pub struct Tasks {
 
 impl Tasks {
     pub fn new(directory: PathBuf) -> Self {
-        let first = Task { directory: Rc::new(directory.into()), descriptors: Rc::default() };
+        let first =
+            Task { directory: Rc::new(directory.into()), descriptors: Rc::default(), memory: Rc::default() };
         Self { first, by_thread: BTreeMap::new(), starting: BTreeMap::new() }
     }
 

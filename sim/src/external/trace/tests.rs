@@ -1,13 +1,16 @@
 //! Tests the parser and the recorder on traces written by hand and generated from a seed.
 
 use super::{AllowedPaths, Recorder};
-use crate::external::directory::{Directory, Operation};
+use crate::external::directory::Directory;
+use crate::external::operation::Operation;
 use crate::external::pipe::Lines;
 use crate::external::protocol::{Answer, Verdict};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::RngSeed;
+
+mod models;
 
 fn recorder() -> Recorder {
     Recorder::new("/d".into(), Directory::default(), "pipe:[1]".into(), AllowedPaths(vec!["/logs".into()]))
@@ -33,15 +36,15 @@ fn recorded(trace: &str) -> Result<Vec<String>, String> {
     let mut steps = Vec::new();
     for line in trace.lines() {
         if !recorder.record(&encoded(line))?.is_empty() {
-            steps.extend(recorder.take_operations()?.iter().map(Operation::to_string));
+            steps.extend(recorder.take_operations()?.operations.iter().map(Operation::to_string));
             steps.push("answer".to_owned());
         }
     }
-    steps.extend(recorder.take_operations()?.iter().map(Operation::to_string));
+    steps.extend(recorder.take_operations()?.operations.iter().map(Operation::to_string));
     Ok(steps)
 }
 
-const DESCRIPTORS: &str = r#"1 write(3<`/d/a`>, "`abcdef`", 6) = 4
+const DESCRIPTORS: &str = r#"1 write(3<`/d/a`>, "`abcd`", 4) = 4
     1 dup2(3<`/d/a`>, 1<`pipe:[1]`>) = 1<`/d/a`>
     1 lseek(1<`/d/a`>, 0, SEEK_SET) = 0
     1 read(0x3, 0x7f00, 0x1)    = 0x1
@@ -95,7 +98,7 @@ fn an_fsync_does_not_cover_a_write_that_ends_after_it_began() {
 #[test]
 fn calls_that_cannot_be_simulated_are_named() {
     for (line, cause) in [
-        (r#"1 link("`a`", "`b`") = 0"#, "uses link (b)"),
+        (r#"1 symlink("`a`", "`b`") = 0"#, "uses symlink (b)"),
         (r#"1 rename("`/logs/x`", "`a`") = 0"#, "a rename into"),
         (r#"1 creat("`/logs2`", 0666) = 4<`/logs2`>"#, "writes to /logs2"),
         (r#"1 write(3<`/d/a`>, "`x`"..., 20000000) = 20000000"#, "the limit is 16 MiB"),
@@ -136,6 +139,7 @@ proptest! {
     ) {
         let file = format!("3<{}>", hex(format!("/d/{name}")));
         let mut trace = format!("9     creat(\"{}\", 0666) = {file}\n", hex(&name));
+        let name = crate::external::file_name::encode(name.as_ref());
         let mut expected = vec![Operation::Create(name.clone())];
         let mut unfinished: [Option<(usize, Operation)>; 3] = Default::default();
         for (thread, parts, offset, is_interrupted) in writes {
@@ -164,7 +168,7 @@ proptest! {
                 prop_assert_eq!(recorder.record(str::from_utf8(line).unwrap()), Ok(Vec::new()));
             }
         }
-        prop_assert_eq!(recorder.take_operations(), Ok(expected));
+        prop_assert_eq!(recorder.take_operations().unwrap().operations, expected);
     }
 
     #[test]

@@ -137,7 +137,8 @@ impl Disk {
         resized: bool,
     ) -> bool {
         // A data flush commits the journal only if the data could not be found without it.
-        let is_new = || self.changes.values().any(|change| change.creates && change.inode == inode);
+        let is_new =
+            || self.changes.values().any(|change| change.creates && !change.is_link && change.inode == inode);
         // ext4's fsync waits only for the transaction that last changed the file's inode, as a write or a rename does.
         let has_changed = || written || self.changes.values().any(|change| change.inode == inode);
         let syncs_inode = || scope == FlushScope::All && (!self.fsync_needs_change || has_changed());

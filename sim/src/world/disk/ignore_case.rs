@@ -28,6 +28,7 @@ impl Disk {
                 return Some(Request::File(FileRequest::OpenWith { path: lower(path), options: *options }));
             }
             Request::File(_) => return None,
+            Request::Link { from, to } => return Some(Request::Link { from: lower(from), to: lower(to) }),
         };
         match &mut folded {
             R::Write { .. } | R::Flush { .. } | R::Read { .. } | R::Length { .. } => {}

@@ -97,6 +97,8 @@ impl Disk {
             if let Some(inode) = self.entries[entry].visible
                 && !kept.contains(&inode)
                 && !self.is_directory(inode)
+                && !self.content(inode).changes.is_empty()
+                && !self.has_durable_name(inode)
             {
                 let path = self.entries[entry].path.clone();
                 self.record_lost_content(inode, &path, &BTreeSet::new(), 0);

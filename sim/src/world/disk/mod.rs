@@ -20,6 +20,7 @@ mod crash;
 mod crash_images;
 mod fault_effects;
 mod file_io;
+mod hard_links;
 mod history;
 mod ignore_case;
 mod inspection;

@@ -44,6 +44,8 @@ pub(super) struct NameChange {
     before: Option<u64>,
     /// Whether it is a creation, which applies only if the name is free.
     pub(super) creates: bool,
+    /// Whether it is a creation that gives another name to an existing file.
+    pub(super) is_link: bool,
     /// Whether its flush failed, so that no later flush writes it.
     pub(super) clean: bool,
     /// Whether it is a rename that replaced a file.
@@ -164,7 +166,17 @@ impl Disk {
             self.inodes[self.entries[entry].directory].number
         });
         let creates = from.is_none();
-        let change = NameChange { inode, from, to, directories, before, creates, clean: false, replaces };
+        let change = NameChange {
+            inode,
+            from,
+            to,
+            directories,
+            before,
+            creates,
+            is_link: false,
+            clean: false,
+            replaces,
+        };
         self.add_reference(inode);
         self.changes.insert(self.operation, change);
         self.directory_changes += usize::from(self.is_directory(inode));

@@ -128,6 +128,7 @@ impl Disk {
             | Some(DiskFault::Slow { .. } | DiskFault::Stuck { .. }) => match request {
                 Request::Basic(request) => self.perform(request, fault),
                 Request::File(request) => self.perform_file(request, fault),
+                Request::Link { from, to } => self.link(from, to),
             },
         };
         if let (Ok(_), Request::Basic(original)) = (&outcome, original) {
@@ -220,7 +221,7 @@ impl Disk {
     }
 
     /// The inode of the file at a path.
-    fn file_at(&self, path: &DiskPath) -> Result<u32, DiskErrorKind> {
+    pub(super) fn file_at(&self, path: &DiskPath) -> Result<u32, DiskErrorKind> {
         match self.inode_at(path) {
             Some(inode) if self.is_directory(inode) => Err(DiskErrorKind::WrongKind),
             Some(inode) => Ok(inode),

@@ -1,4 +1,4 @@
-//! One type for both kinds of request that a machine accepts.
+//! One type for all kinds of request that a machine accepts.
 
 use super::{Disk, changes_the_disk};
 use crate::plan::{DiskFault, DiskOperation};
@@ -9,6 +9,11 @@ use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileHandle, FileReques
 pub(crate) enum Request {
     Basic(DiskRequest),
     File(FileRequest),
+    /// A hard link, which only external programs make.
+    Link {
+        from: DiskPath,
+        to: DiskPath,
+    },
 }
 
 impl Request {
@@ -26,6 +31,7 @@ impl Request {
             Self::File(FileRequest::ReadAt { .. }) => DiskOperation::Read,
             Self::File(FileRequest::FlushData { .. }) => DiskOperation::Flush,
             Self::File(_) => DiskOperation::Write,
+            Self::Link { .. } => DiskOperation::Create,
         }
     }
 
@@ -42,6 +48,7 @@ impl Request {
         match self {
             Self::Basic(request) => changes_the_disk(request),
             Self::File(_) => !matches!(self.operation(), DiskOperation::Open | DiskOperation::Read),
+            Self::Link { .. } => true,
         }
     }
 
@@ -65,6 +72,7 @@ impl Request {
         match self {
             Self::Basic(request) => (request.id(), request.path(opened)),
             Self::File(request) => (request.id(), request.path(opened)),
+            Self::Link { to, .. } => ("link", to.clone()),
         }
     }
 }

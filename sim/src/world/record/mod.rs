@@ -83,6 +83,15 @@ impl World {
         if state.status == Status::Down { Life(state.life.0.saturating_sub(1)) } else { state.life }
     }
 
+    /// The effects on a node's files that followed the one with this number, oldest first.
+    #[cfg(feature = "external")]
+    pub(crate) fn effects_after(&self, node: NodeId, number: u64) -> Vec<Effect> {
+        let all = self.nodes[node.index()].record.effects(Life(0));
+        let mut effects: Vec<Effect> = all.filter(|effect| effect.number > number).cloned().collect();
+        effects.sort_by_key(|effect| effect.number);
+        effects
+    }
+
     pub(super) fn stamp(&self, node: NodeId, fault: Option<FaultId>) -> Stamp {
         Stamp { at: self.now(), life: self.latest_boot(node), fault }
     }

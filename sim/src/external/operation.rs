@@ -1,0 +1,122 @@
+//! The file operations of a program. Paths are [encoded](super::file_name) and relative to its working directory.
+
+use bytes::Bytes;
+use std::fmt;
+use std::ops::Range;
+
+/// Starts the path that stands for a file opened with `O_TMPFILE`. No relative path starts like this.
+pub const UNNAMED: &str = "/unnamed-";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Operation {
+    Create(String),
+    Write {
+        path: String,
+        offset: u64,
+        bytes: Bytes,
+        is_synchronous: bool,
+        is_mapped: bool,
+    },
+    SetLength {
+        path: String,
+        length: u64,
+    },
+    Flush(String),
+    FlushData(String),
+    /// An msync of part of a file. The range is within the file.
+    FlushRange {
+        path: String,
+        range: Range<u64>,
+    },
+    /// A call that looks like a flush but makes nothing durable.
+    FalseFlush {
+        path: String,
+        call: &'static str,
+    },
+    Rename {
+        from: String,
+        to: String,
+    },
+    Link {
+        from: String,
+        to: String,
+    },
+    Remove(String),
+    CreateDirectory(String),
+    FlushDirectory(String),
+    RemoveDirectory(String),
+}
+
+/// The directory that holds a path.
+pub fn parent(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(parent, _)| parent)
+}
+
+impl Operation {
+    /// The path that it is about. For a rename or a link, this is the new name.
+    pub fn path(&self) -> &str {
+        match self {
+            Self::Write { path, .. }
+            | Self::SetLength { path, .. }
+            | Self::FlushRange { path, .. }
+            | Self::FalseFlush { path, .. }
+            | Self::Rename { to: path, .. }
+            | Self::Link { to: path, .. }
+            | Self::Create(path)
+            | Self::Flush(path)
+            | Self::FlushData(path)
+            | Self::Remove(path)
+            | Self::CreateDirectory(path)
+            | Self::FlushDirectory(path)
+            | Self::RemoveDirectory(path) => path,
+        }
+    }
+
+    /// The paths whose content or existence it changes.
+    pub fn changed_paths(&self) -> Vec<&str> {
+        match self {
+            Self::Rename { from, to } => vec![from, to],
+            Self::Flush(_)
+            | Self::FlushData(_)
+            | Self::FlushRange { .. }
+            | Self::FalseFlush { .. }
+            | Self::FlushDirectory(_) => Vec::new(),
+            _ => vec![self.path()],
+        }
+    }
+
+    /// Whether it changes the file at `subject`, or an entry of the directory at `subject`.
+    pub fn changes(&self, subject: &str) -> bool {
+        let changes_names = !matches!(self, Self::Write { .. } | Self::SetLength { .. });
+        self.changed_paths().iter().any(|path| *path == subject || (changes_names && parent(path) == subject))
+    }
+}
+
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Create(path) => write!(f, "create {path}"),
+            Self::Write { path, offset, bytes, is_synchronous, is_mapped } => {
+                let manner = match (is_synchronous, is_mapped) {
+                    (true, _) => ", O_DSYNC",
+                    (_, true) => ", mmap",
+                    _ => "",
+                };
+                write!(f, "write {path} ({} B at {offset}{manner})", bytes.len())
+            }
+            Self::SetLength { path, length } => write!(f, "resize {path} to {length} B"),
+            Self::Flush(path) => write!(f, "fsync {path}"),
+            Self::FlushData(path) => write!(f, "fdatasync {path}"),
+            Self::FlushRange { path, range } => {
+                write!(f, "msync {path} ({} B at {})", range.end - range.start, range.start)
+            }
+            Self::FalseFlush { path, call } => write!(f, "{call}: ./{path} is not flushed"),
+            Self::Rename { from, to } => write!(f, "rename {from} to {to}"),
+            Self::Link { from, to } => write!(f, "link {from} to {to}"),
+            Self::Remove(path) => write!(f, "unlink {path}"),
+            Self::CreateDirectory(path) => write!(f, "mkdir {path}"),
+            Self::FlushDirectory(path) => write!(f, "fsync ./{path}"),
+            Self::RemoveDirectory(path) => write!(f, "rmdir {path}"),
+        }
+    }
+}

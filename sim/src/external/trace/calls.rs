@@ -1,0 +1,129 @@
+//! Classifies every Linux system call that can store or flush state. This table decides what strace traces and how the recorder
+//! handles each call. Tests compare it with the kernel's list of calls and with the manual.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+/// The recorder's handler for a modelled call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Model {
+    Open,
+    /// It changes only the state that [`Tasks`](super::tasks::Tasks) follows.
+    TaskState,
+    Read,
+    Write,
+    Copy,
+    Resize,
+    Flush,
+    Map,
+    Rename,
+    Link,
+    Remove,
+    CreateDirectory,
+}
+
+/// Where the arguments of a call name the file that it changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    Path(usize),
+    /// A directory descriptor at this index, followed by a path.
+    PathAt(usize),
+    Descriptor(usize),
+}
+
+/// When a successful call makes the run incomplete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    /// Unless its subject is an allowed path or a pipe other than standard output.
+    Changes(Subject),
+    /// Unless its peer is an allowed Unix socket.
+    Connects,
+    /// If it names a destination other than the kernel or an allowed Unix socket.
+    HasDestination,
+    /// Unless its key is `IPC_PRIVATE`, which a later boot cannot look up.
+    HasKey,
+    Always,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    Modelled(Model),
+    Incomplete(Condition),
+    /// Not traced. If it changes a file, the comparison with the real directory makes the run incomplete.
+    Compared,
+    /// Harmless, because strace makes it fail with `ENOSYS`.
+    Refused,
+    /// Harmless, because strace makes it succeed without effect.
+    Skipped,
+    /// Not traced, because it cannot make state survive a simulated crash.
+    Harmless,
+}
+
+pub const CALLS: &[(Class, &[&str])] = {
+    use Class::{Compared, Harmless, Incomplete, Modelled, Refused, Skipped};
+    use Condition::{Always, Changes, Connects, HasDestination, HasKey};
+    use Subject::{Descriptor, Path, PathAt};
+    &[
+        (Modelled(Model::Open), &["open", "creat", "openat", "openat2"]),
+        (Modelled(Model::TaskState), &["close", "close_range", "dup", "dup2", "dup3", "fcntl", "lseek"]),
+        (Modelled(Model::TaskState), &["chdir", "fchdir", "fork", "vfork", "clone", "clone3"]),
+        (Modelled(Model::Read), &["read", "readv", "preadv2"]),
+        (Modelled(Model::Write), &["write", "writev", "pwrite64", "pwritev", "pwritev2"]),
+        (Modelled(Model::Copy), &["copy_file_range", "sendfile", "splice"]),
+        (Modelled(Model::Resize), &["truncate", "ftruncate", "fallocate"]),
+        (Modelled(Model::Flush), &["fsync", "fdatasync", "sync", "syncfs", "msync", "sync_file_range"]),
+        (Modelled(Model::Map), &["mmap", "mremap"]),
+        (Modelled(Model::Rename), &["rename", "renameat", "renameat2"]),
+        (Modelled(Model::Link), &["link", "linkat"]),
+        (Modelled(Model::Remove), &["unlink", "unlinkat", "rmdir"]),
+        (Modelled(Model::CreateDirectory), &["mkdir", "mkdirat"]),
+        (Incomplete(Changes(Path(0))), &["mknod", "setxattr", "lsetxattr"]),
+        (Incomplete(Changes(Path(1))), &["symlink"]),
+        (Incomplete(Changes(PathAt(0))), &["mknodat"]),
+        (Incomplete(Changes(PathAt(1))), &["symlinkat"]),
+        (Incomplete(Changes(Descriptor(0))), &["fsetxattr", "vmsplice"]),
+        (Incomplete(Changes(Descriptor(1))), &["tee"]),
+        (Incomplete(Connects), &["connect", "accept", "accept4"]),
+        (Incomplete(HasDestination), &["sendto", "sendmsg", "sendmmsg"]),
+        (Incomplete(HasKey), &["shmget", "semget", "msgget"]),
+        (Incomplete(Always), &["mq_open", "add_key", "request_key", "keyctl", "bpf", "process_vm_writev"]),
+        (Incomplete(Always), &["setxattrat", "open_by_handle_at", "acct", "swapon"]),
+        (Incomplete(Always), &["mount", "umount2", "move_mount", "fsmount", "chroot", "pivot_root", "setns"]),
+        (Compared, &["ioctl", "bind", "mprotect", "pkey_mprotect", "madvise", "remap_file_pages"]),
+        // Asynchronous I/O would bypass the trace. Runtimes fall back to ordinary calls.
+        (Refused, &["io_uring_setup", "io_setup"]),
+        // Every descendant must stay in the process group that a crash kills.
+        (Skipped, &["setsid", "setpgid"]),
+        // Each boot gets new files, without the metadata and locks of the old ones.
+        (Harmless, &["chmod", "fchmod", "fchmodat", "fchmodat2", "chown", "fchown", "lchown", "fchownat"]),
+        (Harmless, &["utime", "utimes", "futimesat", "utimensat", "file_setattr", "flock"]),
+        (Harmless, &["removexattr", "lremovexattr", "fremovexattr", "removexattrat"]),
+        // These can start write-back but never make anything durable.
+        (Harmless, &["munmap", "fadvise64"]),
+        // What these create ends with the processes.
+        (Harmless, &["memfd_create", "memfd_secret", "pipe", "pipe2", "socket", "socketpair"]),
+        // These need an object from a call above.
+        (Harmless, &["shmat", "shmctl", "semop", "semtimedop", "semctl", "msgsnd", "msgctl"]),
+        (Harmless, &["mq_timedsend", "mq_unlink", "io_uring_enter", "io_uring_register", "io_submit"]),
+    ]
+};
+
+/// The names of all calls whose class `is_wanted`.
+pub fn names(is_wanted: impl Fn(Class) -> bool) -> Vec<&'static str> {
+    CALLS.iter().filter(|(class, _)| is_wanted(*class)).flat_map(|(_, names)| *names).copied().collect()
+}
+
+/// The kernel's name for a call. strace prints a number for one that is newer than itself.
+pub fn kernel_name(printed: &str) -> &str {
+    if printed == "syscall_0x1cf" { "setxattrat" } else { printed }
+}
+
+pub fn class(name: &str) -> Class {
+    static BY_NAME: LazyLock<BTreeMap<&str, Class>> = LazyLock::new(|| {
+        CALLS.iter().flat_map(|(class, names)| names.iter().map(|name| (*name, *class))).collect()
+    });
+    BY_NAME.get(kernel_name(name)).copied().unwrap_or(Class::Harmless)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,120 @@
+//! Records flushes, and the memory mappings that an msync refers to.
+
+use super::Recorder;
+use super::memory::{Region, pages};
+use super::parse::Call;
+use super::tasks::{Access, Task};
+use crate::external::operation::Operation;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+/// The file system that holds a path, or that held it before it was removed.
+fn device(path: &Path) -> Option<u64> {
+    let mut ancestors = path.ancestors().filter(|path| path.is_absolute());
+    ancestors.find_map(|path| path.metadata().ok()).map(|metadata| metadata.dev())
+}
+
+impl Recorder {
+    /// Records an `mmap` or `mremap` that returned `address`.
+    pub(super) fn map(&mut self, task: &Task, call: &Call<'_>, address: u64) -> Result<(), String> {
+        let number = |index| call.argument(index).number();
+        let mut memory = task.memory.borrow_mut();
+        if call.name == "mremap" {
+            let addresses = pages(address, number(2)?);
+            let moved = memory.within(&pages(number(0)?, 1)).pop();
+            memory.replace(&addresses, moved.map(|region| Region { addresses: addresses.clone(), ..region }));
+            return Ok(());
+        }
+        let addresses = pages(address, number(1)?);
+        let mut region = None;
+        if let Some(file) = self.opened_path(task, call.argument(4)).and_then(|path| self.directory.id(&path))
+        {
+            let is_shared = !call.has_flag("MAP_PRIVATE");
+            let is_writable = task.file(number(4)?).is_none_or(|file| file.access == Access::Write);
+            let can_flush = is_shared && is_writable;
+            region = Some(Region { addresses: addresses.clone(), file, offset: number(5)?, can_flush });
+            if is_shared && call.has_flag("PROT_WRITE") {
+                self.mappings.add(file);
+            }
+        }
+        memory.replace(&addresses, region);
+        Ok(())
+    }
+
+    /// A flush covers only what had ended before it began, so it is ordered before later changes to the same path.
+    pub(super) fn flush(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
+        let start = self.flushing.remove(&call.thread).unwrap_or(self.batch.operations.len());
+        let flushes = match call.name {
+            "msync" => self.mapped_flushes(task, call)?,
+            _ => self.file_flushes(task, call),
+        };
+        for flush in flushes {
+            let path = flush.path();
+            let operations = &mut self.batch.operations;
+            let overlap = operations[start..].iter().position(|operation| operation.changes(path));
+            let file = self.directory.id(path);
+            if overlap.is_none() && file.is_none() && !self.directory.is_directory(path) {
+                return Err(format!("{path} was renamed or removed during its fsync, which is not modelled"));
+            }
+            if let Some(file) = file
+                && !matches!(flush, Operation::FalseFlush { .. })
+            {
+                self.mappings.note_flush(file);
+            }
+            let index = overlap.map_or(operations.len(), |overlap| start + overlap);
+            operations.insert(index, flush);
+            let positions = self.flushing.values_mut().chain(&mut self.batch.before_request);
+            positions.filter(|position| **position > index).for_each(|position| *position += 1);
+        }
+        Ok(())
+    }
+
+    /// The operations of any flush other than an msync.
+    fn file_flushes(&self, task: &Task, call: &Call<'_>) -> Vec<Operation> {
+        let descriptor = call.argument(0);
+        let file = descriptor.number().ok().and_then(|descriptor| task.file(descriptor));
+        // Linux returns EBADF for such a descriptor, but the call may not have reached it.
+        let is_path_only = file.is_some_and(|file| file.access == Access::PathOnly);
+        let is_on_same_file_system =
+            || descriptor.last_target().is_some_and(|(target, _)| device(&target) == device(&self.root));
+        let paths =
+            if call.name == "sync" || (call.name == "syncfs" && !is_path_only && is_on_same_file_system()) {
+                self.directory.paths()
+            } else {
+                Vec::from_iter(self.opened_path(task, descriptor))
+            };
+        let flush = |path: String| match call.name {
+            _ if is_path_only => {
+                Operation::FalseFlush { path, call: "a flush of an O_PATH descriptor (EBADF)" }
+            }
+            "sync_file_range" => Operation::FalseFlush { path, call: "sync_file_range" },
+            _ if self.directory.is_directory(&path) => Operation::FlushDirectory(path),
+            "fdatasync" => Operation::FlushData(path),
+            _ => Operation::Flush(path),
+        };
+        paths.into_iter().map(flush).collect()
+    }
+
+    /// The operations of an msync.
+    fn mapped_flushes(&self, task: &Task, call: &Call<'_>) -> Result<Vec<Operation>, String> {
+        let addresses = pages(call.argument(0).number()?, call.argument(1).number()?);
+        let mut flushes = Vec::new();
+        for region in task.memory.borrow().within(&addresses) {
+            let Some(name) = self.directory.name(region.file) else { continue };
+            let path = name.to_owned();
+            let length = self.directory.length(name);
+            let range = region.offsets().start.min(length)..region.offsets().end.min(length);
+            let flush = if !call.has_flag("MS_SYNC") {
+                Operation::FalseFlush { path, call: "msync without MS_SYNC" }
+            } else if !region.can_flush {
+                Operation::FalseFlush { path, call: "msync of a private mapping or a read-only descriptor" }
+            } else if range == (0..length) {
+                Operation::FlushData(path)
+            } else {
+                Operation::FlushRange { path, range }
+            };
+            flushes.push(flush);
+        }
+        Ok(flushes)
+    }
+}

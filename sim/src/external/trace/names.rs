@@ -1,0 +1,84 @@
+//! Records the calls that create, move and remove names.
+
+use super::Recorder;
+use super::parse::Call;
+use super::recorder::not_modelled;
+use super::tasks::Task;
+use crate::external::operation::{Operation, UNNAMED};
+use std::path::{Path, PathBuf};
+
+/// The path of a call such as `mkdir`, or of its variant `mkdirat`.
+fn only_path(task: &Task, call: &Call<'_>) -> Result<PathBuf, String> {
+    if call.name.ends_with("at") { task.path_at(call, 0) } else { task.path(call, 0) }
+}
+
+/// The old and the new path of a rename or a link.
+fn both_paths(task: &Task, call: &Call<'_>) -> Result<(PathBuf, PathBuf), String> {
+    if matches!(call.name, "rename" | "link") {
+        Ok((task.path(call, 0)?, task.path(call, 1)?))
+    } else {
+        Ok((task.path_at(call, 0)?, task.path_at(call, 2)?))
+    }
+}
+
+/// The descriptor whose file a `linkat` links, if it does not name the file by an ordinary path.
+fn linked_descriptor(call: &Call<'_>, source: &Path) -> Option<u64> {
+    if call.has_flag("AT_EMPTY_PATH") && call.argument(1).0 == "\"\"" {
+        return call.argument(0).number().ok();
+    }
+    let is_descriptor =
+        (source.starts_with("/proc") || source.starts_with("/dev")) && source.parent()?.ends_with("fd");
+    if is_descriptor { source.file_name()?.to_str()?.parse().ok() } else { None }
+}
+
+impl Recorder {
+    pub(super) fn create_directory(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
+        self.change(&only_path(task, call)?, Operation::CreateDirectory)
+    }
+
+    pub(super) fn remove(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
+        let is_directory = call.name == "rmdir" || call.has_flag("AT_REMOVEDIR");
+        let operation = if is_directory { Operation::RemoveDirectory } else { Operation::Remove };
+        self.change(&only_path(task, call)?, operation)
+    }
+
+    pub(super) fn rename(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
+        let (source, destination) = &both_paths(task, call)?;
+        match (self.on_disk(source), self.on_disk(destination)) {
+            (None, None) => self.allowed.check_change(source).and(self.allowed.check_change(destination)),
+            (None, Some(_)) => self.unmodelled("a rename into its working directory", destination),
+            (Some(_), None) => self.unmodelled("a rename out of its working directory", source),
+            _ if call.has_flag("RENAME_EXCHANGE") => self.unmodelled("RENAME_EXCHANGE", source),
+            (Some(from), _) if self.directory.is_directory(&from) => {
+                self.unmodelled("a directory rename", source)
+            }
+            (Some(from), Some(to)) => {
+                // A rename between two names of one file does nothing.
+                let id = self.directory.id(&from);
+                if id.is_some() && id == self.directory.id(&to) {
+                    return Ok(());
+                }
+                self.push(Operation::Rename { from, to })
+            }
+        }
+    }
+
+    pub(super) fn link(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
+        let (source, destination) = &both_paths(task, call)?;
+        let from = match linked_descriptor(call, source) {
+            Some(descriptor) => {
+                let id = task.file(descriptor).and_then(|file| file.id);
+                id.and_then(|id| self.directory.name(id)).map(str::to_owned)
+            }
+            None => self.on_disk(source),
+        };
+        match (from, self.on_disk(destination)) {
+            (None, None) => self.allowed.check_change(destination),
+            (None, Some(_)) => self.unmodelled("a link into its working directory", destination),
+            (Some(from), None) => Err(not_modelled("a link out of its working directory", &from)),
+            // The file's first real name replaces the one that stood for it.
+            (Some(from), Some(to)) if from.starts_with(UNNAMED) => self.push(Operation::Rename { from, to }),
+            (Some(from), Some(to)) => self.push(Operation::Link { from, to }),
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! Records the calls that open files and change their contents.
+
+use super::parse::{Call, Value};
+use super::recorder::not_modelled;
+use super::tasks::{Access, OpenFile, Task};
+use super::{MAX_WRITE_BYTES, Recorder};
+use crate::external::directory::check_length;
+use crate::external::operation::{Operation, UNNAMED};
+use crate::external::workspace::real_disk_failed;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::rc::Rc;
+
+/// One end of a transfer.
+#[derive(Clone, Copy)]
+struct Endpoint<'a> {
+    descriptor: Value<'a>,
+    /// `None` selects the descriptor's own offset, which then advances.
+    position: Option<u64>,
+}
+
+impl Recorder {
+    pub(super) fn open(&mut self, task: &Task, call: &Call<'_>, result: Value<'_>) -> Result<(), String> {
+        let access = if call.has_flag("O_PATH") {
+            Access::PathOnly
+        } else if call.has_flag("O_RDONLY") {
+            Access::Read
+        } else {
+            Access::Write
+        };
+        let has_flag = |flag| access != Access::PathOnly && (call.name == "creat" || call.has_flag(flag));
+        let creates = has_flag("O_CREAT");
+        let truncates = has_flag("O_TRUNC");
+        let (target, is_deleted) = result.last_target().unwrap_or_default();
+        let is_unnamed = call.has_flag("O_TMPFILE") || call.has_flag("__O_TMPFILE");
+        let path = match self.on_disk(&target) {
+            Some(_) if is_unnamed => {
+                self.unnamed_count += 1;
+                Some(format!("{UNNAMED}{}", self.unnamed_count))
+            }
+            _ if is_deleted => None,
+            None if access == Access::Write || creates || truncates => {
+                self.allowed.check_change(&target)?;
+                None
+            }
+            path => path,
+        };
+        if let Some(path) = path.clone() {
+            match self.directory.file(&path) {
+                None if creates || is_unnamed => self.push(Operation::Create(path))?,
+                Some(_) if truncates => self.push(Operation::SetLength { path, length: 0 })?,
+                _ => {}
+            }
+        }
+        let file = Rc::new(OpenFile {
+            id: path.as_ref().and_then(|path| self.directory.id(path)),
+            access,
+            offset: 0.into(),
+            appends: call.has_flag("O_APPEND").into(),
+            is_synchronous: call.has_flag("O_SYNC") || call.has_flag("O_DSYNC"),
+        });
+        if is_unnamed && let Some(path) = path {
+            self.unnamed.insert(path, Rc::downgrade(&file));
+        }
+        task.set_file(result.number()?, Some(file));
+        Ok(())
+    }
+
+    pub(super) fn remove_closed_unnamed_files(&mut self) -> Result<(), String> {
+        for (path, file) in std::mem::take(&mut self.unnamed) {
+            if file.strong_count() > 0 {
+                self.unnamed.insert(path, file);
+            } else if self.directory.file(&path).is_some() {
+                self.push(Operation::Remove(path))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn write(&mut self, task: &Task, call: &Call<'_>, written: u64) -> Result<(), String> {
+        let destination = Endpoint { descriptor: call.argument(0), position: call.argument(3).number().ok() };
+        let Some(path) = self.opened_path(task, destination.descriptor) else { return Ok(()) };
+        let bytes = call.argument(1).bytes()?;
+        if (bytes.len() as u64) < written {
+            let limit = MAX_WRITE_BYTES >> 20;
+            return Err(format!(
+                "a write of {written} bytes to {path} cannot be traced; the limit is {limit} MiB"
+            ));
+        }
+        if bytes.len() as u64 > written {
+            return Err(real_disk_failed(&format!("a write to {path} stopped after {written} bytes")));
+        }
+        self.store(task, destination, path, bytes, call.argument(4))
+    }
+
+    /// Writes `bytes` to the file at `path`. `flags` are those of `pwritev2`.
+    fn store(
+        &mut self,
+        task: &Task,
+        Endpoint { descriptor, position }: Endpoint<'_>,
+        path: String,
+        bytes: Vec<u8>,
+        flags: Value<'_>,
+    ) -> Result<(), String> {
+        let unknown =
+            || format!("the program writes to {path} through a descriptor that it was not seen to open");
+        let file = task.file(descriptor.number()?).ok_or_else(unknown)?;
+        if bytes.is_empty() {
+            return Ok(());
+        }
+        // On Linux, O_APPEND also overrides the position of a pwrite.
+        let appends = (file.appends.get() && !flags.has_flag("RWF_NOAPPEND")) || flags.has_flag("RWF_APPEND");
+        let offset =
+            if appends { self.directory.length(&path) } else { position.unwrap_or(file.offset.get()) };
+        if position.is_none() {
+            file.offset.set(offset.saturating_add(bytes.len() as u64));
+        }
+        let is_synchronous = file.is_synchronous || flags.has_flag("RWF_DSYNC") || flags.has_flag("RWF_SYNC");
+        self.push(Operation::Write { path, offset, bytes: bytes.into(), is_synchronous, is_mapped: false })
+    }
+
+    /// Records `copy_file_range`, `sendfile` or `splice`. The trace does not show their data, so it is taken from the source.
+    pub(super) fn copy(&mut self, task: &Task, call: &Call<'_>, length: u64) -> Result<(), String> {
+        let endpoint = |index| Endpoint {
+            descriptor: call.argument(index),
+            position: call.argument(index + 1).pointee(),
+        };
+        let (source, destination) = if call.name == "sendfile" {
+            (endpoint(1), Endpoint { descriptor: call.argument(0), position: None })
+        } else {
+            (endpoint(0), endpoint(2))
+        };
+        if length == 0 {
+            return Ok(());
+        }
+        self.note_read(source.descriptor);
+        let source_file = task.file(source.descriptor.number()?);
+        let offset = source.position.or(source_file.as_ref().map(|file| file.offset.get()));
+        if let (None, Some(file)) = (source.position, source_file) {
+            file.advance(length);
+        }
+        let path = self.opened_path(task, destination.descriptor);
+        if path.is_none() && destination.descriptor.target().as_ref() != Some(&self.stdout) {
+            return Ok(());
+        }
+        let subject = path.as_deref().unwrap_or("standard output");
+        check_length(subject, length)?;
+        let bytes =
+            offset.and_then(|offset| self.read_source(task, source.descriptor, offset, length as usize));
+        let from_elsewhere =
+            || not_modelled(&format!("{} from a pipe, a socket or a temporary file", call.name), subject);
+        let bytes = bytes.ok_or_else(from_elsewhere)?;
+        match path {
+            Some(path) => self.store(task, destination, path, bytes, Value("")),
+            None => self.output(&bytes),
+        }
+    }
+
+    /// The bytes that a descriptor's file held at this point of the trace, if they are known.
+    fn read_source(&self, task: &Task, descriptor: Value<'_>, offset: u64, length: usize) -> Option<Vec<u8>> {
+        if let Some(path) = self.opened_path(task, descriptor) {
+            return Some(self.directory.file(&path)?.get(offset as usize..)?.get(..length)?.to_vec());
+        }
+        // The program runs ahead of the trace, so it may already have changed a file that it is allowed to write.
+        let target =
+            descriptor.target().filter(|target| target.is_file() && !self.allowed.contains(target))?;
+        let mut bytes = vec![0; length];
+        File::open(target).ok()?.read_exact_at(&mut bytes, offset).ok()?;
+        Some(bytes)
+    }
+
+    pub(super) fn resize(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
+        let number = |index| call.argument(index).number();
+        if call.name == "truncate" {
+            let length = number(1)?;
+            return self.change(&task.path(call, 0)?, |path| Operation::SetLength { path, length });
+        }
+        let Some(path) = self.opened_path(task, call.argument(0)) else { return Ok(()) };
+        if call.name == "ftruncate" {
+            return self.push(Operation::SetLength { path, length: number(1)? });
+        }
+        let length = number(2)?.saturating_add(number(3)?);
+        match call.argument(1).0 {
+            "0" if length > self.directory.length(&path) => self.push(Operation::SetLength { path, length }),
+            "0" | "FALLOC_FL_KEEP_SIZE" => Ok(()),
+            mode => Err(not_modelled(&format!("fallocate with {mode}"), &path)),
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Hard links. A link is a name change like a creation, for a file that already has a name.
+
+use super::Disk;
+use super::operations::Outcome;
+use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskPath};
+
+impl Disk {
+    pub(super) fn link(&mut self, from: &DiskPath, to: &DiskPath) -> Outcome {
+        let inode = self.file_at(from)?;
+        let directory = self.directory_of(to)?;
+        if self.inode_at(to).is_some() {
+            return Err(DiskErrorKind::AlreadyExists);
+        }
+        self.may_change()?;
+        let entry = self.entry_for(to, directory);
+        self.change_names(inode, None, Some(entry));
+        self.changes.entry(self.operation).and_modify(|change| change.is_link = true);
+        Ok(DiskAnswer::Done)
+    }
+
+    pub(super) fn has_durable_name(&self, inode: u32) -> bool {
+        self.entries.iter().any(|(_, entry)| entry.durable == Some(inode))
+    }
+
+    /// The inode number at a path. All names of one file have the same.
+    #[cfg(any(test, feature = "external"))]
+    pub(crate) fn inode_number(&self, path: &DiskPath) -> Option<u64> {
+        self.inode_at(path).map(|inode| self.inodes[inode].number)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::DiskProfile;
+    use crate::world::disk::{Choice, DiskConfig, LostKind, Request};
+    use groundhog_engine::host::disk::{DiskRequest, FileHandle, FileRequest};
+
+    fn path(name: &str) -> DiskPath {
+        DiskPath::new(name)
+    }
+
+    /// A disk with the durable file `a`, and the unflushed link `b` to it.
+    fn linked(profile: DiskProfile) -> (Disk, FileHandle) {
+        let config = DiskConfig { profile, capacity_bytes: None, directories: Vec::new(), tag: |_| None };
+        let mut disk = Disk::new(config);
+        let Ok(DiskAnswer::File(file)) = disk.apply(&DiskRequest::Create { path: path("a") }, None) else {
+            panic!("the disk is empty");
+        };
+        disk.apply(&DiskRequest::FlushDirectory { path: DiskPath::root() }, None).unwrap();
+        disk.execute(&Request::Link { from: path("a"), to: path("b") }, None).unwrap();
+        (disk, file)
+    }
+
+    #[test]
+    fn both_names_share_the_content_and_a_lost_link_loses_none_of_it() {
+        let (mut disk, file) = linked(DiskProfile::Strict);
+        disk.apply(&DiskRequest::Write { file, offset: 0, bytes: "x".into() }, None).unwrap();
+        assert_eq!(disk.visible(&path("b")).unwrap(), "x");
+        assert_eq!(disk.inode_number(&path("a")), disk.inode_number(&path("b")));
+        disk.power_failure(&mut |choice| !matches!(choice, Choice::Name { .. }));
+        assert_eq!((disk.visible(&path("a")), disk.visible(&path("b"))), (Some("x".into()), None));
+        assert_eq!(Vec::from_iter(disk.lost_operations().iter().map(|lost| &lost.kind)), [&LostKind::Create]);
+    }
+
+    #[test]
+    fn on_ext4_an_fsync_of_the_file_commits_its_link_and_an_fdatasync_does_not() {
+        for is_fsync in [true, false] {
+            let (mut disk, file) = linked(DiskProfile::Ordered);
+            let fsync = Request::Basic(DiskRequest::Flush { file });
+            let flush = if is_fsync { fsync } else { Request::File(FileRequest::FlushData { file }) };
+            disk.execute(&flush, None).unwrap();
+            disk.power_failure(&mut |_| false);
+            assert_eq!(disk.visible(&path("b")).is_some(), is_fsync);
+        }
+    }
+
+    #[test]
+    fn a_link_never_replaces_a_name_and_outlives_the_first_one() {
+        let (mut disk, _) = linked(DiskProfile::Strict);
+        let again = disk.execute(&Request::Link { from: path("a"), to: path("b") }, None);
+        assert_eq!(again.unwrap_err().kind, DiskErrorKind::AlreadyExists);
+        disk.apply(&DiskRequest::Remove { path: path("a") }, None).unwrap();
+        disk.apply(&DiskRequest::FlushDirectory { path: DiskPath::root() }, None).unwrap();
+        disk.power_failure(&mut |_| false);
+        assert_eq!(Vec::from_iter(disk.snapshot(&DiskPath::root()).into_keys()), [path("b")]);
+    }
+}
