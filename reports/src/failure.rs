@@ -122,6 +122,13 @@ impl Failure {
     /// The label of the detail that states what faults did to the violation's subject, one effect per line.
     pub const CAUSE: &'static str = "cause";
 
+    /// The label of the detail that lists every operation that an external program lost. [`CAUSE`](Self::CAUSE) has the most relevant
+    /// ones, so this appears only in JSON.
+    pub const LOST: &'static str = "lost";
+
+    /// The label of the detail that quotes an external program's standard error.
+    pub const STDERR: &'static str = "stderr";
+
     /// Creates a failure without details.
     pub fn new(exit: Exit, what: impl Into<String>, saw: impl Into<String>) -> Self {
         let what = what.into();
@@ -141,13 +148,23 @@ impl Failure {
         self
     }
 
-    /// Wraps to `width` columns, except for commands and paths, which must be easy to copy.
+    /// The details for a human reader.
+    pub(crate) fn shown_details(&self) -> impl Iterator<Item = &(&'static str, String)> {
+        let has_cause = self.details.iter().any(|(label, _)| *label == Self::CAUSE);
+        self.details.iter().filter(move |(label, _)| !(has_cause && *label == Self::LOST))
+    }
+
+    /// Wraps to `width` columns, except for quoted output, and for commands and paths, which must be easy to copy.
     fn lines(&self, width: usize, colour: bool) -> String {
         let head = self.exit.verdict().len() + 3 + self.what.chars().count();
         let saw = wrapped_after(head, &self.saw, width, INDENT);
         let mut text = format!("{}   {}{saw}\n", self.exit.coloured(colour), self.what);
-        for (label, words) in &self.details {
-            text.push_str(&listed(label, words, LABEL, width));
+        for (label, words) in self.shown_details() {
+            text += &if *label == Self::STDERR {
+                quoted(label, words)
+            } else {
+                listed(label, words, LABEL, width)
+            };
         }
         for (label, pasted) in [("see", &self.see), ("keep", &self.keep), ("repeat", &self.repeat)] {
             if let Some(pasted) = pasted {
@@ -156,6 +173,15 @@ impl Failure {
         }
         text
     }
+}
+
+/// Shows each line unchanged, after a bar.
+fn quoted(label: &str, text: &str) -> String {
+    let labels = std::iter::once(label).chain(std::iter::repeat(""));
+    labels
+        .zip(text.lines())
+        .map(|(label, line)| format!("  {label:<width$}| {line}\n", width = LABEL - 2))
+        .collect()
 }
 
 /// The worst result among the failures, or [`Exit::Passed`] if there are none.

@@ -47,7 +47,7 @@ pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
                 p { (failure.saw) }
                 @if let Some(repeat) = &failure.repeat { pre { (repeat) } }
                 @if !failure.details.is_empty() {
-                    (facts(&failure.details.iter().map(|(label, text)| (*label, detail(text))).collect::<Vec<_>>()))
+                    (facts(&failure.shown_details().map(|(label, text)| (*label, detail(label, text))).collect::<Vec<_>>()))
                 }
                 @if let Some(story) = &failure.story {
                     details open[Some(index) == first] {
@@ -67,7 +67,10 @@ pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
 }
 
 /// The value of a failure's detail. Its lines are separate items.
-fn detail(text: &str) -> Markup {
+fn detail(label: &str, text: &str) -> Markup {
+    if label == Failure::STDERR {
+        return html! { pre { (text) } };
+    }
     html! { @if text.contains('\n') { ul { @for line in text.lines() { li { (line) } } } } @else { (text) } }
 }
 

@@ -6,7 +6,7 @@ use crate::runner::exit::{Unwritten, print_failures, print_with_statistics};
 use crate::runner::explanation::Explanation;
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::results::failures::of_violation;
-use crate::runner::shrinking::{self, Budget, Small, folder_of};
+use crate::runner::shrinking::{self, Budget, FirstRun, Small, folder_of};
 use crate::support::durations::time;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
@@ -16,7 +16,7 @@ use crate::support::{Result, target};
 use clap::Args;
 use groundhog_reports::input::without_gz;
 use groundhog_reports::{Exit, Failure, count, hex};
-use groundhog_sim::explore::shrink::ShrinkError;
+use groundhog_sim::explore::shrink::{Seen, ShrinkError};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
@@ -74,7 +74,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
         Exit::Incomplete
     };
-    let small = match shrinking::shrink(&plan, invariant, Some(outcome.fingerprint), &budget, &give_up) {
+    let first =
+        FirstRun { fingerprint: Some(outcome.fingerprint), seen: Some(Seen::of(&outcome, invariant)) };
+    let small = match shrinking::shrink_from(&plan, invariant, first, &budget, &give_up) {
         Ok(small) => small,
         Err(ShrinkError::Cut(cut)) => return stopped(&cut),
         Err(ShrinkError::Run(error)) => return Err(error.into()),
@@ -90,7 +92,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         unwritten.take(small.write(&file, explanation.as_ref())).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written.as_deref().unwrap_or(path)]));
     let mut failure = of_violation(&small.shrunk.violation, repeat);
-    failure.details.extend(diagnosis::details(&small.shrunk.plan, invariant, Some(folder)));
+    let known = explanation.as_ref().and_then(Explanation::diagnosis);
+    failure.details.extend(diagnosis::details(&small.shrunk.plan, invariant, known, Some(folder)));
     if let Some(explanation) = &explanation {
         failure = explanation.add_to(failure);
     }

@@ -17,7 +17,7 @@ pub fn parse(command: Command, parse_time: fn(&str) -> Result<Duration, String>)
     let shrink_for =
         Arg::new(SHRINK_FOR).long(SHRINK_FOR).value_name("TIME").value_parser(parse_time).hide(true);
     let command = with_flag_aliases(command).mut_subcommands(|command| match command.get_name() {
-        "run" | "sweep" => command.arg(&shrink_for),
+        "run" | "exec" | "sweep" => command.arg(&shrink_for),
         "self-test" => command.arg(&shrink_for).alias("convict"),
         _ => command,
     });

@@ -206,6 +206,7 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
                         failed(Exit::Broken, broken.invariant, broken.saw.clone())?,
                         &scheduled,
                         manner,
+                        None,
                     );
                     return Some(Failure {
                         saw: format!("regression case {run}: {}", failure.saw),

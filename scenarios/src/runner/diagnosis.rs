@@ -1,20 +1,17 @@
 //! Explains runs that were aborted, and failures of an external program.
 
 use crate::support::external;
-use crate::support::print::text;
-use crate::support::simulate::{Manner, simulate};
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::external::diagnose;
-use groundhog_sim::outcome::Outcome;
+use groundhog_sim::external::{Diagnosis, diagnose, split_abort_reason};
+use groundhog_sim::invariants::Explanation as FaultRecord;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Labelled lines to add to a [`Failure`].
 pub type Details = Vec<(&'static str, String)>;
 
-const MAX_LOSSES_SHOWN: usize = 4;
+const NO_CRASH: &str = "the node did not crash between the two times, so no fsync would prevent this";
 
 const UNREPEATABLE: &str = "the program's file operations or answers differ between two runs of one plan, so a seed may not \
     reproduce; the usual causes are background timers, the real clock and random data";
@@ -26,24 +23,42 @@ pub fn abort_subject() -> &'static str {
 
 /// The failure of a run without an outcome.
 pub fn aborted(error: &RunError) -> Failure {
-    let cause = if let RunError::Simulator(cause) = error { cause.clone() } else { error.to_string() };
-    Failure::new(Exit::Incomplete, abort_subject(), cause)
+    let reason = if let RunError::Simulator(reason) = error { reason.clone() } else { error.to_string() };
+    let (cause, stderr) = split_abort_reason(&reason);
+    let failure = Failure::new(Exit::Incomplete, abort_subject(), cause);
+    if stderr.is_empty() { failure } else { failure.detail(Failure::STDERR, stderr.join("\n")) }
 }
 
-/// Names what an external program lost before it violated `invariant`. Keeps the files that the crash left below `folder`.
-pub fn details(plan: &Plan, invariant: &str, folder: Option<&Path>) -> Details {
+/// The cause of a violation. The crashes in a diagnosis replace the `general` cause, which would repeat them in less detail.
+pub fn cause(diagnosis: Option<&Diagnosis>, record: &FaultRecord, general: Vec<String>) -> Vec<String> {
+    match diagnosis {
+        Some(diagnosis) if diagnosis.needs_no_crash => [vec![NO_CRASH.to_owned()], general].concat(),
+        Some(diagnosis) if !diagnosis.crashes.is_empty() => {
+            diagnosis.crashes.iter().chain(&record.clocks).cloned().collect()
+        }
+        _ => general,
+    }
+}
+
+/// Lists what an external program lost before it violated `invariant`, and keeps the files that the crash left below `folder`.
+///
+/// `known` is the diagnosis of an explanation. Without one, the plan is run again, and the details include the cause.
+pub fn details(plan: &Plan, invariant: &str, known: Option<Diagnosis>, folder: Option<&Path>) -> Details {
     let mut details = Details::new();
     if !plan.protection.is_external() {
         return details;
     }
-    let Some(mut diagnosis) = diagnose(plan, invariant) else {
+    let needs_cause = known.is_none();
+    let Some(diagnosis) = known.or_else(|| diagnose(plan, invariant)) else {
         return vec![("note", UNREPEATABLE.to_owned())];
     };
-    let omitted = diagnosis.lost.len().saturating_sub(MAX_LOSSES_SHOWN);
-    if omitted > 0 {
-        diagnosis.lost.splice(MAX_LOSSES_SHOWN.., [format!("and {omitted} more")]);
-    }
-    for (label, lines, separator) in [("lost", &diagnosis.lost, "; "), ("stderr", &diagnosis.stderr, "\n")] {
+    let cause =
+        if needs_cause { cause(Some(&diagnosis), &FaultRecord::default(), Vec::new()) } else { Vec::new() };
+    for (label, lines, separator) in [
+        (Failure::CAUSE, &cause, "\n"),
+        (Failure::LOST, &diagnosis.lost, "; "),
+        (Failure::STDERR, &diagnosis.stderr, "\n"),
+    ] {
         if !lines.is_empty() {
             details.push((label, lines.join(separator)));
         }
@@ -60,17 +75,4 @@ pub fn details(plan: &Plan, invariant: &str, folder: Option<&Path>) -> Details {
         }
     }
     details
-}
-
-/// Repeats the first run of an external program and warns if it differs.
-pub fn check_first_run_repeats(plan: &Plan, outcome: &Outcome, manner: &Manner) {
-    static IS_CHECKED: AtomicBool = AtomicBool::new(false);
-    if !plan.protection.is_external() || outcome.cut.is_some() || IS_CHECKED.swap(true, Ordering::Relaxed) {
-        return;
-    }
-    if simulate(plan, manner)
-        .is_ok_and(|again| again.cut.is_none() && again.fingerprint != outcome.fingerprint)
-    {
-        text::err(format_args!("warning: {UNREPEATABLE}\n"));
-    }
 }

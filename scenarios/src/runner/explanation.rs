@@ -1,9 +1,10 @@
 //! Explains a violation: the plan in words, what faults did to its subject, and the sequence diagram.
 
-use crate::runner::timeline;
+use crate::runner::{diagnosis, timeline};
 use crate::support::simulate::{Manner, gather_explained};
 use groundhog_reports::Failure;
 use groundhog_reports::timeline::{Diagram, Timeline, Until};
+use groundhog_sim::external::{Diagnosis, Investigation};
 use groundhog_sim::invariants::Explanation as FaultRecord;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::loss::LossCause;
@@ -15,6 +16,7 @@ use groundhog_sim::run::RunError;
 use groundhog_sim::units::SimTime;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 /// The width of diagrams and text files. It is fixed so that files do not depend on the terminal.
 pub const TEXT_COLUMNS: usize = 80;
@@ -27,6 +29,9 @@ const MAX_FAULTS: usize = 4;
 
 /// When each [`unplanned_fault`] first occurred.
 type UnplannedFaults = BTreeMap<String, SimTime>;
+
+/// What an explanation collects from the lines of a run.
+type Gathered = (Diagram, UnplannedFaults, Option<Investigation>);
 
 /// The explanation of the first violation of one invariant in a plan.
 #[derive(Clone, Debug)]
@@ -41,20 +46,26 @@ pub struct Explanation {
     /// The invariant and the description of the run's first violation, if it is of another invariant.
     first_violation: Option<(&'static str, String)>,
     pub timeline: Timeline,
+    /// What the same run shows about an external program.
+    diagnosis: Option<Diagnosis>,
 }
 
 impl Explanation {
     /// Runs `plan` again. Returns `None` if it does not violate `invariant` this time.
     pub fn of(plan: &Plan, invariant: &str, manner: &Manner) -> Result<Option<Self>, RunError> {
         let diagram = timeline::diagram(plan, Until::Invariant(invariant.to_owned()), BTreeSet::new());
-        let take = |(diagram, unplanned): &mut (Diagram, UnplannedFaults), line: &Line<'_>| {
+        let investigation = plan.protection.is_external().then(|| Investigation::new(invariant));
+        let take = |(diagram, unplanned, investigation): &mut Gathered, line: &Line<'_>| {
+            if let Some(investigation) = investigation {
+                investigation.follow(line);
+            }
             diagram.take(line, true);
             if let Some(label) = unplanned_fault(line.event) {
                 unplanned.entry(label).or_insert(line.at);
             }
         };
-        let ((outcome, records), (diagram, unplanned)) =
-            gather_explained(plan, manner, (diagram, BTreeMap::new()), take)?;
+        let ((outcome, records), (diagram, unplanned, investigation)) =
+            gather_explained(plan, manner, (diagram, BTreeMap::new(), investigation), take)?;
         let mut violations = outcome.violations.iter().zip(&records);
         let Some((violation, record)) = violations.find(|(violation, _)| violation.invariant == invariant)
         else {
@@ -65,6 +76,8 @@ impl Explanation {
         let first = outcome.violations.first().filter(|first| first.invariant != invariant);
         let first_violation = first.map(|first| (first.invariant, describe(first)));
         let cause = cause(record, faults_until(violation.at, plan, &outcome, unplanned));
+        let diagnosis = investigation.map(|investigation| investigation.conclude(violation));
+        let cause = diagnosis::cause(diagnosis.as_ref(), record, cause);
         let cause = cause.iter().map(|sentence| names.sentence(violation.node, sentence)).collect();
         let saw = describe(violation);
         let timeline = diagram.timeline(&outcome, TEXT_COLUMNS);
@@ -73,7 +86,12 @@ impl Explanation {
             sentences = plan.sentences();
         }
         let settings = if plan.shows.is_some() { changed_settings(plan) } else { Vec::new() };
-        Ok(Some(Self { saw, plan: sentences, settings, cause, first_violation, timeline }))
+        Ok(Some(Self { saw, plan: sentences, settings, cause, first_violation, timeline, diagnosis }))
+    }
+
+    /// What the run shows about an external program.
+    pub fn diagnosis(&self) -> Option<Diagnosis> {
+        self.diagnosis.clone()
     }
 
     /// Like [`of`](Self::of), for callers that report the violation even if it cannot be explained.
@@ -104,9 +122,13 @@ impl Explanation {
     }
 }
 
-/// Adds the explanation of `failure`, which is a violation in `plan`.
-pub fn explained(failure: Failure, plan: &Plan, manner: &Manner) -> Failure {
-    match Explanation::attempt(plan, &failure.what, manner) {
+/// Adds the explanation of `failure`, which is a violation in `plan`. The files that a crash left to an external program are kept
+/// below `folder`.
+pub fn explained(mut failure: Failure, plan: &Plan, manner: &Manner, folder: Option<&Path>) -> Failure {
+    let explanation = Explanation::attempt(plan, &failure.what, manner);
+    let known = explanation.as_ref().and_then(Explanation::diagnosis);
+    failure.details.extend(diagnosis::details(plan, &failure.what, known, folder));
+    match explanation {
         Some(explanation) => explanation.add_to(failure),
         None => failure,
     }

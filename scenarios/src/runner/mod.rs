@@ -8,6 +8,7 @@ pub mod corpus;
 pub mod diagnosis;
 pub mod exit;
 pub mod explanation;
+mod external_shrinking;
 pub mod incidents;
 #[cfg(feature = "builtin")]
 pub mod judge;

@@ -6,6 +6,7 @@
 use crate::runner::campaign::monitor::{GiveUp, watched};
 use crate::runner::campaign::{check, pool, signals};
 use crate::runner::explanation::{Explanation, TEXT_COLUMNS, saw};
+use crate::runner::external_shrinking::{self, Reproduction, SAMPLE_RUNS};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use crate::support::simulate::Manner;
@@ -63,13 +64,34 @@ pub struct Small {
     pub took: Duration,
     /// An internal error in a candidate run. It does not end the search.
     defect: Option<String>,
+    /// How often it fails, if it is for an external program whose runs differ.
+    reproduction: Option<Reproduction>,
 }
 
-/// Shrinks `plan` while it violates `invariant`. The original run must reproduce `fingerprint`, if given.
+/// Shrinks `plan` while it violates `invariant`. The original run must reproduce `fingerprint`, if given, unless it is that of an
+/// external program.
 pub fn shrink(
     plan: &Plan,
     invariant: &str,
     fingerprint: Option<[u8; 32]>,
+    budget: &Budget,
+    give_up: GiveUp<'_>,
+) -> Result<Small, ShrinkError> {
+    shrink_from(plan, invariant, FirstRun { fingerprint, seen: None }, budget, give_up)
+}
+
+/// What is known of the run that found a failure.
+pub struct FirstRun {
+    pub fingerprint: Option<[u8; 32]>,
+    /// It saves running an external program again.
+    pub seen: Option<Seen>,
+}
+
+/// Like [`shrink`], for a caller that has kept more of the first run.
+pub fn shrink_from(
+    plan: &Plan,
+    invariant: &str,
+    first: FirstRun,
     budget: &Budget,
     give_up: GiveUp<'_>,
 ) -> Result<Small, ShrinkError> {
@@ -98,8 +120,17 @@ pub fn shrink(
         progress: &progress,
         defect: None,
     };
-    let shrunk = watched(GRACE, tells, give_up, || shrink::shrink(plan, invariant, &mut cores, fingerprint))?;
-    Ok(Small { shrunk, seed: plan.seed, took: begun.elapsed(), defect: cores.defect })
+    let (shrunk, reproduction) = watched(GRACE, tells, give_up, || {
+        if plan.protection.is_external() {
+            let manner = Manner { max_polls: budget.max_polls, ..Manner::default() };
+            let shrunk = external_shrinking::shrink(plan, invariant, first.seen, &mut cores, &manner);
+            shrunk.map(|(shrunk, reproduction)| (shrunk, Some(reproduction)))
+        } else {
+            shrink::shrink(plan, invariant, &mut cores, first.fingerprint).map(|shrunk| (shrunk, None))
+        }
+    })?;
+    let reproduction = reproduction.filter(|reproduction| !reproduction.is_exact());
+    Ok(Small { shrunk, seed: plan.seed, took: begun.elapsed(), defect: cores.defect, reproduction })
 }
 
 pub fn flaky(error: &ShrinkError) -> Failure {
@@ -122,12 +153,24 @@ impl Small {
     pub fn line(&self) -> String {
         let stopped = if self.shrunk.one_minimal { "" } else { ", stopped early" };
         let sizes = sizes(self.shrunk.from, self.shrunk.to);
-        format!("{sizes}, shrunk in {:.1} s{stopped}", self.took.as_secs_f64())
+        let reproduction = self.reproduction.as_ref().map(|reproduction| format!("; {reproduction}"));
+        format!(
+            "{sizes}, shrunk in {:.1} s{stopped}{}",
+            self.took.as_secs_f64(),
+            reproduction.unwrap_or_default()
+        )
+    }
+
+    /// Whether it failed once during shrinking and never again.
+    pub fn never_reproduces(&self) -> bool {
+        self.reproduction.as_ref().is_some_and(|reproduction| reproduction.failures == 0)
     }
 
     /// Runs the plan again to explain its violation.
     pub fn explain(&self) -> Option<Explanation> {
-        Explanation::attempt(&self.shrunk.plan, self.shrunk.violation.invariant, &Manner::default())
+        let Shrunk { plan, violation, .. } = &self.shrunk;
+        let attempts = if self.reproduction.is_some() { SAMPLE_RUNS } else { 1 };
+        (0..attempts).find_map(|_| Explanation::attempt(plan, violation.invariant, &Manner::default()))
     }
 
     /// The text file next to the plan: the violation, the plan in words, the cause and the diagram.

@@ -300,11 +300,13 @@ pub struct Explanation {
     pub subject: Option<String>,
     /// One sentence for each effect on the subject, oldest first. Empty if no fault touched it.
     pub effects: Vec<String>,
+    /// The one of those sentences that is about the node's clocks, if any.
+    pub clocks: Option<String>,
 }
 
 impl Explanation {
     /// Creates an explanation.
     pub const fn new(subject: String, effects: Vec<String>) -> Self {
-        Self { subject: Some(subject), effects }
+        Self { subject: Some(subject), effects, clocks: None }
     }
 }

@@ -65,10 +65,9 @@ impl ViolationSubject {
             effects.insert(effects.partition_point(|(earlier, _)| *earlier < at), (at, crash));
         }
         let mut sentences: Vec<String> = effects.into_iter().map(|(_, sentence)| sentence).collect();
-        if let Some(since) = clocks_since {
-            sentences.extend(describe_clocks(node, view.clock_span(node, since, now)));
-        }
-        Explanation::new(name, sentences)
+        let clocks = clocks_since.and_then(|since| describe_clocks(node, view.clock_span(node, since, now)));
+        sentences.extend(clocks.clone());
+        Explanation { clocks, ..Explanation::new(name, sentences) }
     }
 }
 

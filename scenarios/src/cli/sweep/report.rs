@@ -199,10 +199,12 @@ impl Sweep<'_> {
             give_up.map(|give_up| Smallest::of(shrink(&plan, invariant, None, &budget, give_up), folder));
         let mut unshrunk = None;
         if !self.monitor.is_stopped() {
-            failure.details = diagnosis::details(&plan, invariant, Some(folder));
             if !matches!(smallest, Some(Smallest::Case { .. })) {
                 unshrunk = Explanation::attempt(&plan, invariant, &self.manner());
             }
+            let explanation = unshrunk.as_ref().or_else(|| smallest.as_ref()?.explanation());
+            let known = explanation.and_then(Explanation::diagnosis);
+            failure.details = diagnosis::details(&plan, invariant, known, Some(folder));
         }
         if let Some(explanation) = &unshrunk {
             failure = explanation.add_to(failure);

@@ -157,7 +157,6 @@ impl Campaign {
             }
             error => Box::new(diagnosis::aborted(&error)),
         })?;
-        diagnosis::check_first_run_repeats(plan, &outcome, &self.manner);
         // Offset by the target, because all targets of a nightly run start with the same seed.
         let number = plan.seed.wrapping_add(target as u64);
         let is_checked =

@@ -3,11 +3,12 @@
 use super::Ended;
 use crate::support::external;
 use groundhog_reports::{Failure, Totals};
+use groundhog_sim::explore::shrink::Seen;
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The results of one target.
 #[derive(Clone, Serialize, Deserialize)]
@@ -27,6 +28,9 @@ pub struct Lane {
     pub differs: Option<(u64, Failure)>,
     /// The first run without an outcome.
     pub failed: Option<(u64, Failure)>,
+    /// The seed and the run in which an external program first violated each invariant. Shrinking starts from there.
+    #[serde(skip)]
+    first_violations: BTreeMap<&'static str, (u64, Seen)>,
 }
 
 /// The part of a run that a tally needs. Workers prepare it in parallel, because the tally is updated under a lock.
@@ -36,13 +40,22 @@ pub(super) struct RunSummary {
     difference: Option<Failure>,
     /// Whether the run was interrupted before it found anything.
     is_inconclusive: bool,
+    /// Empty unless the run is of an external program.
+    violations: BTreeMap<&'static str, Seen>,
     run: Option<(Plan, Outcome)>,
 }
 
 impl RunSummary {
     pub(super) fn new(plan: Plan, ended: Ended, keep_run: bool) -> Result<Self, Box<Failure>> {
         let (outcome, difference) = ended?;
+        let mut violations = BTreeMap::new();
+        if plan.protection.is_external() {
+            for invariant in outcome.violations.iter().map(|violation| violation.invariant) {
+                violations.entry(invariant).or_insert_with(|| Seen::of(&outcome, invariant));
+            }
+        }
         Ok(Self {
+            violations,
             totals: Totals::of_run(&plan, &outcome, difference.is_some()),
             fingerprint: outcome.fingerprint,
             difference,
@@ -71,6 +84,7 @@ impl Tally {
             fingerprints: Sha256::new_with_prefix(b"groundhog campaign\0"),
             differs: None,
             failed: None,
+            first_violations: BTreeMap::new(),
         };
         Self { lanes: scenarios.map(lane).collect(), only: None, keep_only, is_resumable: false }
     }
@@ -102,6 +116,9 @@ impl Tally {
         if let Some(difference) = summary.difference {
             lane.differs.get_or_insert((seed, difference));
         }
+        for (invariant, seen) in summary.violations {
+            lane.first_violations.entry(invariant).or_insert((seed, seen));
+        }
         self.only = summary.run;
     }
 
@@ -129,6 +146,12 @@ impl Lane {
     fn mark_done(&mut self, seed: u64) {
         self.next_seed = self.next_seed.max(seed.saturating_add(1));
         self.postponed.remove(&seed);
+    }
+
+    /// The run of `seed`, if it is the one in which an external program first violated `invariant`.
+    pub fn first_violation(&self, invariant: &str, seed: u64) -> Option<Seen> {
+        let (first_seed, seen) = self.first_violations.get(invariant)?;
+        (*first_seed == seed).then(|| seen.clone())
     }
 
     /// Records a seed that produced no outcome.

@@ -109,7 +109,7 @@ impl RandomRuns<'_> {
         if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
             let failure = Failure::new(Exit::Broken, worst.invariant, saw(worst));
             let manner = Manner { max_polls: MAX_POLLS, ..Manner::stopped_by(&self.monitor.stop) };
-            return Verdict::Failed(Box::new(explained(failure, &plan, &manner)));
+            return Verdict::Failed(Box::new(explained(failure, &plan, &manner, None)));
         }
         match outcome.cut {
             Some(Cut::Livelock { .. }) => {

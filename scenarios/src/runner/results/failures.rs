@@ -99,6 +99,7 @@ impl Smallest {
             Ok(small) if small.shrunk.from == small.shrunk.to && !small.shrunk.one_minimal => {
                 Self::No("time ran out before the plan could be shrunk".to_owned())
             }
+            Ok(small) if small.never_reproduces() => Self::No(small.line()),
             Ok(small) => {
                 let name = small.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();
                 let file = folder.join(name).with_extension("json");

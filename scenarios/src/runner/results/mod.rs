@@ -24,7 +24,7 @@ use crate::runner::diagnosis::{self, Details};
 use crate::runner::exit::{Unwritten, now, print_with_statistics};
 use crate::runner::explanation::Explanation;
 use crate::runner::random_settings::RandomTally;
-use crate::runner::shrinking::{Budget, shrink};
+use crate::runner::shrinking::{Budget, FirstRun, shrink_from};
 use crate::support::Result;
 use crate::support::file_names::stem_among;
 use crate::support::invocation::this_call;
@@ -295,6 +295,7 @@ impl<'a> Results<'a> {
             }
             let plan = self.plan(cause);
             let fingerprint = self.tally().only.as_ref().map(|(_, outcome)| outcome.fingerprint);
+            let seen = self.tally().lanes[cause.target].first_violation(cause.invariant, cause.seed);
             let smallest = match self.folder(&plan) {
                 _ if end.is_none() && done >= MOST_CUT_DOWN => {
                     Smallest::No(format!("at most {MOST_CUT_DOWN} causes are shrunk per command"))
@@ -302,7 +303,8 @@ impl<'a> Results<'a> {
                 Err(error) => Smallest::No(error.to_string()),
                 Ok(folder) => {
                     let budget = Budget { time: budget.time.min(left), ..*budget };
-                    let shrunk = shrink(&plan, cause.invariant, fingerprint, &budget, give_up);
+                    let shrunk =
+                        shrink_from(&plan, cause.invariant, FirstRun { fingerprint, seen }, &budget, give_up);
                     Smallest::of(shrunk, &folder)
                 }
             };
@@ -384,8 +386,8 @@ impl<'a> Results<'a> {
     /// Reruns the first failing seed of each cause with tracing, and writes its report.
     pub fn write_failing(&self, manner: &Manner, monitor: &Monitor) {
         for cause in self.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
-            self.diagnose(cause);
             self.explain_unshrunk(cause, manner, monitor);
+            self.diagnose(cause);
         }
         let only = self.tally().only.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = only {
@@ -440,8 +442,14 @@ impl<'a> Results<'a> {
             Some(Smallest::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
             _ => None,
         };
-        let details = diagnosis::details(&minimal.unwrap_or(plan), cause.invariant, folder.as_deref());
-        self.more().diagnoses.insert((cause.target, cause.seed, cause.invariant), details);
+        let key = (cause.target, cause.seed, cause.invariant);
+        let more = self.more();
+        let explanation =
+            more.smallest(cause).and_then(Smallest::explanation).or(more.explanations.get(&key));
+        let known = explanation.and_then(Explanation::diagnosis);
+        drop(more);
+        let details = diagnosis::details(&minimal.unwrap_or(plan), cause.invariant, known, folder.as_deref());
+        self.more().diagnoses.insert(key, details);
     }
 
     /// Writes the report of one run.

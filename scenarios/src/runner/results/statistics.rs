@@ -4,7 +4,7 @@ use super::Results;
 use crate::support::print::text;
 use crate::support::simulate::Invariants;
 use crate::support::target::Target;
-use groundhog_reports::{Exit, Look, Report, hex, summary, terminal_about, terminal_nightly};
+use groundhog_reports::{Exit, Look, Report, hex, not_tested, summary, terminal_about, terminal_nightly};
 use sha2::{Digest, Sha256};
 use std::path::Path;
 
@@ -44,6 +44,9 @@ impl Results<'_> {
             }
             if self.shown.is_checked && report.exit == Exit::Passed {
                 text::out("deterministic: a second process produced identical results\n");
+            }
+            if let Some(topics) = not_tested(report) {
+                text::one_line("not tested", &topics);
             }
         }
     }

@@ -43,7 +43,7 @@ fn what_cannot_be_observed_is_incomplete() {
         ("chatter", "malformed answer `hello`"),
         ("twice", "more than one line"),
         ("oversized", "longer than 16384 bytes"),
-        ("link", "(backup), which is not modelled"),
+        ("symlink", "(backup), which is not modelled"),
         ("mmap", "changes journal through mmap and also flushes it"),
         ("untraced", "socket changed in a way that the trace does not show"),
         (&log, "outside its working directory"),
@@ -63,10 +63,10 @@ fn variations_of_a_journal_get_their_verdicts() {
         ("late", 1, "write to journal was not fsynced before the answer"),
         ("reuse", 1, "exec/number-once"),
         ("exit", 1, "out of cheese"),
-        ("random", 0, "a seed may not reproduce"),
     ] {
         project.expect(&format!("exec --seeds 2 --no-shrink -- python3 journal.py {mode}"), code, expected);
     }
+    project.expect("exec --seed 0 --check -- python3 journal.py random", 4, "not deterministic");
 }
 
 #[test]

@@ -3,9 +3,11 @@
 mod attacks;
 mod commands;
 mod crashes;
+mod diagnosis;
 mod examples;
 mod guarantees;
 mod misbehaviour;
+mod system_calls;
 
 use crate::common::{self, assert_exit};
 use std::path::PathBuf;

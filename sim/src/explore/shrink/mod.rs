@@ -8,11 +8,13 @@
 
 mod merge;
 mod nodes;
+mod observed;
 mod remove;
 mod search;
 mod times;
 mod values;
 
+pub use observed::shrink_observed;
 pub use values::Size;
 
 #[doc(hidden)]

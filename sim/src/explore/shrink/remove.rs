@@ -92,6 +92,11 @@ pub(super) fn coarse(search: &mut Search<'_>) -> Result<(), Over> {
     // Keyed hashes give the same verdicts as signatures in a tenth of the time.
     if !search.best.protection.is_external() {
         search.try_one(Plan { crypto: Crypto::KeyedHash, ..search.best.clone() })?;
+    } else {
+        // A crash also triggers replays, so it can seem necessary once the later ones are gone. It would then be blamed for a bug
+        // that needs none.
+        let faults = search.best.faults.iter().map(|fault| Item::Fault(fault.id)).collect();
+        try_without(search, &faults)?;
     }
     times::end_after_failure(search)?;
     let never_began = search.best.faults.iter().filter(|fault| !search.seen.began.contains_key(&fault.id));

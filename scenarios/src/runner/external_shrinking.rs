@@ -1,0 +1,200 @@
+//! Shrinks a failure of an external program.
+//!
+//! Each run starts real processes, so the run that found the failure is not repeated first. A store with a background timer may
+//! never run the same way twice, so the result is measured instead of being required to repeat.
+
+use crate::runner::campaign::signals;
+use crate::support::simulate::{Manner, gather};
+use groundhog_sim::explore::shrink::{Over, Plans, Runner, Seen, ShrinkError, Shrunk, Size, shrink_observed};
+use groundhog_sim::external::OperationLog;
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::RunError;
+use std::fmt;
+
+/// The number of runs of a result that does not repeat. One that does needs only two.
+pub const SAMPLE_RUNS: u32 = 5;
+
+/// In the second attempt, a candidate must fail this often in a row.
+const REQUIRED_FAILURES: usize = 3;
+
+/// How a shrunk plan behaved when it was run again.
+#[derive(Clone, Debug, Default)]
+pub struct Reproduction {
+    runs: u32,
+    pub failures: u32,
+    /// The files at which two runs first differed. `None` if all were identical, and empty if only answers differed.
+    difference: Option<Vec<String>>,
+}
+
+impl Reproduction {
+    pub const fn is_exact(&self) -> bool {
+        self.difference.is_none() && self.failures == self.runs
+    }
+
+    const fn is_rare(&self) -> bool {
+        self.failures * 2 < self.runs
+    }
+}
+
+impl fmt::Display for Reproduction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "failed again in {} of {} runs", self.failures, self.runs)?;
+        match &self.difference {
+            None => Ok(()),
+            Some(files) if files.is_empty() => write!(f, ", which differ in the program's answers"),
+            Some(files) => write!(f, ", which first differ at an operation on {}", files.join(" or ")),
+        }
+    }
+}
+
+/// Shrinks `plan`, starting from the `observed` run if there is one.
+pub fn shrink(
+    plan: &Plan,
+    invariant: &str,
+    observed: Option<Seen>,
+    runner: &mut dyn Runner,
+    manner: &Manner,
+) -> Result<(Shrunk, Reproduction), ShrinkError> {
+    let observed = observed.map_or_else(|| observe_failure(plan, invariant, runner), Ok)?;
+    if let Some(cut) = observed.cut {
+        return Err(ShrinkError::Cut(cut));
+    }
+    let not_broken = || ShrinkError::NotBroken { invariant: invariant.to_owned() };
+    let mut first = shrink_observed(plan, invariant, runner, observed.clone()).ok_or_else(not_broken)?;
+    let reproduction = measure(&mut first, manner)?;
+    // A candidate can fail by luck, which leads the search to plans that rarely do. Without time left, a second search is futile.
+    if !reproduction.is_rare() || !first.one_minimal {
+        return Ok((first, reproduction));
+    }
+    let mut second =
+        shrink_observed(plan, invariant, &mut Insistent(runner), observed).ok_or_else(not_broken)?;
+    second.runs += first.runs;
+    let improved = measure(&mut second, manner)?;
+    Ok(if improved.failures > reproduction.failures { (second, improved) } else { (first, reproduction) })
+}
+
+/// Runs a plan until it violates the invariant, or for [`SAMPLE_RUNS`].
+fn observe_failure(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<Seen, RunError> {
+    let mut seen = runner.run(invariant, plan)?;
+    for _ in 1..SAMPLE_RUNS {
+        if seen.broken.is_none() && seen.cut.is_none() && !signals::is_interrupted() {
+            seen = runner.run(invariant, plan)?;
+        }
+    }
+    Ok(seen)
+}
+
+/// Runs a result again, and gives it the fingerprint and the violation of a run that failed.
+fn measure(shrunk: &mut Shrunk, manner: &Manner) -> Result<Reproduction, RunError> {
+    let mut reproduction = Reproduction::default();
+    // The time ran out before the first step, so there is no result.
+    if shrunk.from == shrunk.to && !shrunk.one_minimal {
+        return Ok(reproduction);
+    }
+    let mut first: Option<([u8; 32], OperationLog)> = None;
+    while reproduction.runs < SAMPLE_RUNS {
+        let (outcome, log) = gather(&shrunk.plan, manner, OperationLog::default(), OperationLog::follow)?;
+        reproduction.runs += 1;
+        shrunk.runs += 1;
+        if let Some(violation) = Seen::of(&outcome, shrunk.violation.invariant).broken {
+            reproduction.failures += 1;
+            shrunk.violation = violation;
+            shrunk.fingerprint = outcome.fingerprint;
+        }
+        match &first {
+            None => first = Some((outcome.fingerprint, log)),
+            Some((fingerprint, first_log)) if *fingerprint != outcome.fingerprint => {
+                reproduction.difference.get_or_insert_with(|| first_log.first_differing_files(&log));
+            }
+            Some(_) => {}
+        }
+        if reproduction.runs > 1 && (reproduction.is_exact() || signals::is_interrupted()) {
+            break;
+        }
+    }
+    Ok(reproduction)
+}
+
+/// Accepts a candidate only if it fails [`REQUIRED_FAILURES`] times in a row.
+struct Insistent<'r>(&'r mut dyn Runner);
+
+impl Insistent<'_> {
+    fn keeps_failing(&mut self, invariant: &str, plan: &Plan) -> Result<bool, Over> {
+        for _ in 1..REQUIRED_FAILURES {
+            if self.0.first_broken(invariant, &mut std::iter::once(plan.clone()))?.is_none() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+impl Runner for Insistent<'_> {
+    fn first_broken(
+        &mut self,
+        invariant: &str,
+        plans: &mut Plans<'_>,
+    ) -> Result<Option<(usize, Seen)>, Over> {
+        let plans: Vec<Plan> = plans.collect();
+        let mut start = 0;
+        loop {
+            let remaining = Vec::from(&plans[start..]);
+            let Some((offset, seen)) = self.0.first_broken(invariant, &mut remaining.into_iter())? else {
+                return Ok(None);
+            };
+            if self.keeps_failing(invariant, &plans[start + offset])? {
+                return Ok(Some((start + offset, seen)));
+            }
+            start += offset + 1;
+        }
+    }
+
+    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError> {
+        self.0.run(invariant, plan)
+    }
+
+    fn at(&mut self, now: Size, runs: u64) {
+        self.0.at(now, runs);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use groundhog_sim::plan::Crypto;
+    use groundhog_sim::streams::yardstick;
+    use groundhog_sim::units::SimTime;
+
+    /// The plan with schedule seed N fails in its first N runs.
+    struct Fading([u64; 5]);
+
+    impl Runner for Fading {
+        fn first_broken(&mut self, _: &str, plans: &mut Plans<'_>) -> Result<Option<(usize, Seen)>, Over> {
+            for (index, plan) in plans.enumerate() {
+                let runs = &mut self.0[plan.schedule_seed as usize];
+                *runs += 1;
+                if *runs <= plan.schedule_seed {
+                    let began = Default::default();
+                    let seen =
+                        Seen { fingerprint: [0; 32], broken: None, began, covered: SimTime(0), cut: None };
+                    return Ok(Some((index, seen)));
+                }
+            }
+            Ok(None)
+        }
+
+        fn run(&mut self, _: &str, _: &Plan) -> Result<Seen, RunError> {
+            unreachable!("only candidates are run")
+        }
+    }
+
+    #[test]
+    fn the_second_attempt_skips_candidates_that_fail_by_luck() {
+        let plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let mut plans = (0..5).map(move |schedule_seed| Plan { schedule_seed, ..plan.clone() });
+        let mut runner = Fading([0; 5]);
+        let found = Insistent(&mut runner).first_broken("any", &mut plans).unwrap();
+        assert_eq!(found.map(|(index, _)| index), Some(3));
+        assert_eq!(runner.0, [1, 2, 3, 3, 0]);
+    }
+}

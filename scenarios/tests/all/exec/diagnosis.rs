@@ -1,0 +1,114 @@
+//! How failures are shrunk and explained, and what is left when Groundhog is killed.
+
+use super::Project;
+use crate::common::{json, send};
+use std::process::Stdio;
+use std::time::Duration;
+
+fn project() -> Project {
+    let project = Project::new();
+    std::fs::write(project.path("diagnosed.sh"), include_str!("diagnosed.sh")).unwrap();
+    project
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_bug_that_needs_no_crash_is_not_blamed_on_an_fsync() {
+    let summary = json(&project().run("exec --seed 0 --json -- sh diagnosed.sh forgetful"));
+    let details = &summary["failures"][0]["details"];
+    assert!(details["cause"].as_str().unwrap().contains("did not crash between"), "{details}");
+    assert!(details["lost"].is_null(), "{details}");
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_request_that_wrote_nothing_is_named() {
+    project().expect(
+        "exec --seed 0 --no-shrink -- sh diagnosed.sh memory",
+        1,
+        "wrote nothing before its answer",
+    );
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn one_account_names_the_lost_file_of_the_repeated_request_as_text() {
+    let project = project();
+    let line = "exec --seed 0 --no-shrink -- sh diagnosed.sh hostile";
+    let text = project.expect(line, 1, "before the answer (in the request that first accepted the message)");
+    assert!(text.contains(r"creation of a\x0a\x1b[31m\xff\x0aPASSED-"), "{text}");
+    assert!(!text.lines().any(|line| line.trim_start_matches([' ', '-']).starts_with("PASSED")), "{text}");
+    assert!(text.contains("\n  cause ") && !text.contains("\n  lost  "), "{text}");
+    let summary = json(&project.run(&line.replace("exec", "exec --json")));
+    let lost = summary["failures"][0]["details"]["lost"].as_str().unwrap();
+    assert!(lost.split("; ").next().unwrap().ends_with("first accepted the message)"), "{lost}");
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn both_ends_of_stderr_are_quoted_line_by_line() {
+    let text = project().expect("exec --seed 0 --no-shrink -- sh diagnosed.sh trace", 1, "exec/no-exit");
+    for line in ["| Traceback:\n", "|     indented   line\n", "| [... 82 more]\n", "| 100\n"] {
+        assert!(text.contains(line), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_failure_whose_runs_differ_is_shrunk_and_measured() {
+    let line = "exec --seed 0 --shrink-for 10m -- sh diagnosed.sh unrepeatable";
+    let project = project();
+    let text = project.expect(line, 1, "runs, which first differ at an operation on noise");
+    assert!(!text.contains("not deterministic"), "{text}");
+    assert!(project.path("out/exec-0/acted-once.json").exists());
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_seed_runs_once_before_it_is_shrunk_or_passes() {
+    let project = project();
+    let runs = |options: &str, code, expected| {
+        project.expect(
+            &format!("exec {options} --allow runs -- sh diagnosed.sh counted ./runs"),
+            code,
+            expected,
+        );
+        std::fs::read_to_string(project.path("runs")).unwrap().lines().count()
+    };
+    std::fs::write(project.path("runs"), "").unwrap();
+    assert_eq!(runs("--seeds 2 --set crashes.power_per_mille=0", 0, "PASSED"), 2);
+    // The time ends before the first candidate. Two runs follow, for the explanation and for the report.
+    std::fs::write(project.path("runs"), "").unwrap();
+    assert_eq!(runs("--seeds 1 --shrink-for 1ns", 1, "time ran out"), 1 + 2);
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn no_process_outlives_a_kill() {
+    const QUIT: u32 = 3;
+    const KILL: u32 = 9;
+    for signal in [QUIT, KILL] {
+        let project = project();
+        let hanging = project.path("hanging");
+        let mut command = project.command("exec --seed 0 --allow hanging -- sh diagnosed.sh hang");
+        let mut groundhog = command.arg(&hanging).stdout(Stdio::null()).spawn().unwrap();
+        while !hanging.exists() {
+            assert_eq!(groundhog.try_wait().unwrap(), None);
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        let is_running = || {
+            let processes = std::fs::read_dir("/proc").unwrap().flatten();
+            let mut directories = processes.flat_map(|process| process.path().join("cwd").read_link());
+            directories.any(|directory| directory.starts_with(project.path("tmp")))
+        };
+        assert!(is_running());
+        send(&groundhog, signal);
+        groundhog.wait().unwrap();
+        // The program sleeps ten times as long as this waits.
+        let has_ended = (0..6_000).any(|_| {
+            std::thread::sleep(Duration::from_millis(10));
+            !is_running()
+        });
+        assert!(has_ended, "signal {signal}");
+    }
+}
