@@ -101,7 +101,7 @@ pub use {
     terminal::{terminal_about, terminal_nightly},
     text::{labelled, table, wrapped},
     totals::cut_id,
-    untested::not_tested,
+    untested::{not_tested, tested},
     write::{PLAN, write_nights, write_sizing, write_with_timelines},
 };
 

@@ -1,35 +1,40 @@
-//! The `not tested` line, which qualifies a pass.
+//! The list of what was not tested, which qualifies a pass.
 
 use crate::failure::Exit;
 use crate::report::Report;
+use crate::sections::Section;
 use crate::totals::Totals;
-use groundhog_sim::tested::{Untested, untested};
+use groundhog_sim::tested::{Caller, Tested, Untested};
+
+/// The attacks and faults that reached the program in these runs.
+pub fn tested(totals: &Totals) -> Tested {
+    Tested::from_figures(|id| totals.figures.get(id).map(|total| &total.figure))
+}
 
 /// The attacks and faults that no seed of a scenario tried.
 pub(crate) fn of_totals(totals: &Totals) -> Vec<Untested> {
-    untested(|id| totals.figures.get(id).map(|total| &total.figure))
+    tested(totals).untested(Caller::Command)
 }
 
-/// Lists what no seed of any scenario tried, and how to enable it. Returns `None` unless the report is a pass with such a list.
-pub fn not_tested(report: &Report<'_>) -> Option<String> {
-    let scenarios = report.scenarios.iter().filter(|scenario| scenario.totals.seeds > 0);
-    let everywhere = scenarios.map(|scenario| of_totals(&scenario.totals)).reduce(|mut common, more| {
-        common.retain(|topic| more.iter().any(|other| other.id == topic.id));
-        common
-    })?;
-    (report.exit == Exit::Passed && !everywhere.is_empty()).then(|| sentence(&everywhere))
-}
-
-/// Topics with the same remedy share one mention of it.
-fn sentence(topics: &[Untested]) -> String {
-    let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
-    for topic in topics {
-        match groups.iter_mut().find(|(remedy, _)| *remedy == topic.remedy) {
-            Some((_, group)) => group.push(topic.what),
-            None => groups.push((topic.remedy, vec![topic.what])),
-        }
+/// What no seed of any scenario tried. The list is empty unless the report is a pass.
+pub fn not_tested(report: &Report<'_>) -> Vec<Untested> {
+    if report.exit != Exit::Passed {
+        return Vec::new();
     }
-    let parts: Vec<String> =
-        groups.iter().map(|(remedy, group)| format!("{} ({remedy})", group.join("; "))).collect();
-    parts.join("; ")
+    let mut all = Tested::default();
+    for scenario in report.scenarios {
+        all.add(&tested(&scenario.totals));
+    }
+    all.untested(Caller::Command)
+}
+
+/// The table for the HTML report, if a pass has left anything untested.
+pub(crate) fn table(report: &Report<'_>) -> Option<Section> {
+    let row = |topic: Untested| vec![topic.what.to_owned(), topic.remedy];
+    let rows: Vec<_> = not_tested(report).into_iter().map(row).collect();
+    if rows.is_empty() {
+        return None;
+    }
+    let note = "These never reached the program, so the pass says nothing about them.";
+    Some(Section::of(vec!["attack or fault", "how to enable it"], rows).noted(note))
 }

@@ -57,6 +57,9 @@ pub(crate) fn page_of(
     };
     let mut taken = BTreeSet::new();
     let mut chapters = Vec::new();
+    if let Some(table) = crate::untested::table(report) {
+        chapters.push(("Not tested", section(&table)));
+    }
     if scenarios.len() > 1 || !report.parts.is_empty() {
         chapters.push(("Summary", scenarios::summary(report)));
     }

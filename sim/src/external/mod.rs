@@ -10,6 +10,7 @@
 
 mod account;
 mod command;
+mod crash_times;
 mod diagnosis;
 mod directory;
 mod event;

@@ -96,27 +96,20 @@ impl Boot {
     fn declare(&self, opened: &Opened) {
         let reasons: Vec<_> = opened.expected_refusals.iter().flatten().cloned().map(intern).collect();
         let mut abilities = Abilities::new().expected_refusals(&reasons);
-        let mut unavailable = Vec::new();
         if opened.authenticates {
             abilities = abilities.authenticates(wire::forged);
-        } else {
-            unavailable.push(Topic::Forgeries);
         }
         if opened.retries {
             abilities = abilities.retries();
-        } else {
-            unavailable.push(Topic::Retries);
         }
-        match opened.number_bits {
-            Some(bits) => abilities = abilities.number_bits(bits.0),
-            None => unavailable.push(Topic::NumberGaps),
-        }
-        if !is_traced() {
-            unavailable.extend(NEED_TRACING);
+        if let Some(bits) = opened.number_bits {
+            abilities = abilities.number_bits(bits.0);
         }
         self.peer.declare(abilities);
-        for topic in unavailable {
-            self.peer.observe(&TopicReport::Unavailable(topic));
+        if !is_traced() {
+            for topic in NEED_TRACING {
+                self.peer.observe(&TopicReport::Unavailable(topic));
+            }
         }
     }
 

@@ -4,7 +4,7 @@ use super::invariants::{NoExit, NumberOnce};
 use super::protocol::NUMBER_BITS;
 use super::sessions::{self, Session};
 use super::settings::{self, Exec, TIMING, Timing};
-use super::{node, replays, wire};
+use super::{crash_times, node, replays, wire};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::{Draft, PlanError, Scenario};
@@ -66,6 +66,7 @@ impl Protection for Supervised {
     fn draw(&self, draft: &mut Draft) {
         self.0.draw(draft);
         replays::generate(draft);
+        crash_times::spread(draft);
         let timed_boots: u8 = draft.roll(&TIMING.timed_boots, &mut draft.dice(TIMING.timed_boots.path, 0));
         draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
     }

@@ -1,6 +1,7 @@
 //! What a program declares about itself, to enable the attacks that need its cooperation.
 
 use super::WITHHELD;
+use crate::tested::Topic;
 use bytes::Bytes;
 
 /// Builds a forgery from a genuine packet: one whose number is higher by the second argument, which may be 0, and whose
@@ -60,6 +61,16 @@ impl Abilities {
 
     pub(super) fn expects(&self, reason: &str) -> bool {
         self.expected_refusals.contains(&reason) || (reason == WITHHELD && self.number_bits.is_some())
+    }
+
+    /// The attacks that need a declaration which the program has not made.
+    pub(super) fn undeclared_topics(&self) -> impl Iterator<Item = Topic> {
+        let topics = [
+            (Topic::Forgeries, self.forge.is_some()),
+            (Topic::Retries, self.retries),
+            (Topic::NumberGaps, self.number_bits.is_some()),
+        ];
+        topics.into_iter().filter(|(_, is_declared)| !is_declared).map(|(topic, _)| topic)
     }
 
     pub(super) fn declares_anything(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use super::attacks::forgeries::{Forgery, ForgeryStep};
 use super::prelude::*;
-use super::tried::Tried;
+use super::tried::{TopicReport, Tried};
 use crate::invariants::View;
 use crate::invariants::checker::Checkers;
 use crate::latency::Latency;
@@ -27,12 +27,11 @@ pub(super) struct Tally {
     backlog: Explained,
     refused: BTreeMap<&'static str, u64>,
     latency: Latency,
-    /// Only for an external program.
     tried: Option<Tried>,
 }
 
 impl Tally {
-    pub fn new(plan: &Arc<Plan>, mut invariants: Vec<Box<dyn Invariant>>) -> Self {
+    pub fn new(plan: &Arc<Plan>, mut invariants: Vec<Box<dyn Invariant>>, tried: Option<Tried>) -> Self {
         invariants.iter_mut().for_each(|invariant| invariant.begin(plan));
         Self {
             plan: Arc::clone(plan),
@@ -43,7 +42,7 @@ impl Tally {
             backlog: Explained::default(),
             refused: BTreeMap::new(),
             latency: Latency::default(),
-            tried: plan.protection.is_external().then(|| Tried::new(plan)),
+            tried,
         }
     }
 
@@ -102,10 +101,10 @@ impl Monitor for Tally {
     }
 
     fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
-        if let Some(tried) = &mut self.tried {
-            tried.observation(node, value);
+        match (&mut self.tried, value.downcast_ref::<TopicReport>()) {
+            (Some(tried), Some(report)) => tried.report(node, report),
+            _ => self.checkers.observation(at, node, value, view, &mut self.unreported),
         }
-        self.checkers.observation(at, node, value, view, &mut self.unreported);
     }
 
     fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome {

@@ -82,6 +82,7 @@ use prelude::*;
 use serde_json::Value;
 use std::sync::Arc;
 use transport::Transport;
+use tried::Tried;
 
 /// The code that every node runs. One value serves all nodes and runs, so it must hold no mutable state.
 pub trait Program: Send + Sync + 'static {
@@ -229,6 +230,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
     if has_attacks {
         sections.push(Attacks::SECTION);
     }
+    let counts_topics = has_attacks && invariants.iter().any(|about| about.id == ActedOnce::ID);
     let vocabulary = Vocabulary {
         sections: merged(sections.iter().map(with_effect)),
         nodes: &["to", "from", "target"],
@@ -242,7 +244,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
         deviations: P::DEVIATIONS.to_vec(),
         coverage: P::COVERAGE.to_vec(),
     };
-    Programmed { program: Arc::new(program), vocabulary, guarantee_keys, has_attacks }.into()
+    Programmed { program: Arc::new(program), vocabulary, guarantee_keys, has_attacks, counts_topics }.into()
 }
 
 /// Maps a DID to its node.
@@ -278,6 +280,8 @@ struct Programmed<P> {
     guarantee_keys: Section,
     /// Whether its scenarios have the common `[attacks]` section.
     has_attacks: bool,
+    /// Whether its runs count what they have [`tried`]. The remedies for the rest need the keys of `[attacks]` and `[guarantee]`.
+    counts_topics: bool,
     vocabulary: Vocabulary,
 }
 
@@ -357,11 +361,21 @@ impl<P: Program> Protection for Programmed<P> {
         let program = Arc::clone(&self.program);
         let alter = Box::new(move |packet: &Bytes| program.altered(packet));
         Ok(Setup {
-            kept: Box::new(Transport::new(plan, workload::acts_of(plan)?, &abilities, alter)),
+            kept: Box::new(Transport::new(
+                plan,
+                workload::acts_of(plan)?,
+                &abilities,
+                alter,
+                self.counts_topics,
+            )),
             store_root: DiskPath::new(DATA_DIRECTORY),
             gives_out: EventMask::ALL,
             readers: Readers {
-                monitor: Box::new(Tally::new(plan, invariants.collect())),
+                monitor: Box::new(Tally::new(
+                    plan,
+                    invariants.collect(),
+                    self.counts_topics.then(|| Tried::new(plan)),
+                )),
                 names: Names::new(account_of(plan), &["packet"], plan),
                 subjects: Box::new(event::Subjects::default()),
             },

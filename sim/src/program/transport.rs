@@ -8,7 +8,7 @@ use super::attacks::retries::{self, Retries};
 use super::attacks::{forgeries, gaps};
 use super::event::{RETRY_REQUESTED, Seen, TAKEN};
 use super::guarantee::Guarantee;
-use super::tried::Decided;
+use super::tried::TopicReport;
 use super::work::{Message, OnWire, Packet, Sent, Tampering, Told, Work};
 use super::workload::{Burst, Manner, PutBack, Step};
 use crate::ledger::event::Event;
@@ -55,6 +55,8 @@ pub(super) struct Transport {
     told: BTreeMap<(NodeId, NodeId), u64>,
     /// A cache, because deriving a key is slow.
     pub accounts: BTreeMap<NodeId, Did>,
+    /// The messages that a node has accepted in an attacker's packet or a network duplicate.
+    accepted_as_copy: BTreeSet<(NodeId, MessageId)>,
     has_horizon: bool,
     /// Whether the run counts what it has [tried](super::tried).
     counts_topics: bool,
@@ -106,7 +108,13 @@ impl<T> Queue<T> {
 }
 
 impl Transport {
-    pub fn new(plan: &Plan, acts: Vec<Step>, abilities: &Abilities, alter: Alter) -> Self {
+    pub fn new(
+        plan: &Plan,
+        acts: Vec<Step>,
+        abilities: &Abilities,
+        alter: Alter,
+        counts_topics: bool,
+    ) -> Self {
         let mut recorded = BTreeMap::new();
         let mut history = History::default();
         for act in &acts {
@@ -123,12 +131,13 @@ impl Transport {
             nodes: plan.nodes.iter().map(|_| Inbox::default()).collect(),
             recorded,
             accepted: RecentlyAccepted::new(plan),
+            accepted_as_copy: BTreeSet::new(),
             snapshots: BTreeMap::new(),
             passed: BTreeMap::new(),
             told: BTreeMap::new(),
             accounts: BTreeMap::new(),
             has_horizon: Guarantee::of(plan).horizon_ms > 0,
-            counts_topics: plan.protection.is_external(),
+            counts_topics,
             alter,
             abilities: vec![abilities.clone(); plan.nodes.len()],
             history,
@@ -143,7 +152,11 @@ impl Transport {
     }
 
     pub fn altered(&self, (sent, bytes): OnWire) -> OnWire {
-        (Arc::new(Sent { tampering: Some(Tampering::Altered), ..*sent }), (self.alter)(&bytes))
+        let altered = (self.alter)(&bytes);
+        if altered == bytes {
+            return (sent, bytes);
+        }
+        (Arc::new(Sent { tampering: Some(Tampering::Altered), ..*sent }), altered)
     }
 }
 
@@ -271,9 +284,12 @@ pub(super) fn decided(world: &mut World, node: NodeId, packet: Packet, is_accept
     if is_accepted && packet.is_authentic() {
         transport.accepted.record(node, || (packet.from, packet.on_wire()));
         transport.history.record(node, &packet);
+        if packet.copy == REPLAYED || packet.duplicate {
+            transport.accepted_as_copy.insert((node, packet.id()));
+        }
     }
     if transport.counts_topics {
-        world.observe(node, &Decided { packet, is_accepted });
+        world.observe(node, &TopicReport::Decided { packet, is_accepted });
     }
 }
 
@@ -282,6 +298,11 @@ pub(super) fn ready(world: &mut World, node: NodeId) {
     let abilities = world.kept::<Transport>().abilities[node.index()].clone();
     if abilities.declares_anything() || world.plan.protection.is_external() {
         world.observe(node, &abilities);
+    }
+    if world.kept::<Transport>().counts_topics {
+        for topic in abilities.undeclared_topics() {
+            world.observe(node, &TopicReport::Unavailable(topic));
+        }
     }
     if !world.is_exposed_by_crash(node) {
         return;
@@ -361,8 +382,15 @@ pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, to
     if packet.duplicate || packet.copy == REPLAYED || packet.copy >= MAX_RETRIES {
         return;
     }
-    note(world, node, packet, RETRY_REQUESTED);
     let Sent { message, by: sender, number, .. } = *packet.sent;
+    // If a copy has overtaken the packet, this would retry an accepted message. Only a program that declares retries can detect that.
+    let transport = world.kept::<Transport>();
+    if transport.accepted_as_copy.contains(&(node, message.id))
+        && !transport.abilities[sender.index()].retries
+    {
+        return;
+    }
+    note(world, node, packet, RETRY_REQUESTED);
     if !world.is_ready(sender) || world.life(sender) != packet.from_life {
         return world.record(&Event::NotSent {
             message: message.id,

@@ -7,20 +7,18 @@ use crate::outcome::Outcome;
 use crate::plan::{Death, DiskProfile};
 use crate::tested::{LONG_RUN_MESSAGES, Tested, Topic};
 use crate::units::REPLAYED;
-use std::any::Any;
 
-/// An observation that only the node's own code can make.
-#[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only an external program reports these"))]
+/// An observation for [`Tried`]. Invariants do not see it.
 pub(crate) enum TopicReport {
+    #[cfg_attr(
+        not(feature = "external"),
+        expect(dead_code, reason = "only an external program reports this")
+    )]
     Tried(Topic),
     /// The program, or the way in which it is run, rules the topic out.
     Unavailable(Topic),
-}
-
-/// An observation: a node has decided this packet.
-pub(super) struct Decided {
-    pub packet: Packet,
-    pub is_accepted: bool,
+    /// The node has decided this packet.
+    Decided { packet: Packet, is_accepted: bool },
 }
 
 /// What a node has been through so far.
@@ -47,7 +45,7 @@ impl Tried {
             nodes: vec![Progress::default(); plan.nodes.len()],
             accepted: BTreeMap::new(),
             first_senders: BTreeMap::new(),
-            tested: Tested::default(),
+            tested: Tested::new(plan.protection.is_external()),
         }
     }
 
@@ -59,17 +57,22 @@ impl Tried {
                 progress.power_failures += u64::from(death == Death::Power);
             }
             Event::ClockSet { .. } => self.tested.count(Topic::ClockSteps),
+            Event::DiskAnswered { error: Some(_), injected: true, .. } => {
+                self.tested.count(Topic::DiskErrors)
+            }
             _ => {}
         }
     }
 
-    pub fn observation(&mut self, node: NodeId, value: &dyn Any) {
-        match value.downcast_ref() {
-            Some(TopicReport::Tried(topic)) => self.tested.count(*topic),
-            Some(TopicReport::Unavailable(topic)) => self.tested.rule_out(*topic),
-            None => {}
+    pub fn report(&mut self, node: NodeId, report: &TopicReport) {
+        match report {
+            TopicReport::Tried(topic) => self.tested.count(*topic),
+            TopicReport::Unavailable(topic) => self.tested.rule_out(*topic),
+            TopicReport::Decided { packet, is_accepted } => self.decided(node, packet, *is_accepted),
         }
-        let Some(Decided { packet, is_accepted }) = value.downcast_ref() else { return };
+    }
+
+    fn decided(&mut self, node: NodeId, packet: &Packet, is_accepted: bool) {
         if !packet.is_authentic() {
             return self.tested.count(Topic::Forgeries);
         }
@@ -78,7 +81,7 @@ impl Tried {
         } else if !packet.duplicate {
             self.genuine(node, packet);
         }
-        if *is_accepted {
+        if is_accepted {
             self.accepted.entry((node, packet.id())).or_insert(self.nodes[node.index()]);
         }
     }

@@ -136,7 +136,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         };
         let failures = failures_of_one(&plan, &outcome, &again, |mut failure, cause| {
             let explanation = Explanation::attempt(&plan, cause.invariant, &manner);
-            failure.details.extend(diagnosis::details(&plan, cause.invariant, explanation.as_ref().and_then(Explanation::diagnosis), None));
+            failure.details.extend(diagnosis::details(
+                &plan,
+                cause.invariant,
+                explanation.as_ref().and_then(Explanation::diagnosis),
+                None,
+            ));
             if let Some(explanation) = &explanation {
                 failure = explanation.add_to(failure);
             }

@@ -21,6 +21,7 @@ use groundhog_sim::explore::sweep::{self, Done, Job, MOST_DEPTH, Runner, Setting
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::plan::{Crypto, FaultKind, Plan};
 use groundhog_sim::run::{RunError, RunOptions};
+use groundhog_sim::tested::Tested;
 use groundhog_sim::units::{NodeId, SimTime};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -114,6 +115,10 @@ struct Known {
     runs: u64,
     broken: u64,
     stopped: Option<Stopped>,
+    /// What the runs of the finished parts tried.
+    tested: Tested,
+    /// What the runs of the current part tried.
+    tested_in_part: Tested,
     /// Why the journal could not be written, which ends a sweep.
     unwritten: Option<String>,
 }
@@ -229,7 +234,8 @@ impl<'a> Sweep<'a> {
             self.known().stopped = stopped;
             return false;
         }
-        let part = Part { node, points, tally };
+        let tested = std::mem::take(&mut self.known().tested_in_part);
+        let part = Part { node, points, tally, tested };
         let written = write_down(journal, &part);
         let mut known = self.known();
         known.add(part);
@@ -259,6 +265,7 @@ impl Known {
     fn add(&mut self, part: Part) {
         self.points += part.points.end - part.points.start;
         self.tally.add(part.tally);
+        self.tested.add(&part.tested);
     }
 }
 
@@ -274,9 +281,9 @@ impl Runner for &Sweep<'_> {
             let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
             let options =
                 RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
-            self.monitor.run(worker, 0, job.plan.seed, || job.run(options))
+            self.monitor.run(worker, 0, job.plan.seed, || job.run_counting(options))
         };
-        let mut all = Vec::with_capacity(jobs.len());
+        let mut all: Vec<Result<(Done, Tested), RunError>> = Vec::with_capacity(jobs.len());
         let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
         let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
         pool::run(self.arguments.jobs.threads(), jobs, work, |_, done| all.push(done));
@@ -284,6 +291,10 @@ impl Runner for &Sweep<'_> {
             return None;
         }
         let mut known = self.known();
+        for (_, tested) in all.iter().flatten() {
+            known.tested_in_part.add(tested);
+        }
+        let all: Vec<_> = all.into_iter().map(|result| result.map(|(done, _)| done)).collect();
         known.runs += all.len() as u64;
         let broken = all.iter().flatten().filter(|done| !done.violations.is_empty());
         known.broken += broken.count() as u64;
@@ -298,6 +309,8 @@ pub struct Part {
     /// Its points, by number.
     pub points: Range<u64>,
     pub tally: Tally,
+    #[serde(default)]
+    pub tested: Tested,
 }
 
 /// A file name derived from the plan, the options and the build.
@@ -339,7 +352,7 @@ mod tests {
     use super::*;
 
     fn part(from: u64) -> Part {
-        Part { node: NodeId(3), points: from..from + 4, tally: Tally::default() }
+        Part { node: NodeId(3), points: from..from + 4, tally: Tally::default(), tested: Tested::default() }
     }
 
     #[test]

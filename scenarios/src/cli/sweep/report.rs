@@ -17,6 +17,7 @@ use groundhog_sim::explore::sweep::{Broken, Stopped, struck};
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protection;
+use groundhog_sim::tested::Caller;
 use std::path::PathBuf;
 
 /// Failing points that are cut down after one sweep, at most.
@@ -53,12 +54,13 @@ impl Sweep<'_> {
         }
         unwritten.tell(&mut failures);
         let exit = exit(&failures);
+        let untested = if exit == Exit::Passed { known.tested.untested(Caller::Sweep) } else { Vec::new() };
         print_with_statistics(&failures, self.arguments.json, || {
             if self.arguments.json {
                 let ran_every_image = known.tally.levels.iter().all(|level| level.beyond == 0);
                 let is_complete =
                     ran_every_image && known.stopped.is_none() && known.points == known.survey.points();
-                text::json(&serde_json::json!({
+                let mut summary = serde_json::json!({
                     "scenario": self.target.scenario(),
                     "seed": self.plan.seed,
                     "bugs": self.plan.bugs,
@@ -72,9 +74,14 @@ impl Sweep<'_> {
                     "depths": known.tally.levels,
                     "runs": known.tally.runs(),
                     "real_time_ms": u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX),
-                }));
+                });
+                if !untested.is_empty() {
+                    summary["not_tested"] = serde_json::json!(untested);
+                }
+                text::json(&summary);
             } else {
                 text::out(&self.lines(&known, &exit.coloured(text::colour())));
+                text::not_tested(&untested);
             }
         })
     }

@@ -45,9 +45,7 @@ impl Results<'_> {
             if self.shown.is_checked && report.exit == Exit::Passed {
                 text::out("deterministic: a second process produced identical results\n");
             }
-            if let Some(topics) = not_tested(report) {
-                text::one_line("not tested", &topics);
-            }
+            text::not_tested(&not_tested(report));
         }
     }
 

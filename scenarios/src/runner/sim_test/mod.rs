@@ -11,12 +11,13 @@ pub use error::SimTestError;
 use crate::runner::results::failures;
 use crate::support::quantity::Unit;
 use crate::support::scenario_file::{self, Setting};
-use groundhog_reports::{Totals, adjustment_lines, count, counted};
+use groundhog_reports::{Totals, adjustment_lines, count, counted, tested};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::program::{Program, protected};
 use groundhog_sim::protection::Protected;
 use groundhog_sim::run::{RunOptions, run};
+use groundhog_sim::tested::{Caller, sentence};
 use std::fmt::Display;
 use std::io::Write;
 use std::ops::RangeInclusive;
@@ -134,21 +135,26 @@ impl SimTest {
         Self { out: Some(directory.into()), ..self }
     }
 
-    /// Runs the seeds in order.
+    /// Runs the seeds in order. A pass prints the attacks and faults that reached the program in no seed.
     ///
     /// # Panics
     /// If [`try_run`](Self::try_run) fails. For a violation, the message has the seed, the minimal case and its timeline.
     #[track_caller]
     pub fn run(&self) {
-        match self.try_run() {
-            Ok(totals) => println!(
-                "{}: {} passed, {} of {} delivered",
-                self.protection.id(),
-                counted(totals.seeds, "seed"),
-                count(totals.dispatched),
-                counted(totals.intended, "message"),
-            ),
+        let totals = match self.try_run() {
+            Ok(totals) => totals,
             Err(error) => panic!("{error}"),
+        };
+        println!(
+            "{}: {} passed, {} of {} delivered",
+            self.protection.id(),
+            counted(totals.seeds, "seed"),
+            count(totals.dispatched),
+            counted(totals.intended, "message"),
+        );
+        let untested = tested(&totals).untested(Caller::Test);
+        if !untested.is_empty() {
+            println!("not tested   {}", sentence(&untested));
         }
     }
 

@@ -5,6 +5,7 @@ pub use groundhog_reports::{first_of, wrapped};
 use super::escape::escape;
 use clap::ValueEnum;
 use groundhog_reports::Exit;
+use groundhog_sim::tested::{self, Untested};
 use serde::Serialize;
 use std::fmt::Display;
 use std::io::{IsTerminal, Write};
@@ -47,12 +48,17 @@ pub fn err(text: impl Display) {
     let _ = write!(std::io::stderr().lock(), "{}", escape(&text.to_string(), colour()));
 }
 
-/// Prints a labelled line. It is wrapped only on a terminal, so that `grep LABEL` finds all of it.
-pub fn one_line(label: &str, text: &str) {
-    let label = format!("{label}   ");
-    let text =
-        if std::io::stdout().is_terminal() { wrapped(text, width(), label.len()) } else { text.to_owned() };
-    out(&format!("{label}{text}\n"));
+/// Prints the `not tested` line, if there are topics. It is wrapped only on a terminal, so that `grep` finds all of it.
+pub fn not_tested(topics: &[Untested]) {
+    const LABEL: &str = "not tested   ";
+    if topics.is_empty() {
+        return;
+    }
+    let mut text = tested::sentence(topics);
+    if std::io::stdout().is_terminal() {
+        text = wrapped(&text, width(), LABEL.len());
+    }
+    out(&format!("{LABEL}{text}\n"));
 }
 
 /// Writes something as JSON to the output.

@@ -73,7 +73,10 @@ fn a_pass_ends_with_what_it_did_not_test() {
     assert_exit(&output, 0, "PASSED");
     let text = out(&output);
     let last = text.lines().last().unwrap();
-    assert!(last.starts_with("not tested   durability: no power failure was followed by a replay"), "{text}");
+    assert!(
+        last.starts_with("not tested   durability, because no power failure was followed by a replay"),
+        "{text}"
+    );
     for remedy in ["sweep exec-sweep", "--set disk=strict", r#"declare "retries":true"#] {
         assert!(last.contains(remedy), "{last}");
     }
@@ -82,6 +85,19 @@ fn a_pass_ends_with_what_it_did_not_test() {
     for tested in ["durability", "strict-disk", "other-receivers", "cpu-time"] {
         assert!(!topics.iter().any(|topic| topic == tested), "{topics:?}");
     }
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_sweep_and_the_html_report_also_list_what_was_not_tested() {
+    let project = Project::new();
+    let text = project.expect("sweep exec-sweep --allow-sampling -- sh markers.sh bind", 0, "PASSED");
+    let last = text.lines().last().unwrap();
+    assert!(last.starts_with("not tested   ") && last.contains("--set disk=strict"), "{text}");
+    assert!(!last.contains("durability") && !last.contains("every file operation"), "{last}");
+    project.expect("exec --seed 0 --out report -- sh markers.sh bind", 0, "PASSED");
+    let html = std::fs::read_to_string(project.path("report/report.html")).unwrap();
+    assert!(html.contains("Not tested") && html.contains("--set disk=strict"));
 }
 
 #[test]
@@ -105,13 +121,13 @@ fn the_cpu_time_of_a_request_limits_the_rate() {
     let size = |cpu_us: u32| {
         format!(
             "size steady-exec --vary traffic.rate_per_s=20..40 --require p90<=20ms --precision 50 --seeds 1 \
-             --confirm-seeds 0 --set exec.cpu_us={cpu_us} --json -- sh markers.sh nosync"
+             --confirm-seeds 0 --set traffic.duration_ms=1000 --set exec.cpu_us={cpu_us} --json -- sh markers.sh nosync"
         )
     };
     let free = project.run(&size(0));
     assert_exit(&free, 0, "CPU time counts as exec.cpu_us");
-    assert_eq!(json(&free)["last_good"], 40.0);
-    assert!(json(&project.run(&size(30_000)))["last_good"].is_null());
+    assert_eq!(json(&free)["searches"][0]["status"], "all-pass");
+    assert_eq!(json(&project.run(&size(30_000)))["searches"][0]["status"], "none-pass");
 }
 
 #[test]

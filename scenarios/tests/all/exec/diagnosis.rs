@@ -56,11 +56,11 @@ fn both_ends_of_stderr_are_quoted_line_by_line() {
 #[test]
 #[ignore = "needs strace"]
 fn a_failure_whose_runs_differ_is_shrunk_and_measured() {
-    let line = "exec --seed 0 --shrink-for 10m -- sh diagnosed.sh unrepeatable";
+    let line = "exec --seed 1 --shrink-for 10m -- sh diagnosed.sh unrepeatable";
     let project = project();
     let text = project.expect(line, 1, "runs, which first differ at an operation on noise");
     assert!(!text.contains("not deterministic"), "{text}");
-    assert!(project.path("out/exec-0/acted-once.json").exists());
+    assert!(project.path("out/exec-1/acted-once.json").exists());
 }
 
 #[test]

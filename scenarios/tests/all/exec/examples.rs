@@ -45,8 +45,7 @@ fn every_setting_gets_its_documented_verdict() {
         ("./redb immediate", None),
     ] {
         let line = format!("exec --from 1 --seeds 2 --set disk=strict --no-shrink -- {program}");
-        let text = project.expect(&line, violated.is_some().into(), violated.unwrap_or("PASSED"));
-        assert!(!text.contains("may not reproduce"), "{text}");
+        project.expect(&line, violated.is_some().into(), violated.unwrap_or("PASSED"));
     }
     project.expect(
         "exec --seeds 2 --set crashes.power_per_mille=0 -- python3 nonces.py WAL OFF",

@@ -1,9 +1,11 @@
 //! Each attack that a `Program` enables finds its class of bug, and a correct program passes all of them together.
 
 use super::{ACTED_ONCE, assert_violates};
+use groundhog_reports::tested;
 use groundhog_scenarios::SimTest;
 use groundhog_sim::program::Abilities;
 use groundhog_sim::program::prelude::*;
+use groundhog_sim::tested::{Caller, sentence};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -19,6 +21,8 @@ enum Quirk {
     TruncatesNumbers,
     KeepsOnly300,
     ChallengesEverything,
+    /// Keeps only its open challenges, and accepts one packet for each.
+    SingleUseTokens,
     /// Refuses every packet with an even number as `spent`, and may declare that reason.
     RefusesHalf {
         is_declared: bool,
@@ -43,13 +47,22 @@ impl Program for Numbers {
             packet.to_string().into()
         });
         match self.0 {
+            Quirk::SingleUseTokens => Abilities::new(),
             Quirk::RefusesHalf { is_declared: true } => abilities.expected_refusals(&["spent"]),
             _ => abilities,
         }
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
-        let mut node = Node { quirk: self.0, peer, last: 0, sent: BTreeMap::new(), seen: Vec::new() };
+        let mut node = Node {
+            quirk: self.0,
+            peer,
+            last: 0,
+            sent: BTreeMap::new(),
+            seen: Vec::new(),
+            tokens: BTreeSet::new(),
+            issued: 0,
+        };
         Box::pin(async move {
             node.peer.ready();
             loop {
@@ -68,6 +81,8 @@ struct Node {
     last: u64,
     sent: BTreeMap<MessageId, u64>,
     seen: Vec<(u64, u64)>,
+    tokens: BTreeSet<u64>,
+    issued: u64,
 }
 
 impl Node {
@@ -91,6 +106,14 @@ impl Node {
 
     fn receive(&mut self, packet: groundhog_sim::program::Packet) {
         let fields = parse(&packet.bytes);
+        if self.quirk == Quirk::SingleUseTokens {
+            if fields["token"].as_u64().is_some_and(|token| self.tokens.remove(&token)) {
+                return self.peer.act(packet);
+            }
+            self.issued += 1;
+            self.tokens.insert(self.issued);
+            return self.peer.challenge(packet, self.issued);
+        }
         let mask = if self.quirk == Quirk::TruncatesNumbers { 0xffff } else { u64::MAX };
         let key = (fields["from"].as_u64().unwrap(), fields["number"].as_u64().unwrap() & mask);
         if self.seen.contains(&key) {
@@ -173,4 +196,47 @@ fn a_guarantee_can_permit_a_challenge_for_every_message() {
     let with = |rule| test(Quirk::ChallengesEverything).set("guarantee.new_packets", rule);
     assert_violates(&with("challenge"), ACCEPTED, "set guarantee.new_packets=always-challenge");
     with("always-challenge").run();
+}
+
+#[test]
+fn a_challenge_causes_no_undeclared_retry_of_an_accepted_message() {
+    // With this much jitter, copies often overtake the retry that carries the token.
+    test(Quirk::SingleUseTokens)
+        .set("guarantee.new_packets", "always-challenge")
+        .set("links.ordered_per_mille", 0)
+        .set("links.jitter_us", "20ms")
+        .set("links.duplicate_per_mille", 300)
+        .set("load.replays", 400)
+        .run();
+}
+
+#[test]
+fn following_a_remedy_tests_what_a_pass_had_left_out() {
+    let untested = |test: &SimTest| tested(&test.try_run().unwrap()).untested(Caller::Command);
+    let quiet = test(Quirk::None)
+        .seeds(2)
+        .set("load.replays", 0)
+        .set("links.jitter_us", 0)
+        .set("links.duplicate_per_mille", 0)
+        .set("attacks.forgeries", 0)
+        .set("attacks.retries", 0)
+        .set("attacks.number_gaps_every", 0);
+    let before = untested(&quiet);
+    for id in ["replays", "long-runs", "reordering", "clock-steps", "forgeries", "retries", "number-gaps"] {
+        let topic = before.iter().find(|topic| topic.id == id).unwrap_or_else(|| panic!("{id} was tried"));
+        let settings = topic.remedy.split(' ').filter_map(|word| word.split_once('='));
+        let followed = settings.fold(quiet.clone(), |test, (key, value)| test.set(key, value));
+        assert!(untested(&followed).iter().all(|topic| topic.id != id), "{}", topic.remedy);
+    }
+}
+
+#[test]
+fn a_rust_program_is_told_what_to_declare_in_rust() {
+    let totals = super::without_crashes().seeds(1).try_run().unwrap();
+    let line = sentence(&tested(&totals).untested(Caller::Test));
+    assert!(line.starts_with("durability, because no power failure was followed by a replay"), "{line}");
+    for remedy in [r#".set("disk", "strict")"#, "declare Abilities::retries", "implement Program::altered"] {
+        assert!(line.contains(remedy), "{line}");
+    }
+    assert!(!line.contains("exec") && !line.contains("--set"), "{line}");
 }

@@ -30,6 +30,7 @@ pub use survey::{Survey, SweptNode};
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::Plan;
 use crate::run::{RunError, RunOptions, run_probed};
+use crate::tested::Tested;
 use crate::units::{NodeId, SimTime};
 use crate::world::probe::Probed;
 use serde::{Deserialize, Serialize};
@@ -92,8 +93,19 @@ impl Job {
     /// # Errors
     /// [`RunError`] if the run has no outcome.
     pub fn run(&self, options: RunOptions) -> Result<Done, RunError> {
-        let (Outcome { violations, cut, .. }, probed) = run_probed(&self.plan, options, self.probe.clone())?;
-        Ok(Done { violations, cut, probed })
+        self.run_counting(options).map(|(done, _)| done)
+    }
+
+    /// Like [`run`](Self::run), but also returns which attacks and faults reached the program.
+    ///
+    /// # Errors
+    /// [`RunError`].
+    #[doc(hidden)]
+    pub fn run_counting(&self, options: RunOptions) -> Result<(Done, Tested), RunError> {
+        let (outcome, probed) = run_probed(&self.plan, options, self.probe.clone())?;
+        let tested = Tested::from_figures(|id| outcome.figures.get(id));
+        let Outcome { violations, cut, .. } = outcome;
+        Ok((Done { violations, cut, probed }, tested))
     }
 }
 

@@ -4,7 +4,7 @@ use super::{AllowedPaths, Recorder};
 use crate::external::directory::Directory;
 use crate::external::operation::Operation;
 use crate::external::pipe::Lines;
-use crate::external::protocol::{Answer, Verdict};
+use crate::external::protocol::{Answer, Decision, Verdict};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -181,8 +181,8 @@ proptest! {
     #[test]
     fn fuzz_exec_protocol(edits in vec(any::<(Index, Index)>(), 1..6)) {
         let line = mutated(r#"{"verdict":"challenge","token":9007199254740991,"reason":["é\u0000",-1e9]}"#, &edits);
-        match Verdict::parse(line.as_bytes()) {
-            Ok(verdict) => prop_assert!(matches!(verdict, Verdict::Challenge { token } if token.0 < 1 << 53), "{}", line),
+        match Decision::parse(line.as_bytes()) {
+            Ok(decision) => prop_assert!(matches!(decision.verdict, Verdict::Challenge { token } if token.0 < 1 << 53), "{}", line),
             Err(error) => prop_assert!(error.starts_with("malformed answer")),
         }
     }

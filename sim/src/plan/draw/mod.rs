@@ -69,7 +69,7 @@ pub struct Draft {
     /// Behind a lock because values are sampled through shared references.
     adjustments: Mutex<Vec<Adjustment>>,
     /// The triggers of the crashes in `faults`.
-    triggers: Vec<Trigger>,
+    pub(crate) triggers: Vec<Trigger>,
     /// The traffic that faults and bursts are aimed at.
     pub(crate) steady: Option<Steady>,
     /// With `time.fit_faults`: the time at the end of the period with faults that is kept for the last restart.

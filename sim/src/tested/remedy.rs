@@ -1,0 +1,93 @@
+//! How to enable an attack or a fault, in the terms of the interface that the user has.
+
+use super::Topic;
+
+/// What ran the program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Caller {
+    /// A command that runs seeds, such as `run` or `exec`.
+    Command,
+    /// The command `sweep`.
+    Sweep,
+    /// A `SimTest`.
+    Test,
+}
+
+type Settings = &'static [(&'static str, &'static str)];
+
+/// The keys that enable a topic.
+const fn settings(topic: Topic) -> Settings {
+    match topic {
+        Topic::Replays => &[("attacks.final_replays", "100")],
+        Topic::Durability => {
+            &[("crashes.at_time", "4"), ("crashes.power_per_mille", "1000"), ("attacks.final_replays", "100")]
+        }
+        Topic::Crashes => &[("crashes.at_time", "4"), ("attacks.final_replays", "100")],
+        Topic::LongRuns => &[("attacks.long_run_every", "1"), ("attacks.final_replays", "100")],
+        Topic::SeveralSenders => &[("nodes", "3"), ("load.bursts", "20")],
+        Topic::Reordering => &[("links.ordered_per_mille", "0"), ("links.jitter_us", "50ms")],
+        Topic::AlteredReplays => &[("load.replays", "20"), ("load.altered_per_mille", "500")],
+        Topic::ClockSteps => &[("clocks.steps", "1"), ("clocks.step_ms", "-1000")],
+        Topic::Forgeries => &[("attacks.forgeries", "20")],
+        Topic::Retries => &[("attacks.retries", "20")],
+        Topic::NumberGaps => &[("attacks.number_gaps_every", "1")],
+        Topic::OtherReceivers => &[("guarantee.scope", "group")],
+        Topic::StrictDisk => &[("disk", "strict")],
+        Topic::Corruption => &[("stores.bit_rot", "2")],
+        Topic::Backups => &[("stores.put_backs", "2")],
+        Topic::DiskErrors => &[("disks.errors", "4")],
+        Topic::CpuTime => &[("exec.cpu_us", "100")],
+        Topic::Sweep => &[],
+    }
+}
+
+fn set(settings: Settings, caller: Caller) -> String {
+    let spell = |(key, value): &(&str, &str)| match caller {
+        Caller::Test if value.parse::<i64>().is_ok() => format!(".set({key:?}, {value})"),
+        Caller::Test => format!(".set({key:?}, {value:?})"),
+        Caller::Command | Caller::Sweep => format!("--set {key}={value}"),
+    };
+    let separator = if caller == Caller::Test { "" } else { " " };
+    settings.iter().map(spell).collect::<Vec<_>>().join(separator)
+}
+
+/// What makes a topic possible that the program, or the way in which it is run, has ruled out.
+const fn precondition(topic: Topic, is_external: bool) -> &'static str {
+    match (topic, is_external) {
+        (Topic::Forgeries, true) => r#"declare "authenticates":true"#,
+        (Topic::Retries, true) => r#"declare "retries":true"#,
+        (Topic::NumberGaps, true) => r#"declare "number_bits":32"#,
+        (Topic::Forgeries, false) => "declare Abilities::authenticates",
+        (Topic::Retries, false) => "declare Abilities::retries",
+        (Topic::NumberGaps, false) => "declare Abilities::number_bits",
+        _ => "remove --no-trace",
+    }
+}
+
+pub(super) fn of(topic: Topic, caller: Caller, is_external: bool, is_available: bool) -> String {
+    if !is_available {
+        return precondition(topic, is_external).to_owned();
+    }
+    let keys = set(settings(topic), caller);
+    match topic {
+        // These need too many packets for a sweep.
+        Topic::LongRuns
+        | Topic::SeveralSenders
+        | Topic::Reordering
+        | Topic::ClockSteps
+        | Topic::NumberGaps
+            if caller == Caller::Sweep && is_external =>
+        {
+            "groundhog exec -- COMMAND".to_owned()
+        }
+        Topic::Sweep if is_external => "groundhog sweep exec-sweep --allow-sampling -- COMMAND".to_owned(),
+        Topic::Sweep if caller == Caller::Test => "sweep, in a command built with main_with".to_owned(),
+        Topic::Sweep => "sweep SCENARIO".to_owned(),
+        Topic::DiskErrors if is_external => "not supported".to_owned(),
+        Topic::AlteredReplays if !is_external => format!("implement Program::altered, then {keys}"),
+        Topic::NumberGaps => format!("obey skip_to, then {keys}"),
+        Topic::OtherReceivers => format!("if they must refuse them, {keys}"),
+        _ => keys,
+    }
+}
