@@ -44,7 +44,7 @@ fn every_setting_gets_its_documented_verdict() {
         ("./redb none", TWICE),
         ("./redb immediate", None),
     ] {
-        let line = format!("exec --from 1 --seeds 2 --set disk=strict --no-shrink -- {program}");
+        let line = format!("exec --seeds 3 --set disk=strict --no-shrink -- {program}");
         project.expect(&line, violated.is_some().into(), violated.unwrap_or("PASSED"));
     }
     project.expect(

@@ -64,7 +64,7 @@ fn variations_of_a_journal_get_their_verdicts() {
         ("reuse", 1, "exec/number-once"),
         ("exit", 1, "out of cheese"),
     ] {
-        project.expect(&format!("exec --seeds 2 --no-shrink -- python3 journal.py {mode}"), code, expected);
+        project.expect(&format!("exec --seeds 3 --no-shrink -- python3 journal.py {mode}"), code, expected);
     }
     project.expect("exec --seed 0 --check -- python3 journal.py random", 4, "not deterministic");
 }
