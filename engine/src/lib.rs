@@ -11,7 +11,7 @@
 //!
 //! # Example
 //!
-//! A guard on real files refuses a replay after a restart. A complete streams node is in `examples/tcp_node`.
+//! A guard on real files refuses a replay after a restart. `examples/tcp_node` runs all four over TCP.
 //!
 //! ```
 //! use groundhog_engine::guard::{Guard, GuardConfig, Message, Refusal};
@@ -64,11 +64,17 @@ pub mod store;
 pub mod streams;
 pub mod units;
 
+#[doc(inline)]
+pub use commit::CommitError;
 #[doc(hidden)]
 #[expect(deprecated, reason = "this exports the deprecated name")]
 pub use compat::flaws;
+#[doc(inline)]
+pub use host::observe::RecordName;
 pub(crate) use named::named;
 pub(crate) use self_assert::self_assert;
+#[doc(inline)]
+pub use store::{BatchError, OpenError as StoreOpenError, StoreError};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -301,7 +301,6 @@ impl<S: State> GroupCommit<S> {
     }
 
     /// Number of batches that failed in this boot (counter `persistence_failure`).
-    #[cfg(test)]
     pub(crate) fn persistence_failures(&self) -> u64 {
         locked(&self.0.0.core).failures
     }

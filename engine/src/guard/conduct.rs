@@ -20,6 +20,9 @@ const RELEASE: Duration = HOUR.saturating_mul(40);
 /// A penalty of this much bans the peer (a score of 0).
 const BAN: Duration = HOUR.saturating_mul(100);
 
+/// The limit on peers with a lowered score. Keys are free, so an attacker can commit violations under any number.
+pub const MAX_SCORED_PEERS: usize = 4_096;
+
 crate::named! {
     /// Proven misconduct of a peer.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,6 +81,7 @@ impl Score {
 }
 
 /// The scores of the peers that have committed a violation.
+#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Conduct(BTreeMap<Did, Score>);
 
@@ -88,8 +92,16 @@ impl Conduct {
     }
 
     /// Lowers a peer's score and returns its new standing. Also removes peers that have fully recovered.
+    /// At [`MAX_SCORED_PEERS`], a new offender replaces the peer with the best standing and score.
     pub fn violated(&mut self, peer: Did, violation: Violation, now: MonotonicNs) -> Standing {
         self.0.retain(|_, score| score.at(now) != Standing::Good || score.penalty > Duration::ZERO);
+        if self.0.len() >= MAX_SCORED_PEERS
+            && !self.0.contains_key(&peer)
+            && let Some((&mildest, _)) =
+                self.0.iter().min_by_key(|(_, score)| (score.standing, score.penalty))
+        {
+            self.0.remove(&mildest);
+        }
         let score = self.0.entry(peer).or_default();
         score.at(now);
         score.penalty += violation.cost();
@@ -137,6 +149,20 @@ mod tests {
         assert_eq!(standing_after(&[0; 3], 25 * HOURS), Standing::Quarantined);
         assert_eq!(standing_after(&[0; 3], 35 * HOURS - 1), Standing::Quarantined);
         assert_eq!(standing_after(&[0; 3], 35 * HOURS), Standing::Good);
+    }
+
+    #[test]
+    fn fresh_keys_neither_exceed_the_limit_nor_lift_a_ban() {
+        let mut conduct = Conduct::default();
+        conduct.violated(MALLORY, Violation::Replay, at(0));
+        for number in 1..MAX_SCORED_PEERS {
+            let mut peer = Did([0xff; 20]);
+            peer.0[12..].copy_from_slice(&(number as u64).to_be_bytes());
+            conduct.0.insert(peer, Score { penalty: HOUR, ..Score::default() });
+        }
+        conduct.violated(Did([1; 20]), Violation::InvalidSignature, at(0));
+        assert_eq!(conduct.0.len(), MAX_SCORED_PEERS);
+        assert_eq!(conduct.standing(&MALLORY, at(0)), Standing::Banned);
     }
 
     #[test]

@@ -4,13 +4,16 @@
 //! is. If the write fails, the operation has no effect and no peer is penalised.
 
 use super::conduct::{Conduct, Standing};
+use super::counters::Counters;
 use super::envelope::Envelope;
 use super::error::{IssueError, OpenError, Refusal, Refused};
 use super::events::GuardEvent;
+use super::lease;
 use super::limits::Limits;
 use super::peers::{Arriving, Peers, SEQUENCE_LEASE};
-use super::record::{SEMANTICS, peer_key, spelled_key};
+use super::record::{OWN_KEY, SEMANTICS, peer_key, spelled_key};
 use super::regime::Shown;
+use super::table::MAX_DORMANT_PEERS;
 use super::window::Place;
 use crate::bugs::{Bug, Bugs};
 use crate::commit::{CommitError, GroupCommit};
@@ -20,6 +23,7 @@ use crate::host::observe::CommitEvent;
 use crate::identity::signing::Crypto;
 use crate::identity::{Did, NetworkId};
 use crate::locked;
+use crate::store::name::record_name;
 use crate::store::{FileStore, StoreConfig};
 use crate::units::{Sequence, WallMs, count};
 use std::num::NonZeroU64;
@@ -99,6 +103,9 @@ pub struct Guard {
     /// The highest of this node's sequences that a durable lease is known to cover.
     covered: Arc<AtomicU64>,
     lease_length: NonZeroU64,
+    /// The path of the lease, if the open could not read it.
+    unread_lease: Option<DiskPath>,
+    counters: Arc<Mutex<Counters>>,
     conduct: Arc<Mutex<Conduct>>,
     /// Serialises messages for the injected bug `OneFlushAtATime`. Unused otherwise.
     turn: Arc<tokio::sync::Mutex<()>>,
@@ -111,6 +118,20 @@ impl Guard {
     /// # Errors
     /// See [`OpenError`]. The call can be retried.
     pub async fn open(host: &Host, root: DiskPath, config: GuardConfig) -> Result<Self, OpenError> {
+        Self::open_with_dormant_limit(host, root, config, MAX_DORMANT_PEERS).await
+    }
+
+    /// Like [`open`](Self::open), but keeps the regimes of `max_dormant` idle peers instead of
+    /// [`MAX_DORMANT_PEERS`].
+    ///
+    /// # Errors
+    /// See [`OpenError`]. The call can be retried.
+    pub async fn open_with_dormant_limit(
+        host: &Host,
+        root: DiskPath,
+        config: GuardConfig,
+        max_dormant: usize,
+    ) -> Result<Self, OpenError> {
         let (bugs, mut limits) = (config.bugs, config.limits);
         if bugs.has(Bug::OneSidedHorizon) {
             limits.max_skew_ms = 0;
@@ -119,14 +140,18 @@ impl Guard {
             limits.check()?;
         }
         let store = StoreConfig { bugs, ..StoreConfig::default() };
-        let opened = FileStore::open(host, root, store).await;
+        let opened = FileStore::open(host, root.clone(), store).await;
         let (mut store, scan) =
             opened.inspect_err(|error| host.observe(CommitEvent::LoadFailed { reason: error.id() }))?;
         // Allow bad records to be overwritten: after its quarantine, a peer gets a fresh record.
         store.give_up_bad_records();
-        let peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan);
+        let peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan, max_dormant);
         let (restored, unrestorable) = (count(scan.records.len()), count(scan.bad.len()));
         host.observe(CommitEvent::Opened { restored, unrestorable, next_batch: store.next_batch() });
+        if !peers.has_lease() {
+            let record = record_name(OWN_KEY);
+            tracing::error!(topic = "bad-record", %record, "cannot use its lease, and issues no sequences until it can");
+        }
         let covered = Arc::new(AtomicU64::new(peers.lease()));
         let restored = scan.records.iter().map(|record| (record.name, record.generation));
         let commit = GroupCommit::open(host, store, peers, restored, bugs)?;
@@ -141,6 +166,8 @@ impl Guard {
             commit,
             covered,
             lease_length: SEQUENCE_LEASE,
+            unread_lease: lease::unread_path(&root, &scan),
+            counters: Arc::default(),
             conduct: Arc::default(),
             turn: Arc::default(),
         })
@@ -198,21 +225,45 @@ impl Guard {
             Ok(ticket) => ticket.await,
             Err(_) => Err(CommitError::Unscheduled),
         };
-        match durable {
-            Ok(judged) => judged.map_err(|refusal| self.refuse(from, sequence, refusal)),
-            Err(CommitError::Failed(_)) if bugs.has(Bug::FailedWriteAccepted) => Ok(Place::Advance),
-            Err(error) => Err(self.dropped(from, sequence, error.into())),
-        }
+        let place = match durable {
+            Ok(judged) => judged.map_err(|refusal| self.refuse(from, sequence, refusal))?,
+            Err(CommitError::Failed(_)) if bugs.has(Bug::FailedWriteAccepted) => Place::Advance,
+            Err(error) => return Err(self.dropped(from, sequence, error.into())),
+        };
+        locked(&self.counters).accepted += 1;
+        Ok(place)
     }
 
-    /// Issues the next `count` sequences of this node.
+    /// Issues the next `count` sequences of this node. If the open could not read the lease, each call reads it
+    /// again until that succeeds.
     ///
     /// # Errors
     /// See [`IssueError`]. Nothing may be sent after an error.
     pub async fn issue(&self, count: NonZeroU64) -> Result<Issued, IssueError> {
+        let result = self.reserve(count).await;
+        let mut counters = locked(&self.counters);
+        match &result {
+            Ok(_) => counters.issued = counters.issued.saturating_add(count.get()),
+            Err(error) => *counters.not_issued.entry(error.id()).or_default() += 1,
+        }
+        result
+    }
+
+    async fn reserve(&self, count: NonZeroU64) -> Result<Issued, IssueError> {
+        let reread = match &self.unread_lease {
+            // Boxed, so that this rare path does not enlarge every call.
+            Some(path) if !self.commit.read(Peers::has_lease) => {
+                Box::pin(lease::read(&self.host, path, self.config.semantics)).await
+            }
+            _ => None,
+        };
         let covered = Sequence(self.covered.load(Ordering::SeqCst));
-        let ticket =
-            self.commit.transact(|peers, staging| peers.reserve(count, self.lease_length, covered, staging));
+        let ticket = self.commit.transact(|peers, staging| {
+            if let Some(lease) = reread {
+                peers.resume_lease(lease, count)?;
+            }
+            peers.reserve(count, self.lease_length, covered, staging)
+        });
         let reserved = ticket.map_err(|_| CommitError::Unscheduled)?.await??;
         self.covered.fetch_max(reserved.lease, Ordering::SeqCst);
         Ok(Issued { first: Sequence(reserved.first), last: Sequence(reserved.last) })
@@ -226,6 +277,13 @@ impl Guard {
         let now = self.host.monotonic_now();
         let ticket = self.commit.transact(|peers, staging| peers.remove_idle(now, staging));
         ticket.map_err(|_| CommitError::Unscheduled)?.await
+    }
+
+    /// The counters since the open.
+    pub fn counters(&self) -> Counters {
+        let (active_peers, dormant_peers) = self.commit.read(Peers::sizes);
+        let failed_batches = self.commit.persistence_failures();
+        Counters { active_peers, dormant_peers, failed_batches, ..locked(&self.counters).clone() }
     }
 
     /// How to treat a peer's connections, given its recorded violations.
@@ -247,6 +305,7 @@ impl Guard {
 
     /// Builds a refusal, and lowers the peer's score if the reason proves a violation.
     fn refuse(&self, peer: Did, sequence: Sequence, reason: Refusal) -> Refused {
+        *locked(&self.counters).refused.entry(reason.id()).or_default() += 1;
         let violation = reason.violation(self.config.bugs);
         if let Some(violation) = violation {
             let mut conduct = locked(&self.conduct);

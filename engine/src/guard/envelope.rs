@@ -31,7 +31,53 @@ pub struct Envelope {
 #[error("the signature does not match the sender")]
 pub struct InvalidSignature;
 
+/// The bytes are not an encoded [`Envelope`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid envelope of {length} bytes")]
+#[non_exhaustive]
+pub struct Malformed {
+    /// The length of the input in bytes.
+    pub length: usize,
+}
+
+/// The length of a DID as text: `0x` and 40 digits.
+const NAME_BYTES: usize = 42;
+
 impl Envelope {
+    /// Encodes the sender's DID as 42 characters, the key, the signature, the sequence and timestamp as big-endian
+    /// 64-bit integers, the kind and the payload. If `from` has another length, the result does not verify.
+    pub fn encode(&self) -> Bytes {
+        let Self { from, key, sequence, stamped, kind, payload, signature } = self;
+        let numbers = [sequence.0, stamped.0].map(u64::to_be_bytes);
+        [from.as_bytes(), &key.0, &signature.0, numbers.as_flattened(), &[*kind], payload].concat().into()
+    }
+
+    /// Decodes an envelope without verifying it. The payload shares the memory of `bytes`.
+    ///
+    /// # Errors
+    /// If the bytes are too short, or the sender's name is not UTF-8.
+    pub fn decode(bytes: &Bytes) -> Result<Self, Malformed> {
+        Self::read(bytes).ok_or(Malformed { length: bytes.len() })
+    }
+
+    fn read(bytes: &Bytes) -> Option<Self> {
+        let (from, rest) = bytes.split_at_checked(NAME_BYTES)?;
+        let (key, rest) = rest.split_first_chunk()?;
+        let (signature, rest) = rest.split_first_chunk()?;
+        let (sequence, rest) = rest.split_first_chunk()?;
+        let (stamped, rest) = rest.split_first_chunk()?;
+        let (kind, payload) = rest.split_first()?;
+        Some(Self {
+            from: std::str::from_utf8(from).ok()?.into(),
+            key: PublicKey(*key),
+            sequence: Sequence(u64::from_be_bytes(*sequence)),
+            stamped: WallMs(u64::from_be_bytes(*stamped)),
+            kind: *kind,
+            payload: bytes.slice_ref(payload),
+            signature: Signature(*signature),
+        })
+    }
+
     /// Signs a message.
     pub fn sign(
         key: &KeyPair,
@@ -72,6 +118,18 @@ impl Envelope {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_envelope_round_trips_and_a_truncated_header_is_malformed() {
+        let key = KeyPair::from_seed(&[1; 32]);
+        let header = (Sequence(u64::MAX), WallMs(9));
+        let envelope = Envelope::sign(&key, header, (1, Bytes::from("hi")), NetworkId(1), Crypto::KeyedHash);
+        let bytes = envelope.encode();
+        assert_eq!(Envelope::decode(&bytes), Ok(envelope));
+        for length in 0..bytes.len() - "hi".len() {
+            assert_eq!(Envelope::decode(&bytes.slice(..length)), Err(Malformed { length }));
+        }
+    }
 
     #[test]
     fn the_signature_covers_every_field_but_not_the_spelling_of_the_sender() {

@@ -53,7 +53,7 @@ crate::named! {
         /// The sender has used a durable counter, but its connection does not declare one.
         #[error("the sender is known to have a durable counter, but its connection does not advertise one")]
         Unproven = "unproven",
-        /// The sender is new and the peer table is full.
+        /// The sender is new or dormant, and the peer table is full.
         #[error("the sender is new, and the limit of {peers} peers is reached")]
         Full { peers: usize } = "full",
         /// This node could not store the acceptance.
@@ -83,11 +83,11 @@ crate::named! {
     #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum IssueError {
-        /// This node's sequence record was unreadable, damaged, missing or of another version when the guard
-        /// opened, so no number is known to be unused.
+        /// This node's sequence record is unreadable, damaged, missing or of another version, so no number is
+        /// known to be unused. If a read has failed, the next call reads the record again.
         #[error(
-            "this node's sequence record is unreadable, so any sequence may have been used: restart the \
-             node to read it again, and if that fails, restore the record or give the node a new key"
+            "this node's sequence record is unreadable, so any sequence may have been used: try again, \
+             and if that fails, run `groundhog store check`, then restore the record or give the node a new key"
         )]
         Unreadable = "unreadable",
         /// The sequences would wrap. Nothing was written.

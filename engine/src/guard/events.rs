@@ -5,7 +5,7 @@
 use super::conduct::{Standing, Violation};
 use super::regime::Regime;
 use super::window::Place;
-use crate::host::observe::{BatchNumber, Encode, RecordName, Reported, TransitionNumber, Whose};
+use crate::host::observe::{Alert, BatchNumber, Encode, RecordName, Reported, TransitionNumber, Whose};
 use crate::identity::Did;
 use crate::units::Sequence;
 use std::fmt;
@@ -78,6 +78,23 @@ pub enum Hold {
 }
 
 impl Reported for GuardEvent {
+    fn alert(&self) -> Option<Alert> {
+        Some(match *self {
+            Self::Restored { record, peer, hold: Hold::Quarantine, .. } => {
+                Alert { topic: "quarantine", record: Some(record), peer }
+            }
+            Self::Restored { record, peer, hold: Hold::Unsupported, .. } => {
+                Alert { topic: "bad-record", record: Some(record), peer }
+            }
+            Self::Migrates { peer, .. } => Alert::of_peer("quarantine", peer),
+            Self::Judged { from, decision: Decision::Refused { reason: "full" }, .. } => {
+                Alert::of_peer("table-full", from)
+            }
+            Self::Scored { peer, .. } => Alert::of_peer("misconduct", peer),
+            _ => return None,
+        })
+    }
+
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Judged { transition, from, sequence, decision, staged } => {

@@ -6,13 +6,16 @@
 
 #[doc(hidden)]
 pub mod bugs;
-#[doc(hidden)]
 pub mod conduct;
+mod counters;
 mod engine;
 pub mod envelope;
 mod error;
 #[doc(hidden)]
 pub mod events;
+#[doc(hidden)]
+pub mod inspect;
+mod lease;
 pub mod limits;
 mod peer;
 mod peers;
@@ -20,12 +23,12 @@ mod peers;
 pub mod recent;
 #[doc(hidden)]
 pub mod record;
-#[doc(hidden)]
 pub mod regime;
-#[doc(hidden)]
+mod table;
 pub mod window;
 
+pub use counters::Counters;
 pub use engine::{Connection, Guard, GuardConfig, Issued, Message};
 pub use error::{IssueError, OpenError, Refusal, Refused};
-#[doc(hidden)]
 pub use peers::{CLEANUP_MS, SEQUENCE_LEASE};
+pub use table::MAX_DORMANT_PEERS;

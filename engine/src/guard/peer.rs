@@ -3,6 +3,9 @@
 //! A quarantine ends strictly after every message previously accepted from the peer is stale, measured on
 //! this node's monotonic clock. A peer with an unsupported record stays blocked. Only an accepted message
 //! resets the idle time.
+//!
+//! An idle peer that has declared a durable counter becomes *dormant*: only its regime is kept, and it no longer
+//! counts against the limit on peers.
 
 use super::peers::Arriving;
 use super::record::Remembered;
@@ -12,10 +15,11 @@ use super::{GuardConfig, Message, Refusal};
 use crate::bugs::{Bug, Bugs};
 use crate::host::observe::RecordName;
 use crate::units::{MonotonicNs, Sequence};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 /// One peer's replay window, counter regime and quarantine.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Peer {
     /// The key of the peer's record. Empty while the peer is known only from a damaged record.
     pub(super) storage_key: Arc<str>,
@@ -25,8 +29,30 @@ pub(super) struct Peer {
     pub(super) regime: Regime,
     quarantined_since: Option<MonotonicNs>,
     pub(super) is_unsupported: bool,
+    pub(super) is_dormant: bool,
     /// When a message was last accepted. Initially, when the peer was first seen or restored.
     accepted_at: MonotonicNs,
+}
+
+/// The hash enters the state digest of a failed batch, and through it the fingerprints of runs. `is_dormant` is
+/// hashed only when set, so that it does not affect runs without dormant peers.
+impl Hash for Peer {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        let Self {
+            storage_key,
+            aliases,
+            window,
+            regime,
+            quarantined_since,
+            is_unsupported,
+            is_dormant,
+            accepted_at,
+        } = self;
+        (storage_key, aliases, window, regime, quarantined_since, is_unsupported, accepted_at).hash(hasher);
+        if *is_dormant {
+            is_dormant.hash(hasher);
+        }
+    }
 }
 
 /// The merged content of all records of one peer.
@@ -52,6 +78,7 @@ pub(super) struct PeerUndo {
     storage_key: Arc<str>,
     window: WindowUndo,
     regime: Regime,
+    is_dormant: bool,
     accepted_at: MonotonicNs,
 }
 
@@ -72,6 +99,7 @@ impl Peer {
             regime: remembered.regime(bugs),
             quarantined_since: remembered.must_wait(bugs).then_some(now),
             is_unsupported: remembered.is_unsupported(bugs),
+            is_dormant: false,
             accepted_at: now,
         }
     }
@@ -88,7 +116,18 @@ impl Peer {
     /// no sequences.
     pub(super) fn forgotten(&self, config: &GuardConfig) -> Option<Self> {
         (self.regime != Regime::Unproven && !config.bugs.has(Bug::ForgetsWaiting))
-            .then(|| self.with_empty_window())
+            .then(|| Self { is_dormant: true, ..self.with_empty_window() })
+    }
+
+    /// Whether nothing but a declared durable counter is known of this peer.
+    pub(super) fn has_only_regime(&self) -> bool {
+        self.regime != Regime::Unproven && self.window.highest() == Sequence(0) && !self.is_unsupported
+    }
+
+    /// Orders dormant peers for eviction, lowest first. A peer that never had a message accepted from its durable
+    /// counter goes before any that had, so fresh keys cannot displace a proven regime merely by declaring one.
+    pub(super) fn eviction_rank(&self) -> (bool, MonotonicNs) {
+        (self.regime == Regime::Durable, self.accepted_at)
     }
 
     fn with_empty_window(&self) -> Self {
@@ -116,8 +155,7 @@ impl Peer {
     pub(super) fn is_idle(&self, now: MonotonicNs, config: &GuardConfig) -> bool {
         let is_old = now.since(self.accepted_at).as_millis() >= u128::from(config.limits.max_peer_age_ms);
         let is_kept = self.is_unsupported && !config.bugs.has(Bug::ForgetsUnsupported);
-        let is_already_reset = self.regime != Regime::Unproven && self.window.highest() == Sequence(0);
-        let is_spared = is_already_reset || self.quarantine_left_ms(now, config).is_some();
+        let is_spared = self.is_dormant || self.quarantine_left_ms(now, config).is_some();
         is_old && !is_kept && (!is_spared || config.bugs.has(Bug::ForgetsWaiting))
     }
 
@@ -151,14 +189,16 @@ impl Peer {
         let (regime, accepted_at) = (self.regime, self.accepted_at);
         self.regime = if shown == Some(Shown::Durable) { Regime::Durable } else { Regime::Unproven };
         self.accepted_at = arriving.now;
+        let is_dormant = std::mem::take(&mut self.is_dormant);
         let storage_key = Arc::clone(&self.storage_key);
-        PeerUndo { storage_key, window: self.window.accept(sequence, bugs), regime, accepted_at }
+        PeerUndo { storage_key, window: self.window.accept(sequence, bugs), regime, is_dormant, accepted_at }
     }
 
     /// Reverts the most recent acceptance.
     pub(super) fn undo(&mut self, undo: PeerUndo) {
         self.storage_key = undo.storage_key;
         self.window.undo(undo.window);
+        self.is_dormant = undo.is_dormant;
         (self.regime, self.accepted_at) = (undo.regime, undo.accepted_at);
     }
 }

@@ -8,6 +8,7 @@ use super::events::{Decision, GuardEvent, Hold};
 use super::peer::{Admission, MergedRecords, Peer, PeerUndo};
 use super::record::{self, OWN_KEY, Remembered, Row};
 use super::regime::{Regime, Shown};
+use super::table::PeerTable;
 use super::window::{Place, Seen, Window};
 use super::{GuardConfig, IssueError, Message, Refusal};
 use crate::bugs::Bug;
@@ -45,7 +46,7 @@ pub(super) struct Peers {
     config: GuardConfig,
     /// For the injected bug `WallClockBarrier`: messages with an earlier timestamp are refused.
     barrier: Option<WallMs>,
-    peers: BTreeMap<RecordName, Box<Peer>>,
+    peers: PeerTable,
     /// This node's sequence counter, or `None` if its record is unusable.
     own: Option<Counter>,
     own_name: RecordName,
@@ -54,7 +55,7 @@ pub(super) struct Peers {
 
 impl Peers {
     /// Restores the state from a scan of the store.
-    pub(super) fn restore(host: &Host, config: GuardConfig, scan: &Scan) -> Self {
+    pub(super) fn restore(host: &Host, config: GuardConfig, scan: &Scan, max_dormant: usize) -> Self {
         let own_name = record_name(OWN_KEY);
         let now = host.monotonic_now();
         let peers = merge_records(&config, scan, own_name).into_iter().map(|(name, found)| {
@@ -76,7 +77,8 @@ impl Peers {
             }
             (name, Box::new(peer))
         });
-        let (peers, own) = (peers.collect(), own_counter(&config, scan, own_name));
+        let peers = PeerTable::restored(peers.collect(), max_dormant);
+        let own = own_counter(&config, scan, own_name);
         let barrier = config.bugs.has(Bug::WallClockBarrier).then(|| host.wall_now());
         Self { host: host.clone(), config, barrier, peers, own, own_name, cleaned_at: now }
     }
@@ -84,6 +86,26 @@ impl Peers {
     /// The last sequence of this node's lease, or 0 if there is none.
     pub(super) fn lease(&self) -> u64 {
         self.own.as_ref().and_then(Counter::lease).unwrap_or_default()
+    }
+
+    /// Whether this node's lease is known.
+    pub(super) const fn has_lease(&self) -> bool {
+        self.own.is_some()
+    }
+
+    /// The numbers of active and of dormant peers.
+    pub(super) fn sizes(&self) -> (usize, usize) {
+        (self.peers.active(), self.peers.dormant())
+    }
+
+    /// Resumes after a lease that could not be read at the open, unless the counter already runs.
+    pub(super) fn resume_lease(&mut self, lease: u64, count: NonZeroU64) -> Result<(), IssueError> {
+        if self.own.is_none() {
+            // A transition that fails must change nothing.
+            lease.checked_add(count.get()).ok_or(IssueError::Exhausted { count: count.get() })?;
+            self.own = Some(Counter::resume(lease));
+        }
+        Ok(())
     }
 
     /// Judges a message, records it if it is accepted, and reports the verdict. Removes idle peers first if
@@ -126,11 +148,13 @@ impl Peers {
         }
         let known = self.peers.get(&name);
         let is_new = known.is_none();
-        if is_new && self.peers.len() >= config.limits.max_peers {
-            return Err(Refusal::Full { peers: config.limits.max_peers });
+        let is_full = self.peers.active() >= config.limits.max_peers;
+        let full = Refusal::Full { peers: config.limits.max_peers };
+        if is_new && is_full {
+            return Err(full);
         }
         let unknown = Peer::unknown(Arc::clone(&arriving.storage_key), now, &config);
-        let peer = known.map_or(&unknown, |known| known);
+        let peer = known.unwrap_or(&unknown);
         match peer.judge(arriving, &config)? {
             Admission::Migrate => {
                 let highest = peer.window.highest();
@@ -141,20 +165,25 @@ impl Peers {
                 self.host.report(&GuardEvent::Migrates { transition, peer, highest });
                 Err(Refusal::Quarantined { left_ms: config.limits.wait_ms() })
             }
+            Admission::Accept(_) if peer.is_dormant && is_full => Err(full),
             Admission::Accept(place) => {
                 if is_new {
                     self.replace(name, Some(unknown), staging);
                 }
-                let peer = self.peers.get_mut(&name).expect("the peer exists or was just inserted");
-                let undo = Undo::Accepted { name, peer: peer.accept(arriving, config.bugs) };
+                const EXISTS: &str = "the peer exists or was just inserted";
+                let accepted = self.peers.update(name, |peer| peer.accept(arriving, config.bugs));
+                let undo = Undo::Accepted { name, peer: accepted.expect(EXISTS) };
                 // A late message does not raise the highest sequence, so the record needs no write.
                 if place == Place::Late {
                     staging.stage_unwritten(undo);
                     return Ok(place);
                 }
-                peer.storage_key = Arc::clone(&arriving.storage_key);
+                let aliases = self.peers.update(name, |peer| {
+                    peer.storage_key = Arc::clone(&arriving.storage_key);
+                    std::mem::take(&mut peer.aliases)
+                });
                 staging.stage(name, undo);
-                for alias in peer.aliases.drain(..) {
+                for alias in aliases.expect(EXISTS) {
                     staging.stage(alias, Undo::Alias { name, alias });
                 }
                 *staged = Some(staging.batch());
@@ -174,10 +203,10 @@ impl Peers {
         if bugs.has(Bug::AcceptedFromBuffer) {
             staging.buffer();
         }
-        let Some(peer) = self.peers.get_mut(&name) else { return };
         if bugs.has(Bug::WaitEndsAtFloorZero) {
-            peer.reset_window_after_quarantine(arriving.now, &config);
+            self.peers.update(name, |peer| peer.reset_window_after_quarantine(arriving.now, &config));
         }
+        let Some(peer) = self.peers.get(&name) else { return };
         let is_unproven = peer.regime == Regime::Durable && arriving.message.shown == Some(Shown::Unproven);
         if is_unproven && bugs.has(Bug::ForgetsUnprovenPeer) {
             self.replace(name, None, staging);
@@ -186,31 +215,37 @@ impl Peers {
 
     /// Raises and stores every floor. Used only by the injected bug `RestartGap`.
     pub(super) fn raise_floors(&mut self, staging: &mut Staging<'_, Self>) {
-        for (name, peer) in self.peers.iter_mut().filter(|(_, peer)| peer.window.highest() > Sequence(0)) {
-            peer.window = Window::restored(Sequence(peer.window.highest().0.saturating_add(1_000)));
+        for name in &self.peers.names(|peer| peer.window.highest() > Sequence(0)) {
+            self.peers.update(*name, |peer| {
+                peer.window = Window::restored(Sequence(peer.window.highest().0.saturating_add(1_000)));
+            });
             staging.stage(*name, Undo::Nothing);
         }
     }
 
-    /// Removes every idle peer.
+    /// Removes every idle peer or makes it dormant, and then evicts the dormant peers beyond their limit.
     pub(super) fn remove_idle(&mut self, now: MonotonicNs, staging: &mut Staging<'_, Self>) {
         self.cleaned_at = now;
-        let idle = self.peers.iter().filter(|(_, peer)| peer.is_idle(now, &self.config));
-        for name in idle.map(|(name, _)| *name).collect::<Vec<_>>() {
-            let peer = &self.peers[&name];
-            let (highest, left) = (peer.window.highest(), peer.forgotten(&self.config));
-            let transition = staging.transition();
-            self.host.report(&GuardEvent::Forgotten { transition, record: name, highest });
-            self.replace(name, left, staging);
+        for name in self.peers.names(|peer| peer.is_idle(now, &self.config)) {
+            let left = self.peers.get(&name).and_then(|peer| peer.forgotten(&self.config));
+            self.forget(name, left, staging);
         }
+        for name in self.peers.excess(now, &self.config) {
+            self.forget(name, None, staging);
+        }
+    }
+
+    /// Reports that a peer is forgotten, and keeps only what is `left` of it.
+    fn forget(&mut self, name: RecordName, left: Option<Peer>, staging: &mut Staging<'_, Self>) {
+        let highest = self.peers.get(&name).expect("only known peers are forgotten").window.highest();
+        let transition = staging.transition();
+        self.host.report(&GuardEvent::Forgotten { transition, record: name, highest });
+        self.replace(name, left, staging);
     }
 
     /// Replaces a peer, or removes it with `None`. The previous peer's alias records are removed too.
     fn replace(&mut self, name: RecordName, peer: Option<Peer>, staging: &mut Staging<'_, Self>) {
-        let before = match peer {
-            Some(peer) => self.peers.insert(name, Box::new(peer)),
-            None => self.peers.remove(&name),
-        };
+        let before = self.peers.set(name, peer.map(Box::new));
         let aliases = before.as_ref().map_or_else(Vec::new, |before| before.aliases.clone());
         staging.stage(name, Undo::Replaced { name, before });
         aliases.into_iter().for_each(|alias| staging.stage(alias, Undo::Nothing));
@@ -293,11 +328,12 @@ impl State for Peers {
             return;
         }
         match undo {
-            Undo::Replaced { name, before: Some(before) } => _ = self.peers.insert(name, before),
-            Undo::Replaced { name, before: None } => _ = self.peers.remove(&name).expect(IN_ORDER),
-            Undo::Accepted { name, peer } => self.peers.get_mut(&name).expect(IN_ORDER).undo(peer),
+            Undo::Replaced { name, before } => _ = self.peers.set(name, before),
+            Undo::Accepted { name, peer: undo } => {
+                self.peers.update(name, |peer| peer.undo(undo)).expect(IN_ORDER)
+            }
             Undo::Alias { name, alias } => {
-                self.peers.get_mut(&name).expect(IN_ORDER).aliases.insert(0, alias)
+                self.peers.update(name, |peer| peer.aliases.insert(0, alias)).expect(IN_ORDER)
             }
             Undo::Nothing => {}
             Undo::Reserved(counter) => self.own = Some(counter),

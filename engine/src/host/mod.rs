@@ -7,6 +7,7 @@ pub mod disk;
 mod file;
 #[doc(hidden)]
 pub mod memory;
+#[cfg(unix)]
 pub mod native;
 #[doc(hidden)]
 pub mod observe;

@@ -59,7 +59,12 @@ pub struct Statement {
 impl Statement {
     /// The statement of `body` and two numbers in the domain of `purpose` and `network_id`.
     pub fn new(purpose: Purpose, network_id: NetworkId, body: &[u8; 32], numbers: [u64; 2]) -> Self {
-        let tag = purpose.id().as_bytes();
+        Self::tagged(purpose.id(), network_id, body, numbers)
+    }
+
+    /// Like [`Self::new`], for a purpose that [`Purpose`] does not list. The tag has at most 23 bytes.
+    pub(crate) fn tagged(tag: &str, network_id: NetworkId, body: &[u8; 32], numbers: [u64; 2]) -> Self {
+        let tag = tag.as_bytes();
         let mut bytes = [0; DOMAIN_MAX_BYTES + STATEMENT_BYTES];
         bytes[0] = u8::try_from(tag.len()).expect("a tag is short");
         let mut length = 1;

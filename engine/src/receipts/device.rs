@@ -24,14 +24,14 @@ crate::named! {
     }
 }
 
-/// The transport and application of a device. The engine counts their failures but does not log them.
+/// The transport and application of a device. The engine counts their failures.
 pub trait Device: Send + Sync + 'static {
     /// Sends a frame to `to`, and completes once it is written. The future is dropped if the frame is no
     /// longer needed.
     fn send(&self, to: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>>;
 
     /// Handles a message. An ordinary message is authenticated but not authorized; an introduction is
-    /// neither. This is called once per attempt, possibly while an earlier attempt is still being handled.
+    /// neither, so check a reply with [`Introductions`](super::introduction::Introductions). This is called once per attempt, possibly while an earlier attempt is still being handled.
     fn handle(&self, from: Did, message: Message) -> BoxFuture<'static, Handled>;
 
     /// Called when `at` claims to have received the opening of an introduction. The claim is unauthenticated

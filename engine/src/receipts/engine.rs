@@ -1,21 +1,22 @@
 //! The receiving side of the receipt protocol: a message is recorded, then acknowledged, then handled.
 //!
-//! A receipt waits only for the connection, never for a handler. Every copy of an attempt is acknowledged,
+//! A receipt waits only for the connection, never for a handler. Every copy that asks for one gets it,
 //! but only the first is handled while the seen table remembers it. The handler starts once the receipt is
 //! written or has failed. Its result is never sent; failures and abandoned messages are only counted.
 
 use super::deferred::{Deferred, GaveUp, Held};
 use super::events::ReceiptEvent;
-use super::frame::Frame;
+use super::frame::{Frame, NO_RECEIPT};
 use super::rate_limit::RateLimit;
 use super::seen::Seen;
 use super::waits::Waits;
-use super::{Attempt, Cause, Device, Dropped, Handled, Kind, Message, ReceiptsConfig, Stalled};
+use super::{Attempt, Cause, Device, Dropped, Handled, Kind, Message, NotTaken, ReceiptsConfig, Stalled};
 use crate::bugs::Bug;
 use crate::host::Host;
 use crate::identity::Did;
 use bytes::Bytes;
 use futures_util::{FutureExt, select_biased};
+use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -66,6 +67,32 @@ pub struct Counters {
     pub audits_lost: u64,
 }
 
+/// Counts of a device's traffic since it started, and the work that is in progress.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Traffic {
+    /// Attempts received for the first time.
+    pub recorded: u64,
+    /// Copies of attempts in the seen table.
+    pub duplicates: u64,
+    /// Frames dropped, by [`Dropped::id`], or as `busy` by [`Receipts::receive_within`].
+    pub dropped: BTreeMap<&'static str, u64>,
+    /// Sends that got their receipt.
+    pub acknowledged: u64,
+    /// Sends that waited for no receipt.
+    pub sent_unproven: u64,
+    /// Attempts after the first.
+    pub retries: u64,
+    /// Sends whose last attempt got no receipt.
+    pub timed_out: u64,
+    /// Sends that the wait table refused.
+    pub sends_refused: u64,
+    /// Sends that are now waiting for a receipt.
+    pub waiting: usize,
+    /// Received messages whose receipt or handler has not ended yet.
+    pub backlog: usize,
+}
+
 /// The receipt protocol of one device. Clones share it. A restart loses all state, including messages that
 /// were acknowledged but not yet handled.
 #[derive(Clone)]
@@ -86,6 +113,8 @@ pub(super) struct Tables {
     introductions: RateLimit,
     deferred: Deferred,
     counters: Counters,
+    /// `waiting` is not maintained here.
+    pub(super) traffic: Traffic,
 }
 
 impl std::fmt::Debug for Receipts {
@@ -113,6 +142,7 @@ impl Receipts {
             introductions: RateLimit::new(config.introductions_per_s, config.introduction_burst),
             deferred: Deferred::new(config),
             counters: Counters::default(),
+            traffic: Traffic::default(),
         };
         let handler_permits = Semaphore::new((config.handlers.get() as usize).min(Semaphore::MAX_PERMITS));
         let host = host.clone();
@@ -120,6 +150,9 @@ impl Receipts {
     }
 
     /// Records an arriving frame immediately. Its receipt and handler run in the background.
+    ///
+    /// Nothing limits the messages that wait for a handler. For untrusted peers, use
+    /// [`receive_within`](Self::receive_within).
     ///
     /// # Errors
     /// If the frame is dropped.
@@ -136,9 +169,33 @@ impl Receipts {
                 Ok(Received::OpeningArrived)
             }
         };
-        received.inspect_err(|dropped| {
-            self.0.host.report(&ReceiptEvent::Dropped { peer, reason: dropped.id() });
-        })
+        received.inspect_err(|dropped| self.0.count_dropped(peer, dropped.id()))
+    }
+
+    /// Like [`receive`](Self::receive), but drops a message if `max_backlog` are waiting for their receipt or their
+    /// handler. Its sender gets no receipt, and so retries. Receipts for this device's own sends are always taken.
+    /// Concurrent calls can exceed the limit by one message each.
+    ///
+    /// # Errors
+    /// If the frame is dropped.
+    pub fn receive_within(
+        &self,
+        max_backlog: usize,
+        from: Sender,
+        frame: &Bytes,
+    ) -> Result<Received, NotTaken> {
+        let is_busy = self.0.locked().traffic.backlog >= max_backlog;
+        if is_busy && matches!(Frame::decode(frame), Ok(Frame::Message { .. })) {
+            self.0.count_dropped(from.identity(), "busy");
+            return Err(NotTaken::Busy);
+        }
+        Ok(self.receive(from, frame)?)
+    }
+
+    /// The traffic counts so far.
+    pub fn traffic(&self) -> Traffic {
+        let tables = self.0.locked();
+        Traffic { waiting: tables.waits.len(), ..tables.traffic.clone() }
     }
 
     /// The failure counts so far.
@@ -173,13 +230,34 @@ impl Receipts {
             false => tables.seen.record(attempt),
         };
         host.report(&ReceiptEvent::Recorded { attempt, kind, is_new });
+        tables.traffic.recorded += u64::from(is_new);
+        tables.traffic.duplicates += u64::from(!is_new);
+        tables.traffic.backlog += 1;
         drop(tables);
-        host.spawn("message", Arc::clone(&self.0).answer_and_handle(attempt, message, is_new))?;
+        let entry = BacklogEntry(Arc::clone(&self.0));
+        host.spawn("message", async move {
+            entry.0.answer_and_handle(attempt, message, is_new).await;
+            drop(entry)
+        })?;
         Ok(if is_new { Received::Recorded } else { Received::Duplicate })
     }
 }
 
+/// Counts a message as backlog until its task ends or is dropped.
+struct BacklogEntry(Arc<Inner>);
+
+impl Drop for BacklogEntry {
+    fn drop(&mut self) {
+        crate::locked(&self.0.tables).traffic.backlog -= 1;
+    }
+}
+
 impl Inner {
+    fn count_dropped(&self, peer: Did, reason: &'static str) {
+        *self.locked().traffic.dropped.entry(reason).or_default() += 1;
+        self.host.report(&ReceiptEvent::Dropped { peer, reason });
+    }
+
     pub(super) fn locked(&self) -> MutexGuard<'_, Tables> {
         self.tables.lock().expect("nothing panics while it holds the tables")
     }
@@ -193,7 +271,7 @@ impl Inner {
         }
     }
 
-    async fn answer_and_handle(self: Arc<Self>, attempt: Attempt, message: Message, is_new: bool) {
+    async fn answer_and_handle(&self, attempt: Attempt, message: Message, is_new: bool) {
         let bugs = self.config.bugs;
         let (kind, is_answered_late) = (message.kind, bugs.has(Bug::ReceiptAfterHandler));
         let is_answered = is_new || !bugs.has(Bug::DuplicateNotAnswered);
@@ -213,6 +291,9 @@ impl Inner {
 
     async fn answer(&self, attempt: Attempt, kind: Kind) {
         let Attempt { peer, message: id, number } = attempt;
+        if number == NO_RECEIPT {
+            return;
+        }
         let answer = match kind {
             Kind::Opening => Frame::OpeningArrived { id },
             Kind::Reply | Kind::Ordinary => Frame::Receipt { id, attempt: number },

@@ -43,6 +43,18 @@ crate::named! {
     }
 }
 
+/// Why [`Receipts::receive_within`](super::Receipts::receive_within) did not take a frame. Nothing is sent back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum NotTaken {
+    /// The protocol drops it.
+    #[error(transparent)]
+    Dropped(#[from] Dropped),
+    /// It is a message, and the backlog is at its limit.
+    #[error("too many messages are waiting for their receipt or their handler")]
+    Busy,
+}
+
 /// A write to a connection timed out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the connection accepted no data for {} s", window.as_secs_f64())]

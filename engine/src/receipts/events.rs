@@ -5,7 +5,7 @@
 
 use super::device::Handled;
 use super::frame::{Attempt, Kind, MessageId};
-use crate::host::observe::{Encode, Reported, Whose};
+use crate::host::observe::{Alert, Encode, Reported, Whose};
 use crate::identity::Did;
 use std::fmt;
 
@@ -48,6 +48,22 @@ crate::events! {
 }
 
 impl Reported for ReceiptEvent {
+    fn alert(&self) -> Option<Alert> {
+        let (topic, peer) = match *self {
+            Self::SendRefused { peer, reason: "waits-full", .. } | Self::Dropped { peer, reason: "busy" } => {
+                ("table-full", peer)
+            }
+            Self::Dropped { peer, reason: "introduction-rate-exhausted" } => ("rate-limit", peer),
+            Self::Answered { attempt, is_sent: false } => ("receipt-not-sent", attempt.peer),
+            Self::HandlerEnded { attempt, handled: Handled::Failed } => ("handler-failed", attempt.peer),
+            Self::GaveUp { attempt, .. } => ("message-abandoned", attempt.peer),
+            Self::AuditLost { attempt } => ("audit-lost", attempt.peer),
+            Self::TimedOut { attempt, is_last: true } => ("send-timed-out", attempt.peer),
+            _ => return None,
+        };
+        Some(Alert::of_peer(topic, peer))
+    }
+
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
         let describe = |Attempt { peer, message, number }: &Attempt, direction: &str| {
             format!("message {message} {direction} {}, attempt {number}", peer.named(whose))

@@ -8,6 +8,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
+/// The attempt number of a message whose sender wants no receipt.
+pub const NO_RECEIPT: u32 = 0;
+
 /// A message's identifier. Its sender never uses one for two messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -26,7 +29,7 @@ pub enum Kind {
     Opening,
     /// Answers an introduction. The sender waits for a receipt.
     Reply,
-    /// A message from a known device. The sender waits for a receipt.
+    /// A message from a known device. Its sender chooses whether to wait for a receipt.
     Ordinary,
 }
 
@@ -44,7 +47,7 @@ pub struct Attempt {
     pub peer: Did,
     /// The message.
     pub message: MessageId,
-    /// Which attempt, from 1.
+    /// Which attempt, from 1, or [`NO_RECEIPT`].
     pub number: u32,
 }
 

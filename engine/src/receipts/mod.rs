@@ -12,8 +12,8 @@ mod engine_tests;
 mod error;
 #[doc(hidden)]
 pub mod events;
-#[doc(hidden)]
 pub mod frame;
+pub mod introduction;
 #[doc(hidden)]
 pub mod rate_limit;
 #[doc(hidden)]
@@ -23,11 +23,13 @@ mod sending;
 pub mod waits;
 
 pub use config::ReceiptsConfig;
+#[doc(inline)]
+pub use deferred::GaveUp;
 pub use device::{Cause, Device, Handled};
-pub use engine::{Counters, Receipts, Received, Sender};
-pub use error::{Dropped, SendError, Stalled};
+pub use engine::{Counters, Receipts, Received, Sender, Traffic};
+pub use error::{Dropped, NotTaken, SendError, Stalled};
 #[doc(inline)]
 pub use frame::{Attempt, Kind, Message, MessageId};
 pub use sending::Delivery;
 #[doc(inline)]
-pub use waits::Jitter;
+pub use waits::{Jitter, NoPlace};

@@ -6,7 +6,7 @@
 use super::engine::{Inner, Receipts, Received};
 use super::error::{Dropped, SendError};
 use super::events::ReceiptEvent;
-use super::frame::{Attempt, Frame, Kind, Message, MessageId};
+use super::frame::{Attempt, Frame, Kind, Message, MessageId, NO_RECEIPT};
 use super::waits::{Begins, Due, Jitter};
 use crate::bugs::Bug;
 use crate::identity::Did;
@@ -37,7 +37,7 @@ impl Receipts {
     pub async fn send(&self, to: Did, message: Message, jitter: Jitter) -> Result<Delivery, SendError> {
         let inner = &*self.0;
         if message.kind == Kind::Opening || !inner.config.reads_receipts {
-            return inner.send_unproven(to, message).await;
+            return inner.send_unproven(to, message, 1).await;
         }
         while inner.config.bugs.has(Bug::FullWaitsBlock) && inner.locked().waits.is_full() {
             inner.host.sleep(Duration::from_millis(100)).await;
@@ -52,6 +52,7 @@ impl Receipts {
                 Ok(begins) => attempt_began(key, begins, tables.waits.len()),
                 Err(why) => ReceiptEvent::SendRefused { peer: to, message: message.id, reason: why.id() },
             });
+            tables.traffic.sends_refused += u64::from(first.is_err());
             first?
         };
         let cancel_on_drop = CancelOnDrop { inner, key };
@@ -59,6 +60,14 @@ impl Receipts {
         // The send completed, so there is nothing to cancel.
         std::mem::forget(cancel_on_drop);
         result
+    }
+
+    /// Writes a message once and asks for no receipt. It takes no entry in the wait table and is never retried.
+    ///
+    /// # Errors
+    /// [`SendError::NotSent`] if the write fails or takes a whole window.
+    pub async fn send_without_receipt(&self, to: Did, message: Message) -> Result<Delivery, SendError> {
+        self.0.send_unproven(to, message, NO_RECEIPT).await
     }
 }
 
@@ -83,16 +92,18 @@ impl Inner {
         let mut tables = self.locked();
         let notify = tables.waits.receipt(attempt, self.host.monotonic_now());
         let notify = notify.ok_or(Dropped::NobodyWaits(attempt))?;
+        tables.traffic.acknowledged += 1;
         self.host.report(&ReceiptEvent::Acknowledged { attempt });
         // If the caller has just cancelled the send, there is nobody to notify.
         let _ = notify.send(());
         Ok(Received::Acknowledged)
     }
 
-    async fn send_unproven(&self, to: Did, message: Message) -> Result<Delivery, SendError> {
+    async fn send_unproven(&self, to: Did, message: Message, attempt: u32) -> Result<Delivery, SendError> {
         let (id, window) = (message.id, self.config.window(message.kind));
-        let frame = Frame::Message { message, attempt: 1 };
+        let frame = Frame::Message { message, attempt };
         self.write_frame(to, &frame, window).await.map_err(SendError::NotSent)?;
+        self.locked().traffic.sent_unproven += 1;
         self.host.report(&ReceiptEvent::SentUnproven { peer: to, message: id });
         Ok(match self.config.bugs.has(Bug::SentReportedAsProven) {
             true => Delivery::Acknowledged { attempt: 1 },
@@ -142,6 +153,11 @@ impl Inner {
     fn due(&self, key: (Did, MessageId)) -> Option<Due> {
         let mut tables = self.locked();
         let due = tables.waits.due(key, self.host.monotonic_now())?;
+        match due {
+            Due::Again(_) => tables.traffic.retries += 1,
+            Due::TimedOut { next: None, .. } => tables.traffic.timed_out += 1,
+            Due::TimedOut { .. } => {}
+        }
         self.host.report(&match due {
             Due::Again(begins) => attempt_began(key, begins, tables.waits.len()),
             Due::TimedOut { number, next } => {

@@ -27,7 +27,7 @@ pub enum WhenRejected {
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RegistryConfig {
-    /// The capacity in ids. 0 means [`USUAL_ENTRIES`], and a negative value refuses every message.
+    /// The capacity in ids, and in signers whose certificate number is remembered. 0 means [`USUAL_ENTRIES`], and a negative value refuses every message.
     pub max_entries: i64,
     /// The maximum lifetime of a message, in seconds. 0 means [`USUAL_LIFETIME_S`].
     pub max_lifetime_s: u32,

@@ -2,7 +2,7 @@
 
 use super::events::{Ending, RegistryEvent};
 use super::reservations::Reservations;
-use super::{Certificate, Message, NotReserved, RegistryConfig, Rejection, WhenRejected};
+use super::{Certificate, Counters, Message, NotReserved, RegistryConfig, Rejection, WhenRejected};
 use crate::bugs::Bug;
 use crate::host::Host;
 use crate::locked;
@@ -39,6 +39,11 @@ impl Registry {
         locked(&self.reservations).stored()
     }
 
+    /// The counters of this registry and its clones.
+    pub fn counters(&self) -> Counters {
+        locked(&self.reservations).counters()
+    }
+
     /// Submits a received message. `authenticate` runs if its lifetime is valid, and returns the signer's
     /// certificate if there is one. `handle` runs if this is the first delivery of the id.
     ///
@@ -54,6 +59,7 @@ impl Registry {
     ) -> Result<(), Rejection<E>> {
         let reserved = self.admit(message, authenticate).await;
         let mut reserved = reserved.inspect_err(|why| {
+            *locked(&self.reservations).answers.refused.entry(why.id()).or_default() += 1;
             self.host.report(&RegistryEvent::Refused { id: message.id, reason: why.id() });
         })?;
         let handled = AssertUnwindSafe(handle).catch_unwind().await;
@@ -97,7 +103,7 @@ impl Registry {
             let mut reservations = locked(&self.reservations);
             let now = self.host.wall_now();
             if self.config.bugs.has(Bug::CertificateWithoutReservation) {
-                reservations.record_certificate(certificate);
+                reservations.record_certificate(&message, certificate);
             }
             for id in reservations.forget_expired(now) {
                 self.host.report(&RegistryEvent::Forgotten { id });
@@ -131,6 +137,11 @@ impl Drop for Reserved<'_> {
         let is_freed = is_rejected && config.when_rejected == WhenRejected::Release;
         let mut reservations = locked(reservations);
         reservations.handled(message, is_freed);
+        match ending {
+            Ending::Accepted => reservations.answers.accepted += 1,
+            Ending::Rejected | Ending::Panicked => reservations.answers.rejected += 1,
+            Ending::Abandoned => reservations.answers.cancelled += 1,
+        }
         host.report(&RegistryEvent::Handled { id: message.id, ending: *ending, is_freed });
     }
 }

@@ -3,7 +3,7 @@
 //! Events appear in the order in which they happened. Changes to the registry are reported under its lock.
 
 use super::MessageId;
-use crate::host::observe::{Encode, Reported, Whose};
+use crate::host::observe::{Alert, Encode, Reported, Whose};
 use std::fmt;
 
 crate::named! {
@@ -41,6 +41,14 @@ crate::events! {
 }
 
 impl Reported for RegistryEvent {
+    fn alert(&self) -> Option<Alert> {
+        match self {
+            Self::Refused { reason: "full", .. } => Some(Alert::new("table-full")),
+            Self::Handled { ending: Ending::Panicked, .. } => Some(Alert::new("handler-failed")),
+            _ => None,
+        }
+    }
+
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Reserved { id, expires_at_s, held } => {

@@ -6,7 +6,9 @@
 
 #[doc(hidden)]
 pub mod bugs;
+mod certificates;
 mod config;
+mod counters;
 mod engine;
 mod error;
 #[doc(hidden)]
@@ -17,6 +19,7 @@ mod reservations;
 mod tests;
 
 pub use config::{RegistryConfig, USUAL_ENTRIES, USUAL_LIFETIME_S, WhenRejected};
+pub use counters::Counters;
 pub use engine::Registry;
 pub use error::{NotReserved, Rejection};
 pub use message::{Certificate, Message, MessageId};

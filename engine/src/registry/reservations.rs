@@ -1,6 +1,7 @@
 //! The table of reserved ids. The caller provides the time and the locking.
 
-use super::{Certificate, Message, MessageId, NotReserved, RegistryConfig};
+use super::certificates::Certificates;
+use super::{Certificate, Counters, Message, MessageId, NotReserved, RegistryConfig};
 use crate::bugs::Bug;
 use crate::units::WallMs;
 use rustc_hash::FxHashMap;
@@ -15,8 +16,10 @@ pub(super) struct Reservations {
     ids: FxHashMap<MessageId, bool>,
     /// The unexpired ids, ordered by expiry. Only these count against the limit.
     live: BTreeSet<(u32, MessageId)>,
-    /// The newest certificate number of each signer that has had a message reserved.
-    certificates: FxHashMap<[u8; 32], u64>,
+    /// The newest certificate number of signers that have had a message reserved.
+    certificates: Certificates,
+    /// The counts of answers. The table sizes in it are not maintained.
+    pub answers: Counters,
 }
 
 impl Reservations {
@@ -32,6 +35,10 @@ impl Reservations {
     /// How many ids are in memory.
     pub fn stored(&self) -> usize {
         self.ids.len()
+    }
+
+    pub fn counters(&self) -> Counters {
+        Counters { ids: self.len(), signers: self.certificates.len(), ..self.answers.clone() }
     }
 
     /// Expires every id whose message is no longer valid, and returns those ids.
@@ -89,7 +96,7 @@ impl Reservations {
 
     fn check_certificate(&self, certificate: Option<Certificate>) -> Result<(), NotReserved> {
         let Some(Certificate { signer, number }) = certificate else { return Ok(()) };
-        match self.certificates.get(&signer) {
+        match &self.certificates.newest(&signer) {
             Some(newest) if number < *newest => Err(NotReserved::OldCertificate { number, newest: *newest }),
             _ => Ok(()),
         }
@@ -105,14 +112,13 @@ impl Reservations {
         }
         self.ids.insert(message.id, true);
         self.live.insert((message.expires_at_s, message.id));
-        self.record_certificate(certificate);
+        self.record_certificate(message, certificate);
     }
 
     /// Advances the signer's newest certificate number.
-    pub fn record_certificate(&mut self, certificate: Option<Certificate>) {
-        if let Some(Certificate { signer, number }) = certificate {
-            let newest = self.certificates.entry(signer).or_default();
-            *newest = number.max(*newest);
+    pub fn record_certificate(&mut self, message: &Message, certificate: Option<Certificate>) {
+        if let Some(certificate) = certificate {
+            self.certificates.record(certificate, message.expires_at_s, self.config.entries());
         }
     }
 

@@ -345,8 +345,7 @@ impl Streams {
     }
 
     /// The counters since the open.
-    #[cfg(test)]
-    pub(in crate::streams) fn counters(&self) -> Counters {
+    pub fn counters(&self) -> Counters {
         self.commit.as_ref().map_or_else(Counters::default, |commit| Counters {
             persistence_failure: commit.persistence_failures(),
             ..commit.read(|tables| *tables.counters())

@@ -9,7 +9,7 @@ use super::quota::{MessageLimit, QuotaCharge};
 use super::record::Introducer;
 use super::slots::{CapacityLimit, SlotIndex};
 use super::window::VerdictKind;
-use crate::host::observe::{BatchNumber, Encode, RecordName, Reported, TransitionNumber, Whose};
+use crate::host::observe::{Alert, BatchNumber, Encode, RecordName, Reported, TransitionNumber, Whose};
 use crate::identity::NetworkId;
 use crate::units::{MonotonicNs, Sequence, WallMs};
 use std::fmt;
@@ -143,6 +143,28 @@ crate::events! {
 }
 
 impl Reported for EngineEvent {
+    fn alert(&self) -> Option<Alert> {
+        match *self {
+            Self::Unrestorable { record, .. } => {
+                Some(Alert { record: Some(record), ..Alert::new("bad-record") })
+            }
+            Self::UnavailableRefused { .. } => Some(Alert::new("stream-unavailable")),
+            Self::Transition { stream, decision, .. } | Self::LinkLocal { stream, decision, .. } => {
+                let topic = match decision {
+                    Decision::Verdict { verdict: VerdictKind::Fork, .. } => "fork",
+                    Decision::Refused { reason: "stream-capacity-exceeded" } => "table-full",
+                    Decision::Refused { reason: "relay-custody-full" } => "custody-full",
+                    _ => return None,
+                };
+                Some(Alert::of_peer(topic, stream.origin))
+            }
+            Self::Quota { stream, charge, .. } => {
+                charge.refused.map(|_| Alert::of_peer("rate-limit", stream.origin))
+            }
+            _ => None,
+        }
+    }
+
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Transition { transition, stream, table, decision, staged, .. } => {

@@ -5,38 +5,28 @@
 
 #[doc(hidden)]
 pub mod bugs;
-#[doc(hidden)]
 pub mod chunks;
-#[doc(hidden)]
 pub mod custody;
 mod engine;
 mod error;
 #[doc(hidden)]
 pub mod events;
-#[doc(hidden)]
 pub mod evidence;
 #[cfg(test)]
 mod fixtures;
-#[doc(hidden)]
 pub mod inbox;
 #[doc(hidden)]
 pub mod inspect;
 pub mod key;
-#[doc(hidden)]
 pub mod lanes;
-#[doc(hidden)]
 pub mod link_local;
 pub mod message;
 pub mod node;
-#[doc(hidden)]
 pub mod payload;
-#[doc(hidden)]
 pub mod quota;
 #[doc(hidden)]
 pub mod record;
-#[doc(hidden)]
 pub mod references;
-#[doc(hidden)]
 pub mod slots;
 mod tables;
 pub mod transaction;
@@ -51,11 +41,14 @@ pub use crate::compat::streams::*;
 
 pub use engine::{Arrival, SEQUENCE_LEASE, STREAM_CAPACITY, Storage, Streams, StreamsConfig};
 pub use error::{AdmitError, OpenError, Refusal, ReserveError, TakeError};
+#[doc(inline)]
+pub use record::Introducer;
 #[doc(hidden)]
-pub use tables::{BadStream, Counters, RefusedByLimit, SWEPT_AT_A_TIME, StateDigest, TableUse, Unrestorable};
+pub use tables::{BadStream, SWEPT_AT_A_TIME, StateDigest, TableUse, Unrestorable};
+pub use tables::{Counters, RefusedByLimit};
 #[doc(hidden)]
 pub use transaction::{RELAY_INBOX_MAX_MS, spent};
 pub use tuning::Tuning;
-pub use waits::Reservation;
-#[doc(hidden)]
-pub use waits::{Admitting, Reserving, Taking, Waiting};
+pub use waits::{Admitting, Reservation, Reserving, Taking, Waiting};
+#[doc(inline)]
+pub use wire::WireError;

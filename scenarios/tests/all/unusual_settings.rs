@@ -162,12 +162,12 @@ fn damaged_records_can_crowd_out_a_slot_floor() {
 }
 
 #[test]
-fn a_damaged_boot_counter_is_a_named_deviation() {
+fn a_damaged_boot_counter_repeats_no_epoch() {
     let settings = "nodes=9 crypto=keyed-hash load.bytes=0 clocks.step_ms=-1767225600000 disks.misdirected=165 \
         disks.write_backs=4 disks.errors=256 store.upper_case=256 store.records_swapped=256 \
         store.bits_flipped=19";
     let summary = assert_passes("link-generations", "7700000011015", settings);
-    assert!(summary["deviations"].to_string().contains("damaged-epoch"));
+    assert!(!summary["deviations"].to_string().contains("damaged-epoch"));
 }
 
 #[test]
@@ -220,13 +220,13 @@ fn a_wait_may_end_between_two_verdicts_of_one_batch() {
 }
 
 #[test]
-fn a_failed_read_of_the_lease_is_a_named_deviation() {
+fn a_failed_read_of_the_lease_does_not_silence_a_guard() {
     let settings = "nodes=3 crypto=keyed-hash disks.read_only=16 disks.no_space=8 disks.failing_batches=16 \
         disks.misdirected=0 disks.failed_directory_flushes=160 \
         disks.power_after_failure_per_mille=108 disks.stuck=256";
     let summary = assert_passes("lossy-flush", "8800000033578", settings);
     let deviations = summary["deviations"].as_array().unwrap();
-    assert!(deviations.iter().any(|used| used["deviation"] == "silent-after-failed-read"), "{deviations:?}");
+    assert!(deviations.iter().all(|used| used["deviation"] != "silent-after-failed-read"), "{deviations:?}");
 }
 
 #[test]
@@ -317,4 +317,12 @@ fn a_snapshot_is_not_injected_into_a_directory_that_is_not_durable() {
         disks.no_space=5 config.delegation_lifetime_ms=8769941151 config.quota_messages_per_s=0 \
         config.slot_pool=47 config.quota_message_burst=15 time.chaos_ms=1 time.settle_ms=23761";
     assert_passes("hard-cutover", "9100000003337", settings);
+}
+
+#[test]
+fn relays_split_long_lookups_and_their_destination_reassembles_them() {
+    let settings = "time.chaos_ms=300000 ring.searches_per_mille=1000 ring.hop_budget=64 ring.leaves=0 \
+        crashes.at_time=0 network.partitions=0 load.bursts=20 load.after_quiesce_bursts=10 load.bytes=3000 \
+        peers.chunk_bytes=1024";
+    assert_passes("ring-churn", "1", settings);
 }

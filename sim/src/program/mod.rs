@@ -24,8 +24,6 @@ mod work;
 mod workload;
 
 pub use abilities::{Abilities, Forge};
-#[cfg(feature = "guard")]
-pub(crate) use checks::SILENT_AFTER_FAILED_READ;
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
 pub use event::Seen;
 pub use guarantee::GUARANTEE_SECTION;

@@ -66,3 +66,22 @@ async fn callers_at_the_edge_of_a_block_get_different_sequences() {
     let issued: Vec<u64> = issued.into_iter().map(|one| one.unwrap().first.0).collect();
     assert_eq!(issued, [1_000, 1_001, 1_002, 1_003, 1_004]);
 }
+
+#[tokio::test]
+async fn a_lease_that_could_not_be_read_is_read_again_by_each_call() {
+    let mut node = Node::start().await;
+    node.issues(1).await;
+    settle().await;
+    let path = record_path(&root(), record_name(record::OWN_KEY));
+    node.machine.crash();
+    node.machine.fail_at("open", &path, DiskErrorKind::Io);
+    node.guard = Guard::open(&node.machine.host(), root(), node.config).await.unwrap();
+    node.machine.fail_at("open", &path, DiskErrorKind::Io);
+    assert_eq!(node.guard.issue(NonZeroU64::MIN).await, Err(IssueError::Unreadable));
+    let (one, other) = futures_util::future::join(node.issues(1), node.issues(1)).await;
+    assert_eq!([one.min(other), one.max(other)], [(1_001, 1_001), (1_002, 1_002)]);
+    let counters = node.guard.counters();
+    assert_eq!((counters.issued, counters.not_issued["unreadable"]), (2, 1));
+    node.restart().await;
+    assert_eq!(node.issues(1).await, (2_001, 2_001));
+}

@@ -1,17 +1,19 @@
 //! A host for production, using tokio, real files and real clocks.
 //!
 //! Disk operations run on tokio's blocking pool. It requires Unix, because durable renames need a directory
-//! fsync.
+//! fsync. Bad records, quarantines, forks, failed batches and full tables are logged through `tracing`.
 
 mod disk;
 mod lock;
+mod log;
 
 use super::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle, FileRequest};
-use super::observe::CommitEvent;
+use super::observe::{CommitEvent, Reported};
 use super::{Host, Machine, Unscheduled};
 use crate::units::{MonotonicNs, WallMs};
 use disk::Files;
 use futures_util::future::BoxFuture;
+use log::Log;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -35,6 +37,7 @@ pub enum NativeError {
 pub struct NativeMachine {
     runtime: Handle,
     files: Arc<Files>,
+    log: Arc<Log>,
     booted: Instant,
     going_down: AtomicBool,
     /// An optional observer of commit events. It is called inline, so it must be fast.
@@ -69,6 +72,7 @@ impl NativeMachine {
         Ok(Arc::new(Self {
             runtime,
             files: Arc::new(Files::new(base, read_only)),
+            log: Arc::default(),
             booted: Instant::now(),
             going_down: AtomicBool::new(false),
             watch: OnceLock::new(),
@@ -129,7 +133,8 @@ impl Machine for NativeMachine {
     }
 
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        self.blocking(move |files| files.perform(request))
+        let log = Arc::clone(&self.log);
+        self.blocking(move |files| files.perform(request).inspect_err(|error| log.disk_error(error)))
     }
 
     fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
@@ -142,6 +147,11 @@ impl Machine for NativeMachine {
 
     fn observe(&self, event: CommitEvent<'_>) {
         self.watch.get().into_iter().for_each(|watch| watch(event));
+        self.log.observe(event);
+    }
+
+    fn report(&self, event: &dyn Reported) {
+        self.log.report(event);
     }
 }
 

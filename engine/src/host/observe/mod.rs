@@ -4,11 +4,13 @@
 //! An engine's behaviour never depends on whether it is observed. All durable engines report
 //! [`CommitEvent`]s, and each protection's own events implement [`Reported`].
 
+mod alert;
 mod commit;
 mod encode;
 
 pub use crate::compat::observe::*;
 
+pub use alert::Alert;
 pub use commit::{CommitEvent, CommitKind};
 pub use encode::{Encode, Event, number};
 
@@ -25,6 +27,11 @@ pub trait Reported: Event + Any + fmt::Debug {
     /// # Errors
     /// If writing to `out` fails.
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result;
+
+    /// How a real node logs the event. By default it does not.
+    fn alert(&self) -> Option<Alert> {
+        None
+    }
 }
 
 /// Whether a record tracks sequences that the node issued or accepted.

@@ -50,3 +50,16 @@ async fn a_failed_or_panicking_handler_is_counted_and_sends_nothing() {
     assert_eq!(bob.counters(), Counters { handlers_failed: 2, ..Counters::default() });
     assert_eq!((world.count(HandlerEnded), world.count(Answered)), (2, 2));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_full_backlog_drops_messages_until_a_handler_ends() {
+    let world = World::new();
+    world.wire(|_| Wire::Loses);
+    let bob = world.device(BOB, ReceiptsConfig::SEED, in_20_s);
+    let receive = |id| bob.receive_within(1, Sender::Bound(ALICE), &frame(Kind::Ordinary, id, 1));
+    assert_eq!([receive(1), receive(2)], [Ok(Received::Recorded), Err(NotTaken::Busy)]);
+    world.pass(20_001).await;
+    assert_eq!(world.count(ReceiptKind::Answered), 1);
+    assert_eq!(receive(2), Ok(Received::Recorded));
+    assert_eq!(bob.traffic().dropped["busy"], 1);
+}

@@ -118,3 +118,15 @@ async fn two_devices_that_introduce_each_other_at_once_both_get_their_receipts()
     let (one, other) = both.await;
     assert_eq!([one.unwrap(), other.unwrap()], [Delivery::Acknowledged { attempt: 1 }; 2]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_message_without_a_receipt_is_handled_but_never_answered_or_retried() {
+    let world = World::new();
+    let alice = world.device(ALICE, ReceiptsConfig { waits: 0, ..ReceiptsConfig::SEED }, at_once);
+    let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
+    assert_eq!(alice.send_without_receipt(BOB, message(Kind::Ordinary, 1)).await.unwrap(), Delivery::Sent);
+    world.pass(60_000).await;
+    assert_eq!([ReceiptKind::HandlerEnded, ReceiptKind::Answered].map(|kind| world.count(kind)), [1, 0]);
+    assert_eq!(alice.traffic(), Traffic { sent_unproven: 1, ..Traffic::default() });
+    assert_eq!(bob.traffic(), Traffic { recorded: 1, ..Traffic::default() });
+}

@@ -44,3 +44,15 @@ fn zero_selects_the_default_limit_and_a_negative_limit_refuses_everything() {
     assert_eq!(submit(&none, 0), full(0));
     assert_eq!(none.handled().len(), 0);
 }
+
+#[test]
+fn the_counters_match_the_answers() {
+    let server = limited(2);
+    let rejected = Submission { handler: Handler::Rejects, certificate: Some(1), ..message(2) };
+    for submission in [message(1), message(1), rejected, message(3), message(4)] {
+        server.answer(submission);
+    }
+    let refused = [("already-received", 1), ("full", 2)].into();
+    let expected = Counters { accepted: 1, rejected: 1, cancelled: 0, refused, ids: 2, signers: 1 };
+    assert_eq!(server.registry.counters(), expected);
+}

@@ -5,13 +5,17 @@ use crate::host::Host;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use bytes::Bytes;
 
+/// The checksum also covers this, so that neither zeros nor another file's content can pass.
+const CHECKSUM_DOMAIN: &[u8] = b"groundhog:boot-counter";
+
 /// Increments the counter in `directory` and returns its new value once that is durable. The first value is 1.
 ///
-/// The parent of `directory` must exist. No crash or power failure makes a value repeat. The file has no checksum,
-/// so a value can repeat if the file is corrupted, deleted or restored from a backup.
+/// The parent of `directory` must exist. No crash or power failure makes a value repeat. A value can repeat if the
+/// file is deleted or restored from a backup.
 ///
 /// # Errors
-/// The [`DiskError`] of the first operation that fails.
+/// The [`DiskError`] of the first operation that fails. A damaged counter is an error of kind `Io`, and its file is
+/// left unchanged: replace it with a value above any that was used, as eight big-endian bytes.
 pub async fn next_incarnation(host: &Host, directory: &DiskPath, bugs: Bugs) -> Result<u64, DiskError> {
     if bugs.has(Bug::NamespaceForgetsAtRestart) {
         return Ok(1);
@@ -21,7 +25,7 @@ pub async fn next_incarnation(host: &Host, directory: &DiskPath, bugs: Bugs) -> 
         host.flush_directory(&parent).await?;
     }
     let path = directory.join("epoch");
-    let incarnation = read_counter(host, &path).await?.wrapping_add(1);
+    let incarnation = read_counter(host, &path).await?.checked_add(1).ok_or_else(|| damaged(&path))?;
     let temporary = directory.join("epoch.new");
     write_counter(host, &temporary, incarnation).await?;
     host.rename(&temporary, &path).await?;
@@ -33,13 +37,31 @@ async fn read_counter(host: &Host, path: &DiskPath) -> Result<u64, DiskError> {
     let Some(file) = tolerate(DiskErrorKind::NotFound, host.open(path).await)? else { return Ok(0) };
     let content = host.read(file).await;
     host.close(file);
-    Ok(content?.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)))
+    decode(&content?).ok_or_else(|| damaged(path))
+}
+
+fn damaged(path: &DiskPath) -> DiskError {
+    DiskError { kind: DiskErrorKind::Io, operation: "trust the damaged boot counter in", path: path.clone() }
+}
+
+fn encode(value: u64) -> Bytes {
+    let value = value.to_be_bytes();
+    let checksum = crc32fast::hash(&[CHECKSUM_DOMAIN, &value].concat());
+    [&value[..], &checksum.to_be_bytes()].concat().into()
+}
+
+/// Earlier releases stored the value without a checksum. None of them stored 0.
+fn decode(content: &[u8]) -> Option<u64> {
+    let (value, checksum) = content.split_first_chunk()?;
+    let value = u64::from_be_bytes(*value);
+    let is_intact = checksum.is_empty() || encode(value) == content;
+    (is_intact && value > 0).then_some(value)
 }
 
 async fn write_counter(host: &Host, path: &DiskPath, value: u64) -> Result<(), DiskError> {
     tolerate(DiskErrorKind::NotFound, host.remove(path).await)?;
     let file = host.create(path).await?;
-    let mut result = host.write(file, 0, Bytes::copy_from_slice(&value.to_be_bytes())).await;
+    let mut result = host.write(file, 0, encode(value)).await;
     if result.is_ok() {
         result = host.flush(file).await;
     }
@@ -52,5 +74,41 @@ fn tolerate<T>(expected: DiskErrorKind, result: Result<T, DiskError>) -> Result<
     match result {
         Err(error) if error.kind == expected => Ok(None),
         result => result.map(Some),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::host::test_machine::TestMachine;
+
+    /// The next incarnation if the counter's file holds `content`.
+    async fn next_after(content: &[u8]) -> Result<u64, DiskError> {
+        let machine = TestMachine::new();
+        let directory = DiskPath::new("namespace");
+        assert_eq!(next_incarnation(&machine.host(), &directory, Bugs::NONE).await, Ok(1));
+        machine.put(&directory.join("epoch"), content);
+        next_incarnation(&machine.host(), &directory, Bugs::NONE).await
+    }
+
+    #[tokio::test]
+    async fn a_counter_resumes_with_or_without_a_checksum() {
+        assert_eq!(next_after(&encode(7)).await, Ok(8));
+        assert_eq!(next_after(&7_u64.to_be_bytes()).await, Ok(8));
+    }
+
+    #[tokio::test]
+    async fn a_damaged_or_exhausted_counter_gives_no_incarnation() {
+        let intact = encode(7).to_vec();
+        let mut cases =
+            vec![vec![], vec![0; 8], vec![0; 12], intact[..10].to_vec(), encode(u64::MAX).to_vec()];
+        for bit in 0..8 * intact.len() {
+            let mut flipped = intact.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            cases.push(flipped);
+        }
+        for content in cases {
+            assert!(next_after(&content).await.is_err(), "{content:?}");
+        }
     }
 }

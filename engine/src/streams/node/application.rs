@@ -1,5 +1,6 @@
 //! The interface between a node and the code that handles its messages.
 
+use super::SignError;
 use crate::host::observe::RecordName;
 use crate::identity::Did;
 use crate::streams::AdmitError;
@@ -77,6 +78,8 @@ pub enum Step<'a> {
     },
     /// [`Application::admission_timeout`] expired.
     TimedOut,
+    /// It is a lookup that exceeds the chunk size and cannot be split, so it was dropped.
+    NotForwarded(&'a SignError),
 }
 
 crate::named! {

@@ -73,6 +73,13 @@ struct Submitted<Tag> {
     admission: Option<Admitting>,
 }
 
+/// Whether this is a chunk of a lookup that a relay has split. The relay does not know where the lookup ends, so it
+/// signs the envelopes for itself, and they end where their header says.
+fn is_split_by_relay(message: &Verified) -> bool {
+    let transaction = message.transaction();
+    transaction.kind() == MessageKind::Chunk && transaction.destination == message.stream().origin
+}
+
 impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
     async fn submit_frames(&self) {
         while let Some(Frame { bytes, route, mut tag }) = self.transport.receive().await {
@@ -102,7 +109,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let ends_here = match route {
             Route::Hold => true,
             // A lookup is signed for its first hop, so only the header can say where it ends.
-            _ if kind.finds_its_end() => route == Route::Local,
+            _ if kind.finds_its_end() || is_split_by_relay(&message) => route == Route::Local,
             _ => is_signed_for_us,
         };
         if !ends_here {
@@ -140,11 +147,13 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let Some(payload) = self.reassemble(chunk, tag)? else { return Ok(None) };
         let message = self.verify(payload).await?;
         let destination = message.transaction().destination;
-        if destination != node.streams.config.account {
+        let is_lookup = message.transaction().kind().finds_its_end();
+        let is_relayed_lookup = is_lookup && is_split_by_relay(chunk);
+        if destination != node.streams.config.account && !is_relayed_lookup {
             return Err(ReceiveError::OtherDestination(destination));
         }
         // A lookup's chunks are signed for its first hop, which must pass it on as if it had arrived whole.
-        if route == Route::Forward && message.transaction().kind().finds_its_end() {
+        if route == Route::Forward && is_lookup {
             self.forward(&message, tag).await;
             return Ok(None);
         }
@@ -176,8 +185,9 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         self.node.with_verifier(payload.decoding_work(), |verifier| verifier.verify(payload, now)).await
     }
 
-    /// Signs a message as its latest hop and passes it on. A relay's tables do not change.
-    async fn forward(&self, message: &Verified, tag: &T::Tag) {
+    /// Signs a message as its latest hop and passes it on, in chunks if it is a long lookup. A relay's tables do not
+    /// change.
+    async fn forward(&self, message: &Verified, tag: &mut T::Tag) {
         let node = self.node;
         let signer = (node.signer)();
         if node.has(Bug::HopAdmits) {
@@ -186,10 +196,20 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             let arrival = Arrival { introducer: source.introducer, link: link.as_deref(), witness: &signer };
             drop(node.streams.admit_here(message, arrival));
         }
-        let StreamsConfig { network_id, crypto, .. } = node.streams.config;
+        let StreamsConfig { network_id, crypto, account, .. } = node.streams.config;
         let payload = Payload::sign(message.transaction().clone(), &signer, network_id, crypto);
-        node.streams.host.charge(payload.signing_work()).await;
-        self.transport.forward(tag, payload);
+        let mut work = payload.signing_work();
+        let chunks = if message.transaction().kind().finds_its_end() {
+            node.split(&payload, account, &signer, &mut work)
+        } else {
+            Ok(None)
+        };
+        node.streams.host.charge(work).await;
+        match chunks {
+            Ok(None) => self.transport.forward(tag, payload),
+            Ok(Some(chunks)) => self.transport.forward_chunks(tag, chunks),
+            Err(error) => self.application.observe(tag, Step::NotForwarded(&error)),
+        }
     }
 
     /// Stages an admission and queues the message for the second stage.

@@ -66,7 +66,7 @@ impl Node {
         }
     }
 
-    /// Splits outgoing payloads that are longer than `chunk_bytes`. By default, every message is one frame.
+    /// Splits outgoing payloads and relayed lookups that are longer than `chunk_bytes`. By default, every message is one frame.
     ///
     /// If [`cut`](super::chunks::cut) does not allow this size, [`Node::sign`] fails for those payloads.
     #[must_use]

@@ -10,7 +10,7 @@ use crate::streams::payload::Payload;
 use crate::streams::transaction::{Draft, DraftError, Transaction};
 use crate::streams::{Reserving, StreamsConfig};
 use bytes::Bytes;
-use smallvec::SmallVec;
+use smallvec::{SmallVec, smallvec};
 use std::num::NonZeroU64;
 
 /// A message that is ready to send. To retry, send the same frames again.
@@ -62,19 +62,34 @@ impl Node {
         let signer = (self.signer)();
         let mut work = Work::default();
         let payload = self.sign_payload(draft, &signer, &mut work)?;
-        let mut frames = SmallVec::new();
-        match self.chunk_bytes {
-            Some(chunk_bytes) if payload.encoded().len() > chunk_bytes => {
-                for chunk in cut(&payload, chunk_bytes)? {
-                    // An envelope repeats the message's sequence number, so it needs no reservation.
-                    let envelope = Draft { data: &chunk.encode(), ..*draft };
-                    frames.push(self.sign_payload(&envelope, &signer, &mut work)?.encoded().clone());
-                }
-            }
-            _ => frames.push(payload.encoded().clone()),
-        }
+        let frames = match self.split(&payload, draft.destination, &signer, &mut work)? {
+            Some(envelopes) => envelopes.iter().map(|envelope| envelope.encoded().clone()).collect(),
+            None => smallvec![payload.encoded().clone()],
+        };
         self.streams.host.charge(work).await;
         Ok(Signed { transaction: payload.transaction, frames })
+    }
+
+    /// Splits a payload into chunk envelopes for `destination`. Returns `None` if it fits the chunk size.
+    pub(super) fn split(
+        &self,
+        payload: &Payload,
+        destination: Did,
+        signer: &Signer,
+        work: &mut Work,
+    ) -> Result<Option<Vec<Payload>>, SignError> {
+        let Some(chunk_bytes) = self.chunk_bytes.filter(|limit| payload.encoded().len() > *limit) else {
+            return Ok(None);
+        };
+        // An envelope repeats the message's sequence number, so it needs no reservation.
+        let Transaction { id, sequence, reply_via, issued, lifetime_ms, .. } = payload.transaction;
+        let mut envelopes = Vec::new();
+        for chunk in cut(payload, chunk_bytes)? {
+            let draft =
+                Draft { destination, id, sequence, reply_via, data: &chunk.encode(), issued, lifetime_ms };
+            envelopes.push(self.sign_payload(&draft, signer, work)?);
+        }
+        Ok(Some(envelopes))
     }
 
     /// Signs a draft twice: as its origin and as its first hop.

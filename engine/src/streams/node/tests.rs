@@ -25,6 +25,7 @@ struct Script {
     timeout: Option<Duration>,
     log: Mutex<Vec<&'static str>>,
     released: Mutex<Vec<usize>>,
+    forwarded: Arc<Mutex<Vec<Bytes>>>,
 }
 
 impl Script {
@@ -61,6 +62,7 @@ impl Transport for Script {
 
     fn forward(&self, _: &usize, payload: Payload) {
         assert_eq!(&payload.seal.delegation, receiver().delegation());
+        locked(&self.forwarded).push(payload.encoded().clone());
         self.log("forwarded");
     }
 
@@ -151,6 +153,32 @@ async fn a_lookup_ends_where_its_header_says_whether_whole_or_chunked() {
             assert_eq!(receive(&node, route, &frames).await, [expected], "{length} bytes");
         }
     }
+}
+
+#[tokio::test]
+async fn a_relay_splits_a_long_lookup_and_its_last_hop_dispatches_it_once() {
+    let frames = first_of_kind(MessageKind::SearchEntry, receiver().account(), 6000).await;
+    let relay = boot(&TestMachine::new(), receiver()).await.with_chunk_bytes(1024);
+    let script = Script::default();
+    let forwarded = Arc::clone(&script.forwarded);
+    script.run(&relay, Route::Forward, &frames).await;
+    let chunks = locked(&forwarded).clone();
+    assert_eq!(chunks.len(), frames.len());
+    assert!(chunks.iter().all(|chunk| chunk.len() < 2048));
+    assert_eq!(receive(&relay, Route::Forward, &chunks).await, vec!["forwarded"; chunks.len()]);
+
+    let machine = TestMachine::new();
+    for expected in ["dispatched", "replay"] {
+        let last_hop = boot(&machine, Arc::new(signer(5, 6))).await;
+        assert_eq!(receive(&last_hop, Route::Local, &chunks).await, [expected]);
+    }
+}
+
+#[tokio::test]
+async fn only_a_lookup_may_end_elsewhere_in_chunks_that_are_signed_for_their_sender() {
+    let frames = first_message(signer(1, 2).account(), 3000).await;
+    let node = boot(&TestMachine::new(), receiver()).await;
+    assert_eq!(receive(&node, Route::Local, &frames).await, ["other-destination"]);
 }
 
 #[tokio::test]

@@ -27,9 +27,17 @@ pub trait Transport: Sync {
 
     /// Sends a payload to its next hop. The node has verified it and signed it as a relay.
     ///
-    /// Only called for [`Route::Forward`]. A lookup that arrived in chunks is forwarded whole. The default implementation
-    /// discards the payload.
+    /// Only called for [`Route::Forward`]. The default implementation discards the payload.
     fn forward(&self, _tag: &Self::Tag, _payload: Payload) {}
+
+    /// Sends the chunks of a lookup that exceeds this node's chunk size. They must all take the same route.
+    ///
+    /// The default implementation calls [`forward`](Self::forward) for each chunk in order.
+    fn forward_chunks(&self, tag: &Self::Tag, chunks: Vec<Payload>) {
+        for chunk in chunks {
+            self.forward(tag, chunk);
+        }
+    }
 
     /// Stores mail for an absent node. This node has admitted it, so a replay is not stored again.
     ///

@@ -1,6 +1,6 @@
 //! Checks `recovery/delivers`.
 
-use crate::invariants::{EffectKind, View};
+use crate::invariants::{EffectCause, FileId, LoadedRecord, RecordImage, View};
 use crate::ledger::loss::LossCause;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::prelude::*;
@@ -12,13 +12,6 @@ use groundhog_engine::store::name::record_name;
 
 /// The refusal reason of a message that its sender [withholds](Peer::withhold).
 pub const WITHHELD: &str = "withheld";
-
-/// Applies only to a program that has a [`Program::LEASE_KEY`].
-pub(crate) const SILENT_AFTER_FAILED_READ: Deviation = Deviation {
-    id: "silent-after-failed-read",
-    means: "A node could not read its lease when it started, so it does not know its last sequence and sends nothing until it restarts.",
-    invariants: &[Delivers::ID],
-};
 
 /// A node may notice a past fault only when it next uses its disk, so this many restarts still belong to its recovery.
 const TOLERATED_RESTARTS: u32 = 1;
@@ -112,6 +105,14 @@ impl NewMessage {
     }
 }
 
+/// Whether only a passing read error kept the boot from loading a record that is intact.
+fn is_readable_again(view: &dyn View, node: NodeId, record: &LoadedRecord) -> bool {
+    let effects = view.effects_on(node, FileId::Record(record.name), Life(0));
+    let is_harmless = |cause: EffectCause| cause == EffectCause::ReadError || !cause.is_unavoidable();
+    record.damage.iter().chain(&effects).all(|effect| is_harmless(effect.cause))
+        && matches!(view.visible_image(node, record.name), RecordImage::Whole { .. })
+}
+
 impl Judge for Delivers {
     const ID: &'static str = "recovery/delivers";
     const COUNTS_CASES: bool = true;
@@ -180,16 +181,11 @@ impl Judge for Delivers {
             let suspects: &[NodeId] = if is_withheld { &[from] } else { &[from, to] };
             let lease = self.lease.filter(|_| is_withheld).map(|name| found.view.loaded_record(from, name));
             let is_damaged = match &lease {
-                Some(lease) => lease.is_bad() && !lease.damage.is_empty(),
+                Some(lease) => {
+                    lease.is_bad() && !lease.damage.is_empty() && !is_readable_again(found.view, from, lease)
+                }
                 None => suspects.iter().any(|node| recovery::has_read_corruption(found.view, *node)),
             };
-            if lease
-                .is_some_and(|lease| lease.damage.iter().any(|effect| effect.kind == EffectKind::Unreadable))
-            {
-                found.checked();
-                found.tolerated(SILENT_AFTER_FAILED_READ.id);
-                continue;
-            }
             let is_full = suspects.iter().any(|node| self.recovery.of(*node).is_disk_full);
             if !found.checked_if(are_ready && !is_damaged && !is_full && !is_skewed) {
                 continue;

@@ -14,8 +14,6 @@ pub(super) use accepted::AcceptedAsGuaranteed;
 pub use acted_once::ActedOnce;
 pub(super) use authentic::Authentic;
 pub(super) use delivers::Delivers;
-#[cfg(feature = "guard")]
-pub(crate) use delivers::SILENT_AFTER_FAILED_READ;
 pub use delivers::WITHHELD;
 pub use explained::Explained;
 pub use refusal_bound::REFUSED_NEW;

@@ -55,6 +55,7 @@ impl fmt::Display for Call {
 /// A step of a call, as an observation. A `ticket` pairs a call with its result.
 pub(super) enum Step {
     Decided(Call, Verdict),
+    /// A call to [`Guard::issue`] begins or resumes.
     Issuing {
         ticket: u64,
         count: u64,
@@ -146,8 +147,12 @@ impl ObservedGuard {
 
     pub async fn issue(&self, count: NonZeroU64) -> Result<Issued, IssueError> {
         let ticket = self.next_ticket.fetch_add(1, Ordering::Relaxed);
-        self.peer.observe(&Step::Issuing { ticket, count: count.get() });
-        let result = self.guard.issue(count).await;
+        let mut issue = pin!(self.guard.issue(count));
+        let result = poll_fn(|task| {
+            self.peer.observe(&Step::Issuing { ticket, count: count.get() });
+            issue.as_mut().poll(task)
+        })
+        .await;
         self.peer.observe(&Step::Issued { ticket, result: result.clone() });
         result
     }

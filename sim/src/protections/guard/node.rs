@@ -16,7 +16,7 @@ use groundhog_engine::guard::regime::Shown;
 use groundhog_engine::guard::{Connection, Guard, GuardConfig, IssueError, OpenError};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::{Reported, Whose};
-use groundhog_engine::identity::signing::{Crypto, KeyPair, PublicKey, Signature};
+use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::fmt;
@@ -146,7 +146,7 @@ impl Node {
         let signed = Envelope::sign(&self.keys, (sequence, stamped), content, NETWORK, self.peer.crypto());
         let (node, life) = (self.peer.id(), self.peer.life());
         self.peer.see(&Observed::Signed { message: message.id, node, life, sequence, stamped });
-        let bytes = encode(&signed);
+        let bytes = signed.encode();
         for copy in 0..self.config.copies {
             if copy > 0 {
                 host.sleep(Duration::from_millis(self.config.again_ms)).await;
@@ -169,7 +169,7 @@ impl Node {
         let now = self.peer.host().wall_now();
         let (node, life) = (self.peer.id(), self.peer.life());
         self.peer.see(&Observed::Arrived { message, node, life, copy, now });
-        let mut envelope = decode(&packet.bytes).expect("nodes send only well-formed packets");
+        let mut envelope = Envelope::decode(&packet.bytes).expect("nodes send only well-formed packets");
         let signer = Did::parse(&envelope.from).expect("nodes send their own name");
         let shown = self.config.checks_counters(node, life).then(|| {
             let is_legacy = self.config.is_legacy(packet.from, packet.from_life);
@@ -199,31 +199,6 @@ impl Node {
 
 /// The length of a DID as text: `0x` and 40 digits.
 const NAME_BYTES: usize = 42;
-
-fn encode(envelope: &Envelope) -> Bytes {
-    let Envelope { from, key, sequence, stamped, kind, payload, signature } = envelope;
-    let numbers = [sequence.0, stamped.0].map(u64::to_be_bytes);
-    [from.as_bytes(), &key.0, &signature.0, numbers.as_flattened(), &[*kind], payload].concat().into()
-}
-
-/// Decodes an envelope, or returns `None` if the bytes are malformed.
-fn decode(bytes: &Bytes) -> Option<Envelope> {
-    let (from, rest) = bytes.split_at_checked(NAME_BYTES)?;
-    let (key, rest) = rest.split_first_chunk()?;
-    let (signature, rest) = rest.split_first_chunk()?;
-    let (sequence, rest) = rest.split_first_chunk()?;
-    let (stamped, rest) = rest.split_first_chunk()?;
-    let (kind, payload) = rest.split_first()?;
-    Some(Envelope {
-        from: std::str::from_utf8(from).ok()?.into(),
-        key: PublicKey(*key),
-        sequence: Sequence(u64::from_be_bytes(*sequence)),
-        stamped: WallMs(u64::from_be_bytes(*stamped)),
-        kind: *kind,
-        payload: bytes.slice_ref(payload),
-        signature: Signature(*signature),
-    })
-}
 
 /// The same envelope under another spelling of its sender's name, which no signature covers.
 pub(super) fn respelled(bytes: &Bytes) -> Bytes {

@@ -54,6 +54,10 @@ pub(super) enum Call {
         message: Message,
         jitter: Jitter,
     },
+    SendWithoutReceipt {
+        to: Did,
+        message: Message,
+    },
     SendEnded {
         to: Did,
         id: MessageId,
@@ -104,6 +108,18 @@ pub(super) enum SendResult {
     NotSent,
     Refused(NoPlace),
     Cancelled,
+}
+
+impl SendResult {
+    fn of(result: Result<Delivery, SendError>) -> Self {
+        match result {
+            Ok(Delivery::Acknowledged { attempt }) => Self::Acknowledged { attempt },
+            Ok(Delivery::Sent) => Self::Sent,
+            Err(SendError::TimedOut { attempts }) => Self::TimedOut { attempts },
+            Err(SendError::NotSent(_)) => Self::NotSent,
+            Err(SendError::NoPlace(reason)) => Self::Refused(reason),
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -165,17 +181,18 @@ impl ObservedReceipts {
         let id = message.id;
         self.observer.observe(Call::Send { to, message: message.clone(), jitter });
         let result = select_biased! {
-            result = self.receipts.send(to, message, jitter).fuse() => match result {
-                Ok(Delivery::Acknowledged { attempt }) => SendResult::Acknowledged { attempt },
-                Ok(Delivery::Sent) => SendResult::Sent,
-                Err(SendError::TimedOut { attempts }) => SendResult::TimedOut { attempts },
-                Err(SendError::NotSent(_)) => SendResult::NotSent,
-                Err(SendError::NoPlace(reason)) => SendResult::Refused(reason),
-            },
+            result = self.receipts.send(to, message, jitter).fuse() => SendResult::of(result),
             () = cancellation.fuse() => SendResult::Cancelled,
         };
         self.observer.observe(Call::SendEnded { to, id, result });
         result
+    }
+
+    pub async fn send_without_receipt(&self, to: Did, message: Message) {
+        let id = message.id;
+        self.observer.observe(Call::SendWithoutReceipt { to, message: message.clone() });
+        let result = SendResult::of(self.receipts.send_without_receipt(to, message).await);
+        self.observer.observe(Call::SendEnded { to, id, result });
     }
 
     pub fn receive(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {

@@ -4,6 +4,7 @@ use super::model::Decision;
 use crate::program::prelude::*;
 
 pub(super) const DEFAULT_TABLE_FULL: &str = "guard/default-table-full";
+pub(super) const ROOM_BESIDE_DORMANT: &str = "guard/room-beside-dormant";
 
 pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
     Point {
@@ -35,6 +36,12 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
         says: "A peer was refused because a table of the default size was full.",
         scenarios: &["guard-defaults"],
         per_thousand_seeds: 500,
+    },
+    Point {
+        id: ROOM_BESIDE_DORMANT,
+        says: "A message was accepted while a guard knew more peers than its limit, because dormant ones do not count.",
+        scenarios: &["guard-edges"],
+        per_thousand_seeds: 20,
     },
 ];
 

@@ -21,7 +21,6 @@ mod wait_ends;
 
 pub(super) use coverage::COVERAGE;
 
-use crate::program::SILENT_AFTER_FAILED_READ;
 use crate::program::prelude::*;
 use acted_once::ActedOnce;
 use blames_nobody::BlamesNobody;
@@ -121,5 +120,9 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
         means: "A message was overtaken in flight, and the filter of accepted sequences gave a false positive or no longer covered it.",
         invariants: &[TrueRefusal::ID],
     },
-    SILENT_AFTER_FAILED_READ,
+    Deviation {
+        id: "silent-after-failed-read",
+        means: "No longer tolerated: a guard reads its lease again after a failed read. Scenarios and plans may still name it.",
+        invariants: &["recovery/delivers"],
+    },
 ];

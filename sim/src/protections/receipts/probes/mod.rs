@@ -2,6 +2,9 @@
 
 mod device;
 mod flood;
+mod introduction;
+
+pub(super) use introduction::CheckedReply;
 
 use super::Config;
 use super::calls::{CopyTag, Instance, ObservedReceipts, Observer};
@@ -51,6 +54,8 @@ pub(super) async fn run(peer: Peer, config: Config) {
         prober.probe().await;
     }
     prober.settle().await;
+    prober.exchange_without_receipts().await;
+    introduction::probe(&prober.peer);
     // Last, so that an entry which the probes have leaked makes a table fill early.
     if config.faults.probe_floods == 1 {
         prober.flood().await;
@@ -183,6 +188,20 @@ impl Prober {
             };
             receipts.send(to, Message { kind, id, body }, jitter, cancellation).await;
         });
+    }
+
+    /// Sends a message of each kind without a receipt, and receives two copies of one.
+    async fn exchange_without_receipts(&mut self) {
+        for kind in KINDS {
+            let attempt = Attempt { peer: Did([0xee; 20]), number: 0, ..self.fresh_attempt(kind) };
+            let message = Message { kind, id: attempt.message, body: Bytes::new() };
+            self.receipts.send_without_receipt(attempt.peer, message).await;
+            for _ in 0..2 {
+                self.deliver(attempt, true, Script::Succeed);
+                self.sleep(MIN_PAUSE).await;
+            }
+        }
+        self.settle().await;
     }
 
     /// Answers a recent attempt, sometimes as its window closes, and often first with a receipt that is almost right.

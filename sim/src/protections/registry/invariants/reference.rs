@@ -89,7 +89,8 @@ struct RegistryModel {
     overdue: FxHashSet<engine::MessageId>,
     /// The ids that have expired during the current call.
     expired: Vec<engine::MessageId>,
-    newest_certificates: BTreeMap<[u8; 32], u64>,
+    /// Each signer's newest certificate number, and the latest expiry of its reserved messages.
+    newest_certificates: BTreeMap<[u8; 32], (u64, u32)>,
     /// After the first difference, the model no longer describes the registry.
     has_diverged: bool,
 }
@@ -201,18 +202,30 @@ impl RegistryModel {
         } else if self.reserved.len() == config.entries() {
             Err(NotReserved::Full { entries: config.entries() })
         } else if let Some(Certificate { signer, number }) = certificate
-            && let Some(&newest) = self.newest_certificates.get(&signer)
+            && let Some(&(newest, _)) = self.newest_certificates.get(&signer)
             && newest > number
         {
             Err(NotReserved::OldCertificate { number, newest })
         } else {
-            if let Some(Certificate { signer, number }) = certificate {
-                self.newest_certificates.insert(signer, number);
+            if let Some(certificate) = certificate {
+                self.remember(certificate, expires_at_s, config.entries());
             }
             self.reserved.insert((expires_at_s, id));
             self.running.insert(id);
             Ok(())
         }
+    }
+
+    /// Beyond `limit` signers, forgets the other signer whose messages expire first.
+    fn remember(&mut self, Certificate { signer, number }: Certificate, expires_at_s: u32, limit: usize) {
+        let before = self.newest_certificates.remove(&signer);
+        if self.newest_certificates.len() == limit {
+            let signers = self.newest_certificates.iter().map(|(signer, (_, until_s))| (*until_s, *signer));
+            let (_, evicted) = signers.min().expect("a registry that reserves has room for one id");
+            self.newest_certificates.remove(&evicted);
+        }
+        let until_s = before.map_or(expires_at_s, |(_, until_s)| until_s.max(expires_at_s));
+        self.newest_certificates.insert(signer, (number, until_s));
     }
 }
 

@@ -6,7 +6,6 @@ use crate::invariants::Deviation;
 pub const TWO_ALLOCATORS: &str = "forks-by-two-allocators";
 pub(super) const ROLLED_BACK: &str = "rolled-back-by-lying-flush";
 pub(super) const DAMAGED_RECORD: &str = "damaged-record";
-pub(super) const DAMAGED_EPOCH: &str = "damaged-epoch";
 pub(super) const UNREADABLE_RECORD: &str = "unreadable-record";
 pub(super) const UNAVAILABLE_STREAM: &str = "unavailable-stream";
 pub(super) const CHANGED_EXTERNALLY: &str = "record-changed-externally";
@@ -55,8 +54,8 @@ deviations! {
         "A stream whose record was damaged on disk is refused until an operator clears it.",
         from "streams/old-or-new" "streams/available" "streams/lease" "streams/refusal-true" "streams/mail" "commit/release"
             "store/markers";
-    DAMAGED_EPOCH, under Damage,
-        "The reference namespace's boot counter has no checksum. If it is damaged, an epoch can repeat, and that epoch's payloads can be acted on again.",
+    "damaged-epoch",
+        "No longer tolerated: a damaged boot counter is detected, and its namespace does not open. Scenarios and plans may still name it.",
         from "streams/namespace-once";
     UNREADABLE_RECORD, under FailedRead,
         "A stream whose record could not be read when the store was opened is refused until the node restarts.",

@@ -1,7 +1,7 @@
 //! `streams/namespace-once`: a namespace with its own replay protection acts on each payload at most once,
 //! across connections, reconnects, envelopes and restarts.
 
-use super::deviations::{DAMAGED_EPOCH, ROLLED_BACK, TWO_ALLOCATORS};
+use super::deviations::{ROLLED_BACK, TWO_ALLOCATORS};
 use super::prelude::*;
 use crate::invariants::{EffectCause, EffectKind};
 
@@ -14,15 +14,15 @@ pub struct NamespaceOnce {
     acted: FxHashMap<(NodeId, [u8; 32]), (SimTime, Life)>,
 }
 
-/// An epoch can repeat if a boot after the first act has read a wrong counter.
+/// An epoch can repeat if a boot after the first act has read an earlier counter. A damaged one must be detected.
 fn repeated_epoch(node: NodeId, first_act: Life, now: &Now<'_>) -> Option<&'static str> {
     let damage = now.view.damage_read(node, Life(first_act.0 + 1));
     let mut of_counter = damage.iter().filter(|effect| effect.path.name() == EPOCH_FILE);
-    Some(match of_counter.rfind(|effect| effect.kind != EffectKind::Unreadable)?.cause {
-        EffectCause::LyingFlush => ROLLED_BACK,
-        EffectCause::Backup => TWO_ALLOCATORS,
-        _ => DAMAGED_EPOCH,
-    })
+    match of_counter.rfind(|effect| effect.kind != EffectKind::Unreadable)?.cause {
+        EffectCause::LyingFlush => Some(ROLLED_BACK),
+        EffectCause::Backup => Some(TWO_ALLOCATORS),
+        _ => None,
+    }
 }
 
 impl Monitor for NamespaceOnce {

@@ -141,10 +141,14 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Queues a payload that a relay has verified and signed.
-    pub(super) fn relay_on(&mut self, relay: NodeId, inbound: &Inbound, payload: Bytes) {
+    /// Queues a payload that a relay has verified and signed, or the chunks into which it has split one.
+    pub(super) fn relay_on(&mut self, relay: NodeId, inbound: &Inbound, payloads: &[Bytes]) {
         let tag = Tag { in_order: false, out_of_band: false, ..inbound.tag };
-        let frames = smallvec![Queued { message: inbound.message, bytes: payload, tag }];
+        let frames = payloads.iter().zip(0_u32..).map(|(bytes, index)| {
+            let piece = if payloads.len() > 1 { Some(index) } else { tag.piece };
+            Queued { message: inbound.message, bytes: bytes.clone(), tag: Tag { piece, ..tag } }
+        });
+        let frames = frames.collect();
         if tag.hops > 0 {
             return self.push_by_ring(relay, frames);
         }

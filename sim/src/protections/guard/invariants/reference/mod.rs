@@ -11,9 +11,9 @@ mod running;
 mod stored;
 mod tables;
 
-use super::coverage::DEFAULT_TABLE_FULL;
+use super::coverage::{DEFAULT_TABLE_FULL, ROOM_BESIDE_DORMANT};
 use crate::accounts::account;
-use crate::invariants::{InvariantKind, View};
+use crate::invariants::{EffectKind, InvariantKind, View};
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
 use crate::protections::guard::calls::{Call, Step};
@@ -197,7 +197,9 @@ impl Phase {
         let tables = startup
             .finish(loaded, context.names, version, config.limits, context.monotonic_ns())
             .map_err(|(record, mismatch)| (Some(record), mismatch))?;
-        Ok(Self::Running(Box::new(RunningGuard::new(tables))))
+        let lease = context.view.loaded_record(context.node, context.names.own);
+        let is_lease_unread = lease.damage.iter().any(|effect| effect.kind == EffectKind::Unreadable);
+        Ok(Self::Running(Box::new(RunningGuard::new(tables, is_lease_unread))))
     }
 }
 
@@ -270,6 +272,12 @@ impl Judge for Verdicts {
                 && *peers == GuardLimits::default().max_peers
             {
                 found.reached(DEFAULT_TABLE_FULL);
+            }
+            if let Phase::Running(guard) = &self.nodes[node.index()]
+                && verdict.is_ok()
+                && guard.exceeds_peer_limit()
+            {
+                found.reached(ROOM_BESIDE_DORMANT);
             }
             found.checked_if(matches!(self.nodes[node.index()], Phase::Running(_)));
         }

@@ -22,6 +22,8 @@ pub(super) struct PeerStatus {
     pub quarantined_until_ns: u64,
     pub idle_since_ns: u64,
     pub is_unsupported: bool,
+    /// Whether only its regime is kept, so that it does not count against the limit on peers.
+    pub is_dormant: bool,
     /// Whether an intact record exists, or is being written, under the canonical name.
     pub has_record: bool,
     /// Records under other spellings, which the next write removes.
@@ -76,13 +78,11 @@ impl PeerModel {
         next_matches() || (Some(&sequence) <= self.rotations.last() && next_matches())
     }
 
-    /// Whether a cleanup has anything to discard. A proven regime is never discarded.
+    /// Whether a cleanup removes the peer or makes it dormant.
     pub fn is_expired(&self, now_ns: u64, limits: &GuardLimits) -> bool {
         let status = &self.status;
         let expires_ns = status.idle_since_ns + limits.max_peer_age_ms * 1_000_000;
-        now_ns >= expires_ns.max(status.quarantined_until_ns)
-            && !status.is_unsupported
-            && (status.regime == Regime::Unproven || self.highest() > 0)
+        now_ns >= expires_ns.max(status.quarantined_until_ns) && !status.is_unsupported && !status.is_dormant
     }
 
     fn is_filter_full(&self) -> bool {

@@ -110,6 +110,7 @@ impl Startup {
                 quarantined_until_ns: now_ns + quarantine_ns,
                 idle_since_ns: now_ns,
                 is_unsupported: expected.hold == Hold::Unsupported,
+                is_dormant: false,
                 has_record: self.records.get(&name).is_some_and(Option::is_some),
                 aliases: records,
             };

@@ -3,10 +3,12 @@
 use super::commits::{Commits, Reply};
 use super::peer::Ruling;
 use super::stored::StoredRecords;
-use super::tables::Tables;
+use super::tables::{Lease, Tables};
 use super::{Context, Mismatch, expect_equal};
+use crate::invariants::RecordImage;
 use crate::program::prelude::*;
 use crate::protections::guard::calls::{Call, Provenance, Step, Verdict};
+use crate::protections::guard::format;
 use groundhog_engine::guard::conduct::Violation;
 use groundhog_engine::guard::events::{Decision, GuardEvent};
 use groundhog_engine::guard::regime::Shown;
@@ -26,6 +28,10 @@ pub(super) struct RunningGuard {
     stored: Option<StoredRecords>,
     /// The expected results of the calls to issue sequences that have not returned, by ticket.
     reservations: BTreeMap<u64, Reservation>,
+    /// The ticket and count of the call to issue sequences that is running.
+    issuing: Option<(u64, u64)>,
+    /// Whether the boot failed to read the lease, so that calls read it again.
+    is_lease_unread: bool,
     /// The end of the latest lease that a caller has seen become durable.
     durable_lease_end: u64,
     /// A reservation within that lease, whose release must be the next commit event.
@@ -85,8 +91,10 @@ fn describe_records(records: Vec<RecordName>) -> String {
 }
 
 impl RunningGuard {
-    pub fn new(tables: Tables) -> Self {
+    pub fn new(tables: Tables, is_lease_unread: bool) -> Self {
         Self {
+            is_lease_unread,
+            issuing: None,
             durable_lease_end: tables.lease.map_or(0, |lease| lease.end),
             tables,
             commits: Commits::default(),
@@ -98,6 +106,10 @@ impl RunningGuard {
             offender: None,
             has_disk_error: false,
         }
+    }
+
+    pub fn exceeds_peer_limit(&self) -> bool {
+        self.tables.exceeds_peer_limit()
     }
 
     pub fn report(&mut self, report: &GuardEvent, context: &Context<'_>) -> Result<(), Mismatch> {
@@ -113,6 +125,7 @@ impl RunningGuard {
             GuardEvent::Dropped { reason, .. } => self.dropped(reason, context)?,
             GuardEvent::Reserved { transition, first, last, lease, .. } => {
                 self.tables.transition = transition.0;
+                self.resume_after_read(context)?;
                 self.reserved([first.0, last.0, lease.0], context.names.own)?;
             }
             GuardEvent::Scored { peer, .. } => {
@@ -191,10 +204,33 @@ impl RunningGuard {
         )
     }
 
+    /// Predicts the result of a call that had to read the lease first. The first such call takes it from the disk.
+    fn resume_after_read(&mut self, context: &Context<'_>) -> Result<(), Mismatch> {
+        let Some((ticket, count)) = self.issuing else { return Ok(()) };
+        if !self.is_lease_unread {
+            return Ok(());
+        }
+        if self.tables.lease.is_none() {
+            let RecordImage::Whole { value, .. } =
+                context.view.visible_image(context.node, context.names.own)
+            else {
+                return Err("reserved a sequence although its lease is still unreadable".to_owned());
+            };
+            let [_version, end] = format::decode(&value)[..] else {
+                return Err("reserved a sequence although its lease is malformed".to_owned());
+            };
+            self.tables.lease = Some(Lease { used: end, end });
+            // A failed batch does not make the guard forget what it has read.
+            self.tables.committed_changes += 1;
+        }
+        self.reservations.insert(ticket, self.tables.next_sequences(count));
+        Ok(())
+    }
+
     fn reserved(&mut self, actual: [u64; 3], record: RecordName) -> Result<(), Mismatch> {
-        let sequences = match self.reservations.last_key_value() {
-            Some((_, Ok(sequences))) => sequences,
-            Some((_, Err(reason))) => {
+        let sequences = match self.issuing.and_then(|(ticket, _)| self.reservations.get(&ticket)) {
+            Some(Ok(sequences)) => sequences,
+            Some(Err(reason)) => {
                 return Err(format!("reserved a sequence although its lease is {reason}"));
             }
             None => return Err("reserved a sequence that nobody had asked for".to_owned()),
@@ -265,7 +301,8 @@ impl RunningGuard {
         match step {
             Step::Decided(call, verdict) => self.decided(call, verdict),
             Step::Issuing { ticket, count } => {
-                self.reservations.insert(*ticket, self.tables.next_sequences(*count));
+                self.issuing = Some((*ticket, *count));
+                self.reservations.entry(*ticket).or_insert_with(|| self.tables.next_sequences(*count));
                 Ok(())
             }
             Step::Issued { ticket, result } => self.issued(*ticket, result),
@@ -284,6 +321,8 @@ impl RunningGuard {
             // A call that reserves nothing still waits for the pending batch, and fails with it.
             Err(IssueError::NotDurable(_)) if expected.is_err() => return Ok(()),
             Err(IssueError::NotDurable(_)) => return self.commits.failure_returned(),
+            // The lease that the call has read is unknown, because it reserved nothing.
+            Err(IssueError::Exhausted { .. }) if self.is_lease_unread && expected.is_err() => return Ok(()),
             Err(error) => Err(error.id()),
         };
         expect_equal("issued", actual, expected, describe_reservation)

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 
 const CLEANUP_INTERVAL_NS: u64 = 60_000_000_000;
+const MAX_DORMANT_PEERS: usize = 16_384;
 
 #[derive(Clone, Copy)]
 pub(super) struct Lease {
@@ -43,10 +44,23 @@ pub(super) struct Tables {
 impl Tables {
     pub fn new(
         limits: GuardLimits,
-        peers: BTreeMap<RecordName, PeerModel>,
+        mut peers: BTreeMap<RecordName, PeerModel>,
         lease: Option<Lease>,
         now_ns: u64,
     ) -> Self {
+        let mut room = MAX_DORMANT_PEERS;
+        for regime in [Regime::Durable, Regime::Migrates] {
+            for peer in peers.values_mut() {
+                if room > 0
+                    && peer.status.regime == regime
+                    && peer.highest() == 0
+                    && !peer.status.is_unsupported
+                {
+                    peer.status.is_dormant = true;
+                    room -= 1;
+                }
+            }
+        }
         Self {
             limits,
             peers,
@@ -70,22 +84,58 @@ impl Tables {
     pub fn clean_up(&mut self, now_ns: u64) -> Vec<RecordName> {
         self.cleaned_at_ns = now_ns;
         let expired = self.peers.iter().filter(|(_, peer)| peer.is_expired(now_ns, &self.limits));
-        let expired: Vec<_> = expired.map(|(name, _)| *name).collect();
+        let mut expired: Vec<_> = expired.map(|(name, _)| *name).collect();
         for &name in &expired {
             self.discard_sequences(name, now_ns);
-            if self.write(name).regime == Regime::Unproven {
+            let status = self.write(name);
+            status.is_dormant = true;
+            if status.regime == Regime::Unproven {
                 self.peers.remove(&name);
             }
+        }
+        for name in self.dormant_beyond_limit(now_ns) {
+            self.discard_sequences(name, now_ns);
+            self.write(name);
+            self.peers.remove(&name);
+            expired.push(name);
         }
         expired
     }
 
+    /// Peers that never proved their regime go first, and then those that have been idle longest.
+    fn dormant_beyond_limit(&self, now_ns: u64) -> Vec<RecordName> {
+        let mut candidates = Vec::new();
+        for (name, PeerModel { status, .. }) in &self.peers {
+            if status.is_dormant && now_ns >= status.quarantined_until_ns {
+                candidates.push((status.regime == Regime::Durable, status.idle_since_ns, *name));
+            }
+        }
+        candidates.sort_unstable();
+        let excess = self.dormant_peers().saturating_sub(MAX_DORMANT_PEERS);
+        candidates.into_iter().take(excess).map(|(_, _, name)| name).collect()
+    }
+
+    fn dormant_peers(&self) -> usize {
+        self.peers.values().filter(|peer| peer.status.is_dormant).count()
+    }
+
+    fn is_full(&self) -> bool {
+        let limit = self.limits.max_peers;
+        self.peers.len() >= limit && self.peers.len() - self.dormant_peers() >= limit
+    }
+
+    /// Whether the table holds more peers than its limit, which only dormant ones allow.
+    pub fn exceeds_peer_limit(&self) -> bool {
+        self.peers.len() > self.limits.max_peers
+    }
+
     pub fn rule(&self, name: RecordName, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Ruling {
         match self.peers.get(&name) {
-            Some(peer) => peer.rule(sequence, advertised, now_ns),
-            None if self.peers.len() < self.limits.max_peers => {
-                PeerModel::default().rule(sequence, advertised, now_ns)
-            }
+            Some(peer) => match peer.rule(sequence, advertised, now_ns) {
+                Ruling::Advance if peer.status.is_dormant && self.is_full() => Ruling::Refuse("full"),
+                ruling => ruling,
+            },
+            None if !self.is_full() => PeerModel::default().rule(sequence, advertised, now_ns),
             None => Ruling::Refuse("full"),
         }
     }
@@ -106,6 +156,7 @@ impl Tables {
         self.journal.push_back((self.transition, Change::Accepted(name, peer.status.clone(), sequence)));
         peer.insert(sequence);
         peer.status.idle_since_ns = now_ns;
+        peer.status.is_dormant = false;
         peer.status.regime = match advertised {
             Some(Shown::Durable) => Regime::Durable,
             Some(Shown::Unproven) | None => Regime::Unproven,

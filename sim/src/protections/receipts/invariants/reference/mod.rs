@@ -13,8 +13,9 @@ mod tests;
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::{Answer, Call, CopyTag, Instance, WriteResult};
+use crate::protections::receipts::probes::CheckedReply;
 use admission::{IntroductionAllowance, RecentAttempts};
-use answering::AnswerModel;
+use answering::{AnswerModel, Answered};
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{
@@ -39,6 +40,9 @@ pub const DEFERRAL_REFUSED: &str = "receipts/deferral-refused";
 pub const DEFERRAL_EXPIRED: &str = "receipts/deferral-expired";
 pub const INTRODUCTION_FAILED: &str = "receipts/introduction-failed";
 pub const AUDIT_FAILED: &str = "receipts/audit-failed";
+
+/// The attempt number that asks for no receipt.
+const NO_RECEIPT: u32 = 0;
 
 /// A fast clock skips some nanoseconds, so a timer can fire just after its deadline.
 const TIMER_SLACK: Duration = Duration::from_micros(1);
@@ -69,6 +73,13 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
+        if let Some(CheckedReply { case, actual, expected }) = value.downcast_ref() {
+            found.checked();
+            if actual != expected {
+                let difference = format!("classified {case} as {actual}; the model expects {expected}");
+                found.violated(subject(node, Instance::Probed), difference);
+            }
+        }
         let Some(&(instance, ref call)) = value.downcast_ref::<(Instance, Call)>() else { return };
         let config = self.config.as_ref().expect("the run has begun");
         let model = self.devices.entry((node, instance)).or_insert_with(|| DeviceModel::new(config, node));
@@ -151,6 +162,9 @@ impl DeviceModel {
         }
         match *call {
             Call::Send { to, ref message, jitter } => self.sender.begin(config, to, message, jitter, now)?,
+            Call::SendWithoutReceipt { to, ref message } => {
+                self.sender.begin_without_receipt(to, message, now)?
+            }
             Call::SendEnded { to, id, result } => return self.sender.end((to, id), result, now),
             Call::Receive { from, ref frame, verdict } => {
                 return self.receive(config, from, frame.as_ref(), verdict, now);
@@ -263,16 +277,18 @@ impl DeviceModel {
         let number = (message.kind != Kind::Opening).then_some(attempt.number);
         let is_new = self.seen.insert(attempt, config.seen_capacity.get());
         let recorded = is_new.then(|| CopyTag::of(message));
-        self.answers.arrived(
-            (attempt.peer, message.id, number),
-            recorded,
-            config.timing.window(message.kind),
-            now,
-        );
+        let wants_answer = attempt.number != NO_RECEIPT;
+        if wants_answer {
+            let window = config.timing.window(message.kind);
+            self.answers.arrived((attempt.peer, message.id, number), recorded, window, now);
+        }
         if !is_new {
             return Ok(Received::Duplicate);
         }
         self.handlers.enqueue(config, attempt, message, now);
+        if !wants_answer {
+            self.handlers.answered(&Answered { copies: vec![CopyTag::of(message)], is_last: true }, now);
+        }
         Ok(Received::Recorded)
     }
 

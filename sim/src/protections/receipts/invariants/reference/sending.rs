@@ -2,7 +2,7 @@
 
 use super::super::{MAX_JITTER, RETRY_DELAYS};
 use super::{
-    Comparison, Config, SEND_CANCELLED, SEND_REPEATED, SEND_TIMED_OUT, TIMER_SLACK, WRITE_FAILED,
+    Comparison, Config, NO_RECEIPT, SEND_CANCELLED, SEND_REPEATED, SEND_TIMED_OUT, TIMER_SLACK, WRITE_FAILED,
     timing_error,
 };
 use crate::protections::receipts::calls::{SendResult, WriteResult};
@@ -103,6 +103,20 @@ impl SenderModel {
         };
         let next = SendStep::Return(SendResult::Refused(reason));
         self.refused = Some(ActiveSend { is_waiting: false, next, ..send });
+        Ok(())
+    }
+
+    pub fn begin_without_receipt(&mut self, to: Did, message: &Message, now: Duration) -> Result<(), String> {
+        self.check_refused()?;
+        let send = ActiveSend {
+            message: message.clone(),
+            jitter: Jitter::default(),
+            is_waiting: false,
+            window: None,
+            next: SendStep::Write { attempt: NO_RECEIPT },
+            due: now,
+        };
+        self.sends.insert((to, message.id), send);
         Ok(())
     }
 

@@ -35,7 +35,9 @@ impl Oracle {
         let transaction = payload.transaction;
         let ends_here = match route {
             Route::Hold => true,
-            _ if LOOKUPS.contains(&transaction.kind()) => route == Route::Local,
+            _ if LOOKUPS.contains(&transaction.kind()) || self.is_split_by_relay(&transaction) => {
+                route == Route::Local
+            }
             _ => transaction.destination == self.account,
         };
         defects.extend(failed([(ends_here || route == Route::Forward, "other-destination")]));
@@ -50,6 +52,12 @@ impl Oracle {
         }
     }
 
+    /// A relay signs the chunks of a lookup for itself.
+    fn is_split_by_relay(&mut self, transaction: &WireTransaction) -> bool {
+        transaction.kind() == CHUNK
+            && self.delegator(&transaction.seal.delegation) == Some(transaction.destination)
+    }
+
     fn predict_reassembled(
         &mut self,
         bytes: &Bytes,
@@ -61,10 +69,11 @@ impl Oracle {
             return Expected::Reject(vec![UNDECODABLE]);
         };
         let transaction = &payload.transaction;
+        let is_relayed_lookup = LOOKUPS.contains(&transaction.kind()) && self.is_split_by_relay(envelope);
         let mut defects = failed([
             (transaction.kind() != CHUNK, "nested-chunk"),
             (transaction.envelope_fields() == envelope.envelope_fields(), "other-transaction"),
-            (transaction.destination == self.account, "other-destination"),
+            (transaction.destination == self.account || is_relayed_lookup, "other-destination"),
         ]);
         defects.extend(self.payload_defects(&payload, now.0));
         if !defects.is_empty() {
@@ -107,15 +116,39 @@ impl Oracle {
         }
     }
 
-    /// Checks that a relay passes on the same transaction, signed by itself as the new hop.
-    pub fn check_forwarded(&mut self, expected: &mut Expected, bytes: &Bytes, auditor: &Auditor) {
+    /// Checks that a relay passes on the same transaction, signed by itself as the new hop, and that it splits
+    /// exactly the lookups that exceed `chunk_bytes`.
+    pub fn check_forwarded(
+        &mut self,
+        expected: &mut Expected,
+        frames: &[Bytes],
+        chunk_bytes: Option<usize>,
+        auditor: &Auditor,
+    ) {
         let Expected::Forward(received) = expected.settle(FORWARDED, auditor) else { return };
-        let sent = WirePayload::decode(bytes);
+        let bytes = match frames {
+            [whole] => whole.clone(),
+            chunks => join_chunks(chunks),
+        };
+        let sent = WirePayload::decode(&bytes);
+        let is_lookup =
+            sent.as_ref().is_some_and(|(payload, _)| LOOKUPS.contains(&payload.transaction.kind()));
+        let pieces = match chunk_bytes {
+            Some(chunk_bytes) if is_lookup => bytes.len().div_ceil(chunk_bytes),
+            _ => 1,
+        };
+        auditor.compare("the number of frames of a forwarded message", frames.len(), pieces);
         let is_unchanged = sent.as_ref().is_some_and(|(_, encoded)| *encoded == received);
         auditor.compare("the integrity of a forwarded transaction", is_unchanged, true);
         let hop = sent.and_then(|(payload, _)| self.delegator(&payload.hop.delegation));
         auditor.compare("the hop that signed a forwarded frame", hop, Some(self.account));
     }
+}
+
+/// Concatenates the data of chunk envelopes, skipping any that do not decode.
+fn join_chunks(frames: &[Bytes]) -> Bytes {
+    let data = |frame| WirePayload::decode(frame)?.0.transaction.chunk_data();
+    frames.iter().filter_map(data).collect::<Vec<_>>().concat().into()
 }
 
 impl Expected {

@@ -69,6 +69,14 @@ impl WireTransaction {
         self.data[0]
     }
 
+    /// The part of a message that this chunk envelope carries.
+    pub fn chunk_data(&self) -> Option<Bytes> {
+        let mut reader = Reader::after(&[CHUNK], &self.data)?;
+        let _position = reader.number()?;
+        let _total = reader.number()?;
+        reader.bytes()
+    }
+
     pub const fn expires(&self) -> u64 {
         self.issued.saturating_add(self.lifetime_ms)
     }

@@ -12,6 +12,7 @@ use groundhog_engine::streams::node::{Application, Frame, ReceiveError, Route, S
 use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
+use smallvec::SmallVec;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -45,8 +46,8 @@ struct TrackedFrame {
     admission: Option<Admission>,
     /// `None` if the run does not check `streams/verification`.
     expected: Option<Expected>,
-    /// The payload that the engine passed on.
-    forwarded: OnceLock<Bytes>,
+    /// The frames that the engine passed on.
+    forwarded: OnceLock<SmallVec<[Bytes; 1]>>,
 }
 
 impl TrackedFrame {
@@ -99,7 +100,14 @@ impl Transport for SimLane<'_> {
         self.owes_release.store(false, Ordering::Relaxed);
         if let Some(mut expected) = frame.expected {
             if let Some(forwarded) = frame.forwarded.get() {
-                self.process.oracle().check_forwarded(&mut expected, forwarded, &self.process.verification);
+                let chunk_bytes =
+                    self.process.plan.config.links.chunks.map(|chunks| chunks.chunk_bytes as usize);
+                self.process.oracle().check_forwarded(
+                    &mut expected,
+                    forwarded,
+                    chunk_bytes,
+                    &self.process.verification,
+                );
             }
             expected.check_released(&self.process.verification);
         }
@@ -107,13 +115,11 @@ impl Transport for SimLane<'_> {
     }
 
     fn forward(&self, frame: &TrackedFrame, payload: Payload) {
-        let Process { node, life, .. } = *self.process;
-        let is_first = frame.forwarded.set(payload.encoded().clone()).is_ok();
-        self.process.pipeline.compare("repeated forwarding of a frame", !is_first, false);
-        self.process.if_alive(|world| {
-            world.see(&Seen::Relayed { message: frame.inbound.message, node, life });
-            world.relay_on(node, &frame.inbound, payload.encoded().clone());
-        });
+        self.relay(frame, &[payload]);
+    }
+
+    fn forward_chunks(&self, frame: &TrackedFrame, chunks: Vec<Payload>) {
+        self.relay(frame, &chunks);
     }
 
     fn hold(&self, frame: &TrackedFrame, mail: &Verified) {
@@ -197,6 +203,17 @@ impl Application<TrackedFrame> for SimLane<'_> {
 }
 
 impl SimLane<'_> {
+    fn relay(&self, frame: &TrackedFrame, payloads: &[Payload]) {
+        let Process { node, life, .. } = *self.process;
+        let frames: SmallVec<[Bytes; 1]> = payloads.iter().map(|payload| payload.encoded().clone()).collect();
+        let is_first = frame.forwarded.set(frames.clone()).is_ok();
+        self.process.pipeline.compare("repeated forwarding of a frame", !is_first, false);
+        self.process.if_alive(|world| {
+            world.see(&Seen::Relayed { message: frame.inbound.message, node, life });
+            world.relay_on(node, &frame.inbound, &frames);
+        });
+    }
+
     fn check_pipeline(&self, inbound: &Inbound, step: &Step<'_>) {
         let auditor = &self.process.pipeline;
         match *step {

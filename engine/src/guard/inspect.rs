@@ -1,0 +1,97 @@
+//! Reports the state of each record in a guard's store, without opening the store.
+
+use super::record::{self, OWN_KEY, Row, SEMANTICS};
+use super::regime::Regime;
+use crate::bugs::Bugs;
+use crate::host::observe::RecordName;
+use crate::identity::Did;
+use crate::store::look::Look;
+use crate::store::name::record_name;
+use crate::store::{BadReason, Record};
+use crate::units::Sequence;
+
+/// What a usable record holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Content {
+    /// The last sequence that this node may have issued.
+    Lease(u64),
+    /// A peer's kind of counter and its highest accepted sequence.
+    Peer(Regime, Sequence),
+}
+
+crate::named! {
+    /// Why a guard cannot use a record.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+    #[non_exhaustive]
+    pub enum Defect {
+        /// The store cannot serve it.
+        #[error(transparent)]
+        Store(BadReason) => BadReason::id,
+        /// The file is intact, but its value does not decode.
+        #[error("malformed: its value cannot be decoded")]
+        Malformed = "malformed",
+        /// It was written before records had versions.
+        #[error("legacy: its sequence cannot be trusted")]
+        Legacy = "legacy",
+        /// It has an unknown key, version or regime.
+        #[error("unsupported: it was written by another release")]
+        Unsupported = "unsupported",
+    }
+}
+
+/// The result of inspecting one record.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Inspected {
+    /// Its name.
+    pub record: RecordName,
+    /// Whether it is this node's lease.
+    pub is_lease: bool,
+    /// Its peer, if its key can be recovered.
+    pub peer: Option<Did>,
+    /// Its content, or why a guard cannot use it.
+    pub finding: Result<Content, Defect>,
+}
+
+/// Whether any record identifies the store as a guard's.
+pub fn is_guard_store(look: &Look) -> bool {
+    inspect(look).iter().any(|record| record.is_lease || record.peer.is_some())
+}
+
+/// Interprets every record of a store as the current release does. The result is sorted by name.
+pub fn inspect(look: &Look) -> Vec<Inspected> {
+    let lease = record_name(OWN_KEY);
+    let describe = |record, key: Option<&str>, finding| Inspected {
+        record,
+        is_lease: record == lease,
+        peer: key.and_then(record::filed_for),
+        finding,
+    };
+    let mut records = Vec::new();
+    for stored in &look.scan.records {
+        records.push(describe(stored.name, Some(&stored.record.storage_key), content(&stored.record)));
+    }
+    for bad in &look.scan.bad {
+        // The key inside a misfiled record does not identify the peer whose record it overwrote.
+        let key = if bad.reason == BadReason::Misfiled { None } else { bad.storage_key.as_deref() };
+        records.push(describe(bad.name, key, Err(Defect::Store(bad.reason))));
+    }
+    records.sort_by_key(|inspected| inspected.record);
+    records
+}
+
+fn content(Record { storage_key, value }: &Record) -> Result<Content, Defect> {
+    let row = record::decode(value, SEMANTICS, Bugs::NONE);
+    if &**storage_key == OWN_KEY {
+        // Every record starts with its version.
+        let defect = if row == Some(Row::Unsupported) { Defect::Unsupported } else { Defect::Malformed };
+        return record::decode_own(value, SEMANTICS).map(Content::Lease).ok_or(defect);
+    }
+    record::filed_for(storage_key).ok_or(Defect::Unsupported)?;
+    match row.ok_or(Defect::Malformed)? {
+        Row::Current { regime, highest } => Ok(Content::Peer(regime, highest)),
+        Row::Earlier => Err(Defect::Legacy),
+        Row::Unsupported => Err(Defect::Unsupported),
+    }
+}

@@ -1,0 +1,36 @@
+//! Reads this node's lease again, after the read at the open has failed.
+
+use super::record::{OWN_KEY, decode_own};
+use crate::host::Host;
+use crate::host::disk::{DiskPath, FileHandle};
+use crate::store::name::{record_name, record_path};
+use crate::store::{BadReason, Scan, frame};
+
+/// The path of the lease, if the scan could not read it. A lease that was read and found damaged is not retried.
+pub(super) fn unread_path(root: &DiskPath, scan: &Scan) -> Option<DiskPath> {
+    let name = record_name(OWN_KEY);
+    let bad = scan.bad.iter().find(|bad| bad.name == name)?;
+    matches!(bad.reason, BadReason::Unreadable(_)).then(|| record_path(root, name))
+}
+
+/// Returns the last sequence of the lease, or `None` if its record is still unusable.
+pub(super) async fn read(host: &Host, path: &DiskPath, semantics: u32) -> Option<u64> {
+    let file = OpenFile { host, handle: host.open(path).await.ok()? };
+    let record = frame::decode(&host.read(file.handle).await.ok()?).ok()?.record;
+    if &*record.storage_key != OWN_KEY {
+        return None;
+    }
+    decode_own(&record.value, semantics)
+}
+
+/// Closes the file even if the caller cancels the read.
+struct OpenFile<'a> {
+    host: &'a Host,
+    handle: FileHandle,
+}
+
+impl Drop for OpenFile<'_> {
+    fn drop(&mut self) {
+        self.host.close(self.handle);
+    }
+}

@@ -1,0 +1,94 @@
+//! The peer table, which counts active and dormant peers separately.
+
+use super::GuardConfig;
+use super::peer::Peer;
+use crate::host::observe::RecordName;
+use crate::units::MonotonicNs;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+
+/// The default limit on dormant peers: idle ones of which only the counter regime is kept.
+pub const MAX_DORMANT_PEERS: usize = 16_384;
+
+/// The peers, keyed by the name of their canonical record.
+pub(super) struct PeerTable {
+    peers: BTreeMap<RecordName, Box<Peer>>,
+    dormant: usize,
+    max_dormant: usize,
+}
+
+/// The counts follow from the peers.
+impl Hash for PeerTable {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.peers.hash(hasher);
+    }
+}
+
+impl PeerTable {
+    /// Builds the table at a boot. Records do not say whether a peer was dormant, so those that hold only a regime
+    /// are, as far as the limit allows.
+    pub(super) fn restored(mut peers: BTreeMap<RecordName, Box<Peer>>, max_dormant: usize) -> Self {
+        let mut candidates: Vec<_> = peers.values_mut().filter(|peer| peer.has_only_regime()).collect();
+        candidates.sort_by_key(|peer| Reverse(peer.eviction_rank()));
+        candidates.truncate(max_dormant);
+        let dormant = candidates.len();
+        for peer in candidates {
+            peer.is_dormant = true;
+        }
+        Self { peers, dormant, max_dormant }
+    }
+
+    /// The number of peers that count against `max_peers`.
+    pub(super) fn active(&self) -> usize {
+        self.peers.len() - self.dormant
+    }
+
+    pub(super) const fn dormant(&self) -> usize {
+        self.dormant
+    }
+
+    pub(super) fn get(&self, name: &RecordName) -> Option<&Peer> {
+        self.peers.get(name).map(|peer| &**peer)
+    }
+
+    /// The names of the peers that satisfy `wanted`, in order.
+    pub(super) fn names(&self, wanted: impl Fn(&Peer) -> bool) -> Vec<RecordName> {
+        self.peers.iter().filter(|(_, peer)| wanted(peer)).map(|(name, _)| *name).collect()
+    }
+
+    /// Changes a peer, or returns `None` if it is unknown.
+    pub(super) fn update<T>(&mut self, name: RecordName, change: impl FnOnce(&mut Peer) -> T) -> Option<T> {
+        let peer = self.peers.get_mut(&name)?;
+        self.dormant -= usize::from(peer.is_dormant);
+        let result = change(peer);
+        self.dormant += usize::from(peer.is_dormant);
+        Some(result)
+    }
+
+    /// Inserts a peer, or removes it with `None`. Returns the previous one.
+    pub(super) fn set(&mut self, name: RecordName, peer: Option<Box<Peer>>) -> Option<Box<Peer>> {
+        let before = match peer {
+            Some(peer) => {
+                self.dormant += usize::from(peer.is_dormant);
+                self.peers.insert(name, peer)
+            }
+            None => self.peers.remove(&name),
+        };
+        self.dormant -= usize::from(before.as_ref().is_some_and(|before| before.is_dormant));
+        before
+    }
+
+    /// The dormant peers to evict so that the limit holds. A quarantined one is kept, because evicting it would
+    /// unblock it.
+    pub(super) fn excess(&self, now: MonotonicNs, config: &GuardConfig) -> Vec<RecordName> {
+        let excess = self.dormant.saturating_sub(self.max_dormant);
+        if excess == 0 {
+            return Vec::new();
+        }
+        let mut names = self.names(|peer| peer.is_dormant && peer.quarantine_left_ms(now, config).is_none());
+        names.sort_by_cached_key(|name| self.peers[name].eviction_rank());
+        names.truncate(excess);
+        names
+    }
+}
