@@ -1,7 +1,6 @@
 //! Ends a command: prints failures, handles interrupts and reports write errors.
 
-use crate::runner::campaign::monitor::watched;
-use crate::runner::campaign::signals;
+use crate::runner::campaign::monitor::{Limits, Monitor, Reason, watched};
 use crate::support::Result;
 use crate::support::invocation::{given, this_call};
 use crate::support::print::text;
@@ -70,13 +69,25 @@ pub fn interrupted(saw: impl Into<String>) -> Failure {
 
 /// Runs `work` that has no partial results. An interrupt prints `repeat` and exits immediately.
 pub fn at_once<T>(repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
-    signals::listen()?;
+    at_once_within(Limits::NONE.memory_bytes, repeat, work)
+}
+
+/// Like [`at_once`], and also exits if the process exceeds a memory limit.
+pub fn at_once_within<T>(memory_bytes: u64, repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
+    let monitor = Monitor::listen(Limits { memory_bytes, ..Limits::NONE })?;
     let give_up = || {
+        let failure = match monitor.reason() {
+            Some(reason @ Reason::Memory { .. }) => {
+                let (what, saw) = reason.words("part of the run", |_| "");
+                Failure::new(Exit::Incomplete, what, saw)
+            }
+            _ => interrupted("before completion"),
+        };
         // Keep other threads from printing after the failure block.
         std::mem::forget(std::io::stdout().lock());
-        print_failures(&[interrupted("before completion").repeat(repeat)], !given(&["json"]).is_empty())
+        print_failures(&[failure.repeat(repeat)], !given(&["json"]).is_empty())
     };
-    Ok(watched(Duration::ZERO, signals::is_interrupted, &give_up, work))
+    Ok(watched(Duration::ZERO, || monitor.tells(), &give_up, work))
 }
 
 /// Whether what lies in `folder` would be moved when the folder `out` is taken.

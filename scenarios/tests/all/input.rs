@@ -91,3 +91,35 @@ fn oversized_messages_and_counts_are_rejected_by_name() {
         }
     }
 }
+
+/// Runs the command under `ulimit -v 2097152`.
+#[cfg(target_os = "linux")]
+fn within_2_gib(folder: &Path, arguments: &str) -> std::process::Output {
+    let script = format!("ulimit -v 2097152; exec \"$0\" {arguments}");
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", &script, env!("CARGO_BIN_EXE_groundhog")]).current_dir(folder).output().unwrap()
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn plans_that_are_too_large_end_with_an_exit_code_instead_of_an_abort() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut plan = json(&groundhog(&["plan", "restart-rejoin"]));
+    plan["faults"] = serde_json::json!([]);
+    plan["actions"] = serde_json::json!([
+        {"id": 0, "at_us": 1_000_000, "node": 0, "do": "send", "to": 1, "count": 100_000_000, "every_us": 0, "bytes": 1}
+    ]);
+    fs::write(folder.path().join("burst.json"), plan.to_string()).unwrap();
+    for call in ["run burst.json --jobs 1 --max-memory 100", "replay burst.json --max-memory 100"] {
+        let output = within_2_gib(folder.path(), call);
+        assert!(output.status.code() == Some(3) && out(&output).contains("memory"), "{call}: {output:?}");
+    }
+
+    // The actions are counted before they are read, so their content does not matter.
+    let long =
+        plan.to_string().replacen(r#""actions":["#, &format!(r#""actions":[{}"#, "{},".repeat(1_000_000)), 1);
+    fs::write(folder.path().join("long.json"), long).unwrap();
+    let output = within_2_gib(folder.path(), "run long.json");
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(2) && error.contains("more than 1000000 actions"), "{output:?}");
+}

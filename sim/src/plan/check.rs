@@ -56,6 +56,11 @@ pub(crate) fn within(place: impl Display, value: u64, least: u64, most: u64) -> 
     ensure(holds, place, format_args!("{value} is not between {least} and {most}"))
 }
 
+/// Whether the plan must be edited as a JSON value before it can be deserialized.
+fn needs_rewriting(outline: &serde_json::Value) -> bool {
+    outline["format"] == 1 || super::exact_seeds::restore(&mut outline.clone()) == Ok(true)
+}
+
 impl Plan {
     /// Like [`Plan::from_json`], but looks for the plan's protection in `protections` first.
     ///
@@ -63,7 +68,10 @@ impl Plan {
     /// If the text is not a plan in a supported format, or the plan is invalid.
     pub fn from_json_of(text: &str, protections: &[Protected]) -> Result<Self, PlanError> {
         let text = text.trim_start_matches('\u{feff}');
-        let mut value: serde_json::Value = serde_json::from_str(text)?;
+        let mut value = match super::outline::read(text)? {
+            Some(outline) if !needs_rewriting(&outline) => outline,
+            _ => serde_json::from_str(text)?,
+        };
         let is_migrated = crate::compat::plan_format_1::migrate(&mut value);
         if let Some(format) = value.get("format")
             && value["actions"].is_array()

@@ -18,6 +18,7 @@ mod json_text;
 pub(crate) mod message_limits;
 mod notation;
 mod options;
+mod outline;
 pub(crate) mod scenario;
 #[doc(hidden)]
 pub mod series;

@@ -31,10 +31,14 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
         // executor.
         let (now, ended) = shared.with(|world| {
             while !world.ended && !ready.any() && handled < BATCH_EVENTS {
-                handled += world.process_instant();
+                handled += world.process_instant(stop);
             }
             (world.now(), world.ended)
         });
+        if handled >= BATCH_EVENTS && stop.load(Ordering::Relaxed) {
+            // The tasks of an unfinished instant must not run.
+            return Some(Cut::Interrupted);
+        }
         if ready.any() {
             if now > last_polled_at {
                 ready.time_moved();
@@ -72,12 +76,17 @@ pub async fn bury(shared: &Shared) {
 impl World {
     /// Handles all entries of the next instant before any task runs, so that the executor chooses among all
     /// the tasks that they wake. Returns the number of entries.
-    fn process_instant(&mut self) -> u64 {
+    ///
+    /// One instant can hold a whole workload, so a request to stop ends it early.
+    fn process_instant(&mut self, stop: &AtomicBool) -> u64 {
         let mut processed = 0;
         while processed == 0 || !self.ended && self.timeline.is_due() {
             let due = self.timeline.pop().expect("the end is always due");
             self.process_entry(due);
             processed += 1;
+            if processed >= BATCH_EVENTS && stop.load(Ordering::Relaxed) {
+                break;
+            }
         }
         processed
     }

@@ -6,8 +6,9 @@ mod printer;
 pub use filter::plan_node;
 
 use crate::cli::run::failures_of_one;
+use crate::runner::campaign::monitor::{DEFAULT_MEMORY_MIB, mebibytes};
 use crate::runner::diagnosis;
-use crate::runner::exit::{at_once, print_failures};
+use crate::runner::exit::{at_once_within, print_failures};
 use crate::runner::explanation::Explanation;
 use crate::runner::options::Polls;
 use crate::runner::results::failures::also_broke;
@@ -69,6 +70,9 @@ pub struct Arguments {
     pub json: bool,
     #[command(flatten)]
     pub polls: Polls,
+    /// Memory limit of the process, in MiB.
+    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes())]
+    pub memory_bytes: u64,
 }
 
 fn events(text: &str) -> Result<usize, String> {
@@ -111,8 +115,19 @@ impl Arguments {
 
     /// The command that replays again what this one does, with these streams.
     fn again(&self, streams: &[Streams]) -> String {
-        const OTHERS: [&str; 10] =
-            ["node", "around", "within", "last", "all", "invariant", "columns", "list", "json", "max-polls"];
+        const OTHERS: [&str; 11] = [
+            "node",
+            "around",
+            "within",
+            "last",
+            "all",
+            "invariant",
+            "columns",
+            "list",
+            "json",
+            "max-polls",
+            "max-memory",
+        ];
         let streams = streams.iter().map(|stream| format!(" --stream '{stream}'"));
         with_program(command(["replay", &self.plan]) + &given(&OTHERS) + &streams.collect::<String>())
     }
@@ -121,7 +136,7 @@ impl Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::plan(&arguments.plan)?;
     let manner = Manner { max_polls: arguments.polls.max_polls, ..Manner::default() };
-    let shown = at_once(&arguments.again(&arguments.stream), || {
+    let shown = at_once_within(arguments.memory_bytes, &arguments.again(&arguments.stream), || {
         let (filter, until, names) = arguments.asked(&plan, &manner)?;
         let again = arguments.again(&filter.streams);
         let outcome = if arguments.draws_diagram(&plan) {

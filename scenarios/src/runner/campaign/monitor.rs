@@ -7,6 +7,7 @@ use crate::support::print::text;
 use clap::Args;
 use clap::builder::TypedValueParser;
 use groundhog_reports::{Exit, count};
+use rustix::process::{Resource, getrlimit};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +22,11 @@ pub(super) const LOOK_EVERY: Duration = Duration::from_millis(20);
 const GRACE: Duration = Duration::from_secs(2);
 
 /// The default of `--max-memory`.
-const DEFAULT_MEMORY_MIB: u64 = 4_096;
+pub const DEFAULT_MEMORY_MIB: u64 = 4_096;
+
+/// How many times the memory in use the address space must hold. A growing vector needs its old and its doubled
+/// buffer at once, and a failed allocation aborts the process.
+const ADDRESS_SPACE_FACTOR: u64 = 4;
 
 /// Reports partial results before a forced exit, and returns the exit status.
 pub type GiveUp<'a> = &'a (dyn Fn() -> Exit + Sync);
@@ -69,16 +74,31 @@ fn is_stuck(work: Receiver<()>, grace: Duration, tells: &dyn Fn() -> bool, asked
 #[derive(Args, Clone, Copy, Debug)]
 pub struct Limits {
     /// Memory limit of the process, in MiB.
-    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB,
-        value_parser = clap::value_parser!(u64).range(1..=1_048_576).map(|mib| mib << 20))]
+    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes())]
     pub memory_bytes: u64,
     /// Real-time limit for one run, excluding plan generation.
     #[arg(long = "watchdog", value_name = "TIME", default_value = "5m", value_parser = time)]
     pub run_time: Duration,
 }
 
+/// Parses the value of `--max-memory` into bytes.
+pub fn mebibytes() -> impl TypedValueParser<Value = u64> {
+    clap::value_parser!(u64).range(1..=1_048_576).map(|mib| mib << 20)
+}
+
 impl Limits {
     pub const NONE: Self = Self { run_time: Duration::MAX, memory_bytes: u64::MAX };
+
+    /// Lowers a memory limit that the user did not choose, so that it is reached before `ulimit -v`.
+    fn within_address_space(self) -> Self {
+        let is_chosen = ![Self::NONE.memory_bytes, DEFAULT_MEMORY_MIB << 20].contains(&self.memory_bytes);
+        match getrlimit(Resource::As).current {
+            Some(bytes) if !is_chosen => {
+                Self { memory_bytes: self.memory_bytes.min(bytes / ADDRESS_SPACE_FACTOR), ..self }
+            }
+            _ => self,
+        }
+    }
 
     /// If memory use cannot be measured, rejects a limit that the user chose, and warns that the default limit is off.
     fn check_enforceable(self, can_measure: bool) -> std::io::Result<()> {
@@ -147,7 +167,7 @@ impl Monitor {
     /// When the system gives no thread or no signal handler, or cannot enforce the memory limit.
     pub fn listen(limits: Limits) -> std::io::Result<Self> {
         limits.check_enforceable(resident_bytes().is_some())?;
-        signals::listen().map(|()| Self::new(limits))
+        signals::listen().map(|()| Self::new(limits.within_address_space()))
     }
 
     /// Makes one run of a worker under its limit of time.
@@ -193,7 +213,7 @@ impl Monitor {
     }
 
     /// Tells the runs to stop when there is a reason for it.
-    fn tells(&self) -> bool {
+    pub fn tells(&self) -> bool {
         let Some(reason) = self.trouble(signals::is_interrupted()) else { return false };
         *self.reason.lock().expect("watching does not panic") = Some(reason);
         self.stop.store(true, Ordering::Relaxed);
