@@ -11,7 +11,11 @@ fn fuzz_log<J: Judge>(lines: &str) {
     let records: Vec<Value> = lines.lines().map(|line| line.parse().expect(line)).collect();
     let indented: String = records.iter().map(|record| format!("{record:#}\n")).collect();
     let samples = [format!("Node 3\n# comment\n{lines}"), Value::from(records).to_string(), indented];
-    fuzz::check(&samples, |mut log| {
+    fuzz_samples::<J>(&samples);
+}
+
+fn fuzz_samples<J: Judge>(samples: &[String]) {
+    fuzz::check(samples, |mut log| {
         let mut output = String::new();
         let diagnostics = recording::judge::<J>(&mut log, Options::default(), &mut |text| output += text);
         let answers: Vec<Value> = output.lines().map(|line| line.parse().expect(line)).collect();
@@ -38,6 +42,16 @@ fn fuzz_guard_log() {
         {"at_ms":5,"do":"receive","from":"b","sequence":2,"stamp_ms":5,"regime":"durable"}
         {"at_ms":6,"do":"cleanup"}"#,
     );
+}
+
+#[test]
+fn fuzz_text_log() {
+    let samples = [
+        "Node 3\nAT_MS;do;id;expires_at;note\n1;submit;a;60;\"two\nlines\"\n2;restart;;;\n",
+        "at_ms=1 do=submit id=\"a \\\"b\" expires_at=60\n1970-01-01T00:00:01Z INFO do=restart\n",
+        r#"{"log":"[1970-01-01 00:00:01Z] {\"do\":\"restart\"}\n","stream":"stdout"}"#,
+    ];
+    fuzz_samples::<registry::judge::Registry>(&samples.map(str::to_owned));
 }
 
 #[test]

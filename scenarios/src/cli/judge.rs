@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 
 #[derive(Args)]
 #[command(after_help = "\
-The log has one JSON object per line, or is a JSON array. `at_ms` is the node's
-wall clock, and `do` is the action:
+The log is JSON, CSV, TSV or logfmt. `at_ms` is the node's wall clock, and `do`
+is the action:
 
   {\"at_ms\": 1000, \"do\": \"submit\", \"connection\": 1, \"id\": \"a\", \"expires_at\": 60}
 
@@ -42,13 +42,15 @@ enum JudgedProtection {
 
 /// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    arguments.options.check()?;
     let judge = match arguments.protection {
         JudgedProtection::Streams => recording::judge::<streams::judge::Streams>,
         JudgedProtection::Receipts => recording::judge::<receipts::judge::Receipts>,
         JudgedProtection::Registry => recording::judge::<registry::judge::Registry>,
         JudgedProtection::Guard => recording::judge::<guard::judge::Guard>,
     };
-    let diagnostics = judge(&mut open_log(arguments.file.as_deref())?, arguments.options, &mut text::out);
+    let diagnostics =
+        judge(&mut open_log(arguments.file.as_deref())?, arguments.options.clone(), &mut text::out);
     text::err(diagnostics.report());
     Ok(diagnostics.exit())
 }

@@ -1,7 +1,7 @@
 //! `groundhog judge` on logs as real nodes and tools write them.
 
 use crate::common::{err, groundhog, out};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::process::Output;
 
 const LOG: &str = r#"{"at_ms": 1000, "do": "receive", "from": "7", "sequence": 41, "stamp_ms": 1000}
@@ -131,5 +131,94 @@ fn observed_verdicts_are_compared() {
     ] {
         let log = LOG.replacen("9000", &format!(r#"9000, "observed": {observed}"#), 1);
         assert_reports(&judge(&["guard"], &log), code, "1 observed verdict");
+    }
+}
+
+const CSV: &str = "at_ms,do,from,sequence,stamp_ms,observed
+1000,receive,7,41,1000,true
+2000,power-loss,,,,
+9000,receive,7,41,1000,FALSE
+9000,receive,7,42,9000,accept
+";
+
+fn logfmt() -> String {
+    LOG.replace(['{', '}', ','], "").replace("\": ", "=").replace(" \"", " ").replace("\n\"", "\n")[1..]
+        .to_owned()
+}
+
+fn each_line(log: &str, change: impl Fn(&str) -> String) -> String {
+    log.lines().map(|line| change(line) + "\n").collect()
+}
+
+fn in_docker(log: &str) -> String {
+    let time = "2026-01-31T12:00:00.123456789Z";
+    each_line(log, |line| json!({"log": format!("{line}\n"), "stream": "stdout", "time": time}).to_string())
+}
+
+#[test]
+fn tables_logfmt_and_wrapped_lines_give_the_same_verdicts() {
+    for log in [
+        CSV.to_owned(),
+        CSV.replace(',', "\t"),
+        format!("sep=;\nExport, node 3;;;\n{}", CSV.to_uppercase().replace(',', ";")).replace('\n', "\r\n"),
+        CSV.replacen("9000", &format!("{}\n# comment\n9000", CSV.lines().next().unwrap()), 1),
+        CSV.replace(",7,", ",\"a,\n\n\"\"b\"\"\","),
+        logfmt(),
+        each_line(&logfmt(), |line| format!(r#"2026-01-31T12:00:00Z INFO msg="a \"{{b}}\"" {line} empty="#)),
+        each_line(LOG, |line| format!("[2026-01-31 12:00:00] node[3]: {line}")),
+        in_docker(&format!("starting\n{LOG}")),
+        in_docker(&logfmt()),
+    ] {
+        let output = judge(&["guard"], &log);
+        assert_eq!(column(&output, "verdict"), VERDICTS, "{log}: {output:?}");
+        assert!(output.status.success() && !err(&output).contains("warning"), "{output:?}");
+    }
+    let two_line_cells = judge(&["guard"], &CSV.replace(",7,", ",\"a\nb\","));
+    assert_eq!(column(&two_line_cells, "line"), [2, 4, 5, 7]);
+}
+
+#[test]
+fn a_record_without_a_time_takes_that_of_its_line() {
+    let record = r#"{"do": "submit", "id": "a", "expires_at": "2026-01-31T11:59:59Z"}"#;
+    for log in [format!("2026-01-31T12:00:00Z stdout F {record}"), in_docker(record)] {
+        let output = judge(&["registry"], &log);
+        assert_eq!(column(&output, "verdict"), ["expired"]);
+        assert_reports(&output, 0, "from the timestamp of its line");
+    }
+}
+
+#[test]
+fn fields_can_be_renamed_or_nested() {
+    let nested = each_line(LOG, |line| format!(r#"{{"do": "other", "event": {{"data": [{line}]}}}}"#));
+    let paths = ["at_ms", "do", "from", "sequence", "stamp_ms"]
+        .map(|name| format!("--field={name}=event.data.0.{name}"));
+    let arguments: Vec<&str> = paths.iter().map(String::as_str).chain(["guard"]).collect();
+    assert_eq!(column(&judge(&arguments, &nested), "verdict"), VERDICTS);
+
+    let renamed = ["guard", "--strict", "--field", "at_ms=log.time", "--field", "do=EVENT"];
+    for log in [
+        CSV.replace("at_ms,do", "log.time,Event"),
+        logfmt().replace("at_ms", "log.time").replace("do=", "event="),
+    ] {
+        assert_eq!(column(&judge(&renamed, &log), "verdict"), VERDICTS);
+        assert_reports(&judge(&["guard"], &log), 2, "found `log.time`, `");
+        assert_reports(&judge(&["guard"], &log.repeat(4)), 2, "found `log.time`, `");
+    }
+    assert_reports(&judge(&["guard", "--field", "observed=result"], LOG), 0, "no record has `result`");
+    assert_reports(&judge(&["guard", "--field", "do"], LOG), 2, "expected NAME=PATH");
+    assert_reports(&judge(&["guard", "--field", "do=a", "--field", "DO=b"], LOG), 2, "twice");
+}
+
+#[test]
+fn a_missing_field_or_a_damaged_row_is_explained() {
+    for (log, cause) in [
+        (LOG.replace(r#""sequence": 42"#, r#""message": {"number": 42}"#), "`stamp_ms`, `message.number`"),
+        (CSV.replace('\n', "\r"), "bare carriage return"),
+        (CSV.lines().next().unwrap().to_owned(), "a header but no rows"),
+        (CSV.replace("42,", ""), "line 5: the header has 6 columns, but this row has 5"),
+        (CSV.replace("accept", "\"accept"), "a quoted cell has no end"),
+        (logfmt() + "at_ms=9000 do=restart observed=\"acc", "a quoted value has no end"),
+    ] {
+        assert_reports(&judge(&["guard"], &log), 2, cause);
     }
 }

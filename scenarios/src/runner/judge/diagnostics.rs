@@ -33,6 +33,10 @@ pub struct Diagnostics {
     pub backward_steps: Occurrences<u64>,
     /// Where and why reading stopped early.
     pub fatal: Option<(u64, String)>,
+    /// The paths of `--field` that no record has had yet.
+    pub unmatched_paths: BTreeSet<String>,
+    /// Whether a record has taken its time from its prefix or wrapper.
+    pub uses_line_times: bool,
     extra_fields: BTreeSet<String>,
     rounded_fields: BTreeSet<&'static str>,
     /// For each field, the first position at which it seems to have another unit, and that unit.
@@ -114,6 +118,9 @@ impl Diagnostics {
             let more = if self.extra_fields.len() > MAX_LISTED { " and others" } else { "" };
             notes.push(format!("ignored extra fields: {}{more} (--strict rejects them)", names.join(", ")));
         }
+        if self.uses_line_times {
+            notes.push("took a missing `at_ms` from the timestamp of its line".to_owned());
+        }
         for field in &self.rounded_fields {
             notes.push(format!("rounded `{field}` down to whole numbers"));
         }
@@ -140,6 +147,11 @@ impl Diagnostics {
                 "{noun} {line}: `{field}` looks like Unix time in {unit}, but is read as {expected}"
             ));
         }
+        if self.records > 0 {
+            for path in &self.unmatched_paths {
+                warnings.push(format!("--field: no record has {}", quoted(path)));
+            }
+        }
         if self.not_compared > 0 {
             let verdicts = counted(self.not_compared, "observed verdict");
             warnings.push(format!("could not compare {verdicts}: the engine stopped before it answered"));
@@ -159,6 +171,8 @@ impl Diagnostics {
         }
         if let Some((line, cause)) = &self.fatal {
             errors.push(format!("stopped at {noun} {line}: {cause}"));
+        } else if self.records == 0 && self.titles > 0 {
+            errors.push("the log contains no JSON records, and no CSV, TSV or logfmt".to_owned());
         } else if self.records == 0 {
             errors.push("the log contains no JSON records".to_owned());
         }
@@ -172,6 +186,14 @@ impl Diagnostics {
         }
         errors
     }
+}
+
+/// The end of an error about a missing field.
+pub fn missing_field_hint(found: &[String]) -> String {
+    let names: Vec<String> = found.iter().take(MAX_LISTED).map(|name| quoted(name)).collect();
+    let names = if names.is_empty() { "no fields".to_owned() } else { names.join(", ") };
+    let more = if found.len() > MAX_LISTED { " and others" } else { "" };
+    format!("; found {names}{more} (--field NAME=PATH renames a field)")
 }
 
 /// Text from the log, shortened and on one line.

@@ -4,23 +4,63 @@
 
 use super::field_value::FieldValue;
 use super::keywords;
+use super::mapping::{self, Mapping, Pairs};
 use serde::de::{DeserializeOwned, DeserializeSeed, Error as _, IntoDeserializer, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Error, Value};
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::fmt;
 
 /// Unrelated names resemble fields this short by chance: `pid` and `id`, `lat_ms` and `at_ms`.
 const SHORT_NAME: usize = 5;
 
+const TYPICAL_FIELDS: usize = 16;
+
 /// The fields of a record. They are so few that a list is faster than a map.
 pub struct Fields<'a> {
-    unused: Vec<(Cow<'a, str>, Value)>,
+    unused: Pairs<'a>,
     /// Every name that was looked up, with its value unless that is absent or `null`.
     known: Vec<(&'static str, Option<Value>)>,
+    /// Whether parsing has failed because a field is missing.
+    pub lacks_required: Cell<bool>,
 }
 
-impl Fields<'_> {
+impl<'a> Fields<'a> {
+    pub fn new(pairs: Pairs<'a>) -> Self {
+        Self { unused: pairs, known: Vec::with_capacity(TYPICAL_FIELDS), lacks_required: Cell::new(false) }
+    }
+
+    /// Applies `--field`, and returns the mappings that matched.
+    pub fn map<'m>(&mut self, mappings: &'m [Mapping]) -> Vec<&'m Mapping> {
+        mapping::apply(mappings, &mut self.unused)
+    }
+
+    /// Returns whether the field was absent.
+    pub fn insert_if_absent(&mut self, name: &'static str, value: String) -> bool {
+        let is_absent = !self.extra().any(|other| keywords::is_same(other, name));
+        if is_absent {
+            self.unused.push((name.into(), value.into()));
+        }
+        is_absent
+    }
+
+    /// The path of every field, including nested ones.
+    pub fn paths(&self) -> Vec<String> {
+        let mut paths: Vec<String> = self.used().map(|field| field.name.to_owned()).collect();
+        for (name, value) in &self.unused {
+            mapping::list_paths(name, value, &mut paths);
+        }
+        paths
+    }
+
+    /// Removes a field that every record has.
+    pub fn require<T: DeserializeOwned>(&mut self, name: &'static str, meaning: &str) -> Result<T, Error> {
+        let value = self.take(name)?;
+        self.lacks_required.set(value.is_none());
+        value.ok_or_else(|| Error::custom(format_args!("missing field `{name}`, {meaning}")))
+    }
+
     /// Removes a field. Returns `None` if it is absent or `null`.
     pub fn take<T: DeserializeOwned>(&mut self, name: &'static str) -> Result<Option<T>, Error> {
         self.claim(name)?;
@@ -91,12 +131,11 @@ impl<'de> Deserialize<'de> for Fields<'de> {
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Fields<'de>, A::Error> {
-                const TYPICAL_FIELDS: usize = 16;
                 let mut unused = Vec::with_capacity(TYPICAL_FIELDS);
                 while let Some((Name(name), value)) = map.next_entry()? {
                     unused.push((name, value));
                 }
-                Ok(Fields { unused, known: Vec::with_capacity(TYPICAL_FIELDS) })
+                Ok(Fields::new(unused))
             }
         }
         deserializer.deserialize_map(ObjectVisitor)
@@ -119,7 +158,11 @@ impl<'de> Deserializer<'de> for &'de mut Fields<'_> {
         let already_used = self.used().count();
         names.iter().try_for_each(|name| self.claim(name))?;
         self.reject_near_misses()?;
-        visitor.visit_map(StructAccess { fields: self.used().skip(already_used), current: None })
+        let mut access = StructAccess { fields: self.used().skip(already_used), current: None };
+        let result = visitor.visit_map(&mut access);
+        // serde looks for missing fields after it has read the last one.
+        self.lacks_required.set(result.is_err() && access.current.is_none());
+        result
     }
 
     serde::forward_to_deserialize_any! {

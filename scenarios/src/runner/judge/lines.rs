@@ -35,11 +35,13 @@ pub enum Action<J: Judge> {
 
 /// Parses a record. Its extra fields remain in `fields`.
 pub fn parse<J: Judge>(fields: &mut Fields<'_>) -> Result<Line<J>, Error> {
-    let action: String = fields.take("do")?.ok_or_else(|| Error::missing_field("do"))?;
-    let at_ms = fields.take("at_ms")?;
-    let at_ms = at_ms.ok_or_else(|| Error::custom("missing field `at_ms`, the node's wall clock"))?;
+    let action: String = fields.require("do", "the action")?;
+    let at_ms = fields.require("at_ms", "the node's wall clock")?;
     let observed = match fields.take("observed")? {
         None => None,
+        // CSV and logfmt have only text.
+        Some(Value::String(word)) if word.eq_ignore_ascii_case("true") => Some("accept".to_owned()),
+        Some(Value::String(word)) if word.eq_ignore_ascii_case("false") => Some("reject".to_owned()),
         Some(Value::String(verdict)) => Some(verdict),
         Some(Value::Bool(true)) => Some("accept".to_owned()),
         Some(Value::Bool(false)) => Some("reject".to_owned()),

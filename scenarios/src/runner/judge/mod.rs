@@ -6,13 +6,16 @@ mod answer;
 mod diagnostics;
 mod field_value;
 mod fields;
+mod formats;
 mod keywords;
 mod lines;
+mod mapping;
 mod node;
 mod output;
 pub mod recording;
 mod records;
 mod summary;
+mod table;
 
 pub use answer::Answer;
 
@@ -23,14 +26,24 @@ use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
 
-#[derive(Args, Clone, Copy, Default)]
+#[derive(Args, Clone, Default)]
 pub struct Options {
+    /// Read a field from another name or a nested path, such as sequence=message.seq; repeatable
+    #[arg(long = "field", value_name = "NAME=PATH", value_parser = mapping::Mapping::parse)]
+    mappings: Vec<mapping::Mapping>,
     /// Reject extra fields, and stop at the first malformed record
     #[arg(long)]
     strict: bool,
     /// Print verdict counts per sender instead of each answer
     #[arg(long)]
     summary: bool,
+}
+
+impl Options {
+    /// Fails if the options contradict each other.
+    pub fn check(&self) -> Result<(), String> {
+        mapping::check(&self.mappings)
+    }
 }
 
 /// Adapts a protection's engine to log records.

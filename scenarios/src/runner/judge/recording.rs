@@ -1,11 +1,13 @@
 //! Judges a log from its first record to its last.
 
-use super::diagnostics::Diagnostics;
+use super::diagnostics::{Diagnostics, missing_field_hint};
 use super::fields::Fields;
+use super::formats::{Item, NOT_UTF_8, Record};
 use super::lines::{self, Line};
+use super::mapping::Mapping;
 use super::node::{JudgedNode, ready};
 use super::output::{AnswerWriter, Pending};
-use super::records::{Item, RecordReader};
+use super::records::RecordReader;
 use super::{Answer, Judge, Options};
 use std::io::Read;
 
@@ -14,13 +16,16 @@ const MAX_PENDING_ANSWERS: usize = 1_000_000;
 
 /// Judges `input`, which is UTF-8, and passes the answers or the summary to `write`.
 pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn FnMut(&str)) -> Diagnostics {
-    let mut reader = RecordReader::new(input);
+    let mut reader = RecordReader::new(input, &options.mappings);
     let mut recording = Recording::<J> {
         node: JudgedNode::new(),
         writer: AnswerWriter::new(options.summary, write),
         diagnostics: Diagnostics::default(),
+        mappings: &options.mappings,
         is_strict: options.strict,
     };
+    recording.diagnostics.unmatched_paths =
+        options.mappings.iter().map(|mapping| mapping.path.clone()).collect();
     if let Err(cause) = recording.judge_all(&mut reader) {
         recording.diagnostics.fatal = Some((reader.position(), cause));
     }
@@ -32,14 +37,17 @@ struct Recording<'a, J: Judge> {
     node: JudgedNode<J>,
     writer: AnswerWriter<'a>,
     diagnostics: Diagnostics,
+    mappings: &'a [Mapping],
     is_strict: bool,
 }
 
 impl<J: Judge> Recording<'_, J> {
-    fn judge_all(&mut self, reader: &mut RecordReader<&mut dyn Read>) -> Result<(), String> {
+    fn judge_all(&mut self, reader: &mut RecordReader<'_, &mut dyn Read>) -> Result<(), String> {
         while let Some(item) = reader.next_item().map_err(|error| error.to_string())? {
             match item {
-                Item::Record(text) => self.judge_record(reader.position(), &text)?,
+                Item::Record(record, logged_at) => {
+                    self.judge_record(reader.position(), &record, logged_at)?
+                }
                 Item::Title => self.diagnostics.titles += 1,
                 Item::Blank => {}
             }
@@ -59,15 +67,20 @@ impl<J: Judge> Recording<'_, J> {
     }
 
     /// Queues the answer to a record. Fails if judging must stop.
-    fn judge_record(&mut self, line: u64, text: &[u8]) -> Result<(), String> {
+    fn judge_record(&mut self, line: u64, record: &Record, logged_at: Option<String>) -> Result<(), String> {
         self.diagnostics.records += 1;
         let has_started = self.node.at_ms().is_some();
-        let (cause, may_be_config) = match serde_json::from_slice(text) {
-            Ok(mut fields) => match self.apply(line, &mut fields) {
+        let fields = match record {
+            Record::Json(text) => serde_json::from_slice(text).map_err(|error| syntax_error(text, &error)),
+            Record::Pairs(pairs) => Ok(Fields::new(pairs.clone())),
+            Record::Malformed(cause) => Err(cause.clone()),
+        };
+        let (cause, may_be_config) = match fields {
+            Ok(mut fields) => match self.apply(line, &mut fields, logged_at) {
                 Ok(()) => return Ok(()),
                 Err(cause) => (cause, !has_started && lines::is_config(&fields)),
             },
-            Err(error) => (syntax_error(text, &error), self.diagnostics.records == 1),
+            Err(cause) => (cause, self.diagnostics.records == 1),
         };
         let answer = ready(Answer::new("malformed").with("error", cause.as_str()));
         self.writer.pending.push_back(Pending {
@@ -87,11 +100,21 @@ impl<J: Judge> Recording<'_, J> {
         Ok(())
     }
 
-    fn apply(&mut self, line: u64, fields: &mut Fields<'_>) -> Result<(), String> {
+    fn apply(&mut self, line: u64, fields: &mut Fields<'_>, logged_at: Option<String>) -> Result<(), String> {
+        for mapping in fields.map(self.mappings) {
+            self.diagnostics.unmatched_paths.remove(&mapping.path);
+        }
+        if let Some(time) = logged_at {
+            self.diagnostics.uses_line_times |= fields.insert_if_absent("at_ms", time);
+        }
         let parsed = lines::parse::<J>(fields);
         // A wrong unit may be the reason why parsing failed.
         self.diagnostics.check_timestamps(line, fields);
-        let Line { at_ms, origin, observed, action } = parsed.map_err(|error| error.to_string())?;
+        let Line { at_ms, origin, observed, action } = parsed.map_err(|error| {
+            let hint =
+                if fields.lacks_required.get() { missing_field_hint(&fields.paths()) } else { String::new() };
+            format!("{error}{hint}")
+        })?;
         if self.is_strict {
             fields.reject_extra().map_err(|error| error.to_string())?;
         }
@@ -117,7 +140,7 @@ impl<J: Judge> Recording<'_, J> {
 
 fn syntax_error(text: &[u8], error: &serde_json::Error) -> String {
     if str::from_utf8(text).is_err() {
-        return "not valid UTF-8; save the log as UTF-8 or UTF-16".to_owned();
+        return NOT_UTF_8.to_owned();
     }
     // serde_json counts lines from the start of the record, which would contradict the line number in the log.
     format!("not a JSON object: {error}").replace(" at line 1 column ", " at column ")

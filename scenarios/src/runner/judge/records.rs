@@ -1,14 +1,13 @@
-//! Splits a log into JSON records, holding only one in memory.
+//! Splits a log into records, holding only one in memory.
 
+use super::formats::{Item, LineFormats, Record};
+use super::mapping::Mapping;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::io::{self, BufRead, BufReader, Read};
 
 /// The length limit of a line, and of a record that spans lines.
 const MAX_RECORD_BYTES: usize = 1 << 20;
-
-/// A file with more text than this before its first record is probably not a JSON log.
-const MAX_TITLE_LINES: u64 = 10;
 
 const BUFFER_BYTES: usize = 1 << 16;
 
@@ -25,27 +24,25 @@ enum Layout {
     Objects,
 }
 
-/// One item of a log.
-pub enum Item {
-    /// Text that should be a JSON object.
-    Record(Vec<u8>),
-    /// A line of other text before the first record.
-    Title,
-    /// A blank line or a comment.
-    Blank,
-}
-
-pub struct RecordReader<R> {
+pub struct RecordReader<'a, R> {
     input: BufReader<R>,
     layout: Layout,
     position: u64,
-    titles: u64,
+    /// The further lines that the latest item spans.
+    continuation_lines: u64,
+    formats: LineFormats<'a>,
 }
 
-impl<R: Read> RecordReader<R> {
-    pub fn new(input: R) -> Self {
+impl<'a, R: Read> RecordReader<'a, R> {
+    pub fn new(input: R, mappings: &'a [Mapping]) -> Self {
         let input = BufReader::with_capacity(BUFFER_BYTES, input);
-        Self { input, layout: Layout::Unknown, position: 0, titles: 0 }
+        Self {
+            input,
+            layout: Layout::Unknown,
+            position: 0,
+            continuation_lines: 0,
+            formats: LineFormats::new(mappings),
+        }
     }
 
     /// The number of the latest item, from 1.
@@ -63,11 +60,12 @@ impl<R: Read> RecordReader<R> {
 
     /// Whether reading the next item may have to wait for the writer.
     pub fn may_block(&self) -> bool {
-        !self.input.buffer().contains(&b'}')
+        let end = if self.layout == Layout::Lines { b'\n' } else { b'}' };
+        !self.input.buffer().contains(&end)
     }
 
     pub fn next_item(&mut self) -> io::Result<Option<Item>> {
-        self.position += 1;
+        self.position += 1 + std::mem::take(&mut self.continuation_lines);
         match self.layout {
             Layout::Unknown => self.detect_layout(),
             Layout::Lines => self.finish_line(Vec::new()),
@@ -104,24 +102,37 @@ impl<R: Read> RecordReader<R> {
     fn finish_line(&mut self, mut line: Vec<u8>) -> io::Result<Option<Item>> {
         self.input.by_ref().take(MAX_RECORD_BYTES as u64 + 1).read_until(b'\n', &mut line)?;
         if line.is_empty() {
-            return Ok(None);
+            return self.formats.why_empty().map_or(Ok(None), |cause| Err(io::Error::other(cause)));
         }
         line.pop_if(|last| *last == b'\n');
         self.check_length(&line)?;
         if line.starts_with(BYTE_ORDER_MARK) {
             line.drain(..BYTE_ORDER_MARK.len());
         }
-        if matches!(line.trim_ascii(), [] | [b'#', ..] | [b'/', b'/', ..]) {
-            return Ok(Some(Item::Blank));
+        if self.formats.is_open_row(&line) {
+            self.finish_row(&mut line)?;
         }
-        // A line with a brace may be a damaged record, which must not be skipped.
-        let may_be_title = self.layout == Layout::Unknown && self.titles < MAX_TITLE_LINES;
-        if may_be_title && !line.contains(&b'{') && !line.contains(&b'}') {
-            self.titles += 1;
-            return Ok(Some(Item::Title));
+        let item = self.formats.classify(line).map_err(io::Error::other)?;
+        if self.formats.has_begun() {
+            self.layout = Layout::Lines;
         }
-        self.layout = Layout::Lines;
-        Ok(Some(Item::Record(line)))
+        Ok(Some(item))
+    }
+
+    /// Appends lines to a row of a table until its quotes are closed.
+    fn finish_row(&mut self, row: &mut Vec<u8>) -> io::Result<()> {
+        loop {
+            row.push(b'\n');
+            let start = row.len();
+            let read = self.input.by_ref().take(MAX_RECORD_BYTES as u64 + 1).read_until(b'\n', row)?;
+            row.pop_if(|last| *last == b'\n');
+            self.check_length(row)?;
+            self.continuation_lines += 1;
+            // The appended line starts inside quotes.
+            if read == 0 || !self.formats.is_open_row(&[b"\"", &row[start.min(row.len())..]].concat()) {
+                return Ok(());
+            }
+        }
     }
 
     fn next_element(&mut self) -> io::Result<Option<Item>> {
@@ -154,7 +165,7 @@ impl<R: Read> RecordReader<R> {
             return Err(io::Error::other("expected a JSON object"));
         }
         parsed.map_err(|error| io::Error::other(format!("{error} of this record")))?;
-        Ok(Item::Record(text))
+        Ok(Item::Record(Record::Json(text), None))
     }
 
     fn check_length(&self, text: &[u8]) -> io::Result<()> {

@@ -1,0 +1,206 @@
+//! Recognises the format of a log line: JSON, possibly behind a prefix, logfmt, either inside Docker's wrapper, or a
+//! row of a table.
+
+use super::diagnostics::missing_field_hint;
+use super::mapping::{self, Mapping, Pairs};
+use super::table::Table;
+use logfmt_zerocopy::Logfmt;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+/// A file with more text than this before its first record is probably not a log.
+const MAX_TITLE_LINES: u64 = 10;
+
+pub const NOT_UTF_8: &str = "not valid UTF-8; save the log as UTF-8 or UTF-16";
+
+/// One item of a log.
+pub enum Item {
+    /// A record, and the time that its prefix or wrapper shows.
+    Record(Record, Option<String>),
+    /// A line of other text before the first record.
+    Title,
+    /// A blank line, a comment or a table's header.
+    Blank,
+}
+
+pub enum Record {
+    /// Text that should be a JSON object.
+    Json(Vec<u8>),
+    Pairs(Pairs<'static>),
+    Malformed(String),
+}
+
+/// A line of Docker's `json-file` logging driver.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct DockerLine {
+    log: String,
+    time: Option<String>,
+    #[serde(rename = "stream")]
+    _stream: Option<IgnoredAny>,
+    #[serde(rename = "attrs")]
+    _attributes: Option<IgnoredAny>,
+}
+
+pub struct LineFormats<'a> {
+    mappings: &'a [Mapping],
+    table: Option<Table>,
+    titles: u64,
+    /// The most field names that a title line would have as a header or as logfmt.
+    names_in_titles: Vec<String>,
+    has_records: bool,
+}
+
+impl<'a> LineFormats<'a> {
+    pub const fn new(mappings: &'a [Mapping]) -> Self {
+        Self { mappings, table: None, titles: 0, names_in_titles: Vec::new(), has_records: false }
+    }
+
+    /// Whether the log is known to have one record per line.
+    pub const fn has_begun(&self) -> bool {
+        self.has_records || self.table.is_some()
+    }
+
+    /// Whether `line` is a row that ends inside a quoted cell.
+    pub fn is_open_row(&mut self, line: &[u8]) -> bool {
+        line.contains(&b'"') && self.table.as_mut().is_some_and(|table| table.cells(line).is_none())
+    }
+
+    /// Explains why a log that has ended had no records, if its content shows a reason.
+    pub fn why_empty(&self) -> Option<String> {
+        match &self.table {
+            Some(_) if self.has_records => None,
+            Some(table) if table.columns.iter().any(|name| name.contains('\r')) => {
+                Some("lines end with a bare carriage return; save the table with LF or CRLF".to_owned())
+            }
+            Some(_) => Some("the table has a header but no rows".to_owned()),
+            None => self.unknown_names(),
+        }
+    }
+
+    /// If the log has only titles and one of them has field names, explains that the required ones are missing.
+    fn unknown_names(&self) -> Option<String> {
+        let is_unknown = !self.has_begun() && self.names_in_titles.len() > 1;
+        is_unknown
+            .then(|| format!("missing fields `do` and `at_ms`{}", missing_field_hint(&self.names_in_titles)))
+    }
+
+    /// Classifies a line. Fails if the log has a format but not the required fields.
+    pub fn classify(&mut self, line: Vec<u8>) -> Result<Item, String> {
+        let item = if let Some(table) = &mut self.table {
+            row(table, &line)
+        } else if let Some(DockerLine { log, time, .. }) = docker_line(&line) {
+            match self.classify_text(log.into_bytes())? {
+                Item::Record(record, own_time) => Item::Record(record, own_time.or(time)),
+                other => other,
+            }
+        } else {
+            self.classify_text(line)?
+        };
+        self.has_records |= matches!(item, Item::Record(..));
+        Ok(item)
+    }
+
+    fn classify_text(&mut self, line: Vec<u8>) -> Result<Item, String> {
+        if is_blank_or_comment(&line) {
+            return Ok(Item::Blank);
+        }
+        if line.trim_ascii_start().starts_with(b"{") {
+            return Ok(Item::Record(Record::Json(line), None));
+        }
+        let text = str::from_utf8(&line).unwrap_or_default().trim_end();
+        if let Some(item) = self.prefixed_json(text).or_else(|| self.logfmt(text)) {
+            return Ok(item);
+        }
+        // A line with a brace may be a damaged record, which must not be skipped.
+        if self.has_records || line.contains(&b'{') || line.contains(&b'}') {
+            return Ok(Item::Record(Record::Json(line), None));
+        }
+        let table = Table::with_header(text);
+        let mut names = table.as_ref().map_or_else(Vec::new, |table| table.columns.clone());
+        names.retain(|name| !name.is_empty());
+        if names.iter().any(|name| mapping::is_required(self.mappings, name)) {
+            self.table = table;
+            return Ok(Item::Blank);
+        }
+        for names in [names, text.logfmt().map(|(name, _)| name.to_owned()).collect()] {
+            if names.len() > self.names_in_titles.len() {
+                self.names_in_titles = names;
+            }
+        }
+        if self.titles == MAX_TITLE_LINES {
+            return self.unknown_names().map_or(Ok(Item::Record(Record::Json(line), None)), Err);
+        }
+        self.titles += 1;
+        Ok(Item::Title)
+    }
+
+    fn prefixed_json(&self, text: &str) -> Option<Item> {
+        let (prefix, json) = text.split_at(text.find('{')?);
+        // A closing brace is the end of a damaged record, and in logfmt the object is just a value.
+        if prefix.contains('}') || self.has_required_key(prefix) {
+            return None;
+        }
+        serde_json::from_str::<IgnoredAny>(json).ok()?;
+        Some(Item::Record(Record::Json(json.into()), time_in(prefix)))
+    }
+
+    fn has_required_key(&self, text: &str) -> bool {
+        text.logfmt().any(|(name, _)| mapping::is_required(self.mappings, name))
+    }
+
+    /// Words without `=`, such as a timestamp or a level, are not fields.
+    fn logfmt(&self, text: &str) -> Option<Item> {
+        let (prefix, _) = text.split_once('=')?;
+        if !self.has_records && !self.has_required_key(text) {
+            return None;
+        }
+        // The parser would drop the unfinished field silently.
+        if text.replace("\\\\", "").replace("\\\"", "").matches('"').count() % 2 == 1 {
+            return Some(Item::Record(Record::Malformed("a quoted value has no end".to_owned()), None));
+        }
+        let mut pairs = Pairs::new();
+        for (name, value) in text.logfmt().filter(|(_, value)| !value.is_empty()) {
+            // Quoted values use the escapes of JSON.
+            let unescaped = serde_json::from_str::<String>(&format!("\"{value}\""));
+            pairs.push((name.to_owned().into(), unescaped.unwrap_or_else(|_| value.to_owned()).into()));
+        }
+        Some(Item::Record(Record::Pairs(pairs), time_in(prefix)))
+    }
+}
+
+fn is_blank_or_comment(line: &[u8]) -> bool {
+    matches!(line.trim_ascii(), [] | [b'#', ..] | [b'/', b'/', ..])
+}
+
+fn docker_line(line: &[u8]) -> Option<DockerLine> {
+    // serde would also read an array as the struct.
+    line.trim_ascii_start().starts_with(b"{").then(|| serde_json::from_slice(line).ok())?
+}
+
+fn row(table: &mut Table, line: &[u8]) -> Item {
+    let cells = table.cells(line);
+    // Concatenated files repeat their header.
+    if cells.as_ref().is_some_and(|cells| *cells == table.columns || cells.iter().all(String::is_empty)) {
+        return Item::Blank;
+    }
+    let record =
+        match cells.ok_or_else(|| "a quoted cell has no end".to_owned()).and_then(|cells| table.pairs(cells))
+        {
+            Ok(_) if str::from_utf8(line).is_err() => Record::Malformed(NOT_UTF_8.to_owned()),
+            // A complete row is data even if its first cell starts like a comment.
+            Ok(pairs) => Record::Pairs(pairs),
+            Err(_) if is_blank_or_comment(line) => return Item::Blank,
+            Err(cause) => Record::Malformed(cause),
+        };
+    Item::Record(record, None)
+}
+
+/// The first RFC 3339 time in a prefix. A space may separate its date from its time.
+fn time_in(prefix: &str) -> Option<String> {
+    let words: Vec<&str> =
+        prefix.split([' ', '\t', '[', ']', '|']).map(|word| word.trim_end_matches(':')).collect();
+    let mut candidates =
+        words.iter().map(|word| (*word).to_owned()).chain(words.windows(2).map(|two| two.join(" ")));
+    candidates.find(|candidate| candidate.parse::<jiff::Timestamp>().is_ok())
+}

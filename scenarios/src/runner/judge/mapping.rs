@@ -1,0 +1,108 @@
+//! `--field NAME=PATH`: takes a field from another name or from inside an object.
+
+use super::keywords;
+use serde_json::Value;
+use std::borrow::Cow;
+
+/// The fields of a record, as the log names them.
+pub type Pairs<'a> = Vec<(Cow<'a, str>, Value)>;
+
+#[derive(Clone, Debug)]
+pub struct Mapping {
+    pub name: String,
+    /// Names or array indices, separated by dots.
+    pub path: String,
+}
+
+impl Mapping {
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let (name, path) = text.split_once('=').unwrap_or_default();
+        let name = name.trim();
+        // jq and JSONPath start a path with `.` and `$.`.
+        let path = path.trim().trim_start_matches("$.").trim_start_matches('.');
+        if name.is_empty() || path.is_empty() {
+            return Err("expected NAME=PATH, such as sequence=message.seq".to_owned());
+        }
+        Ok(Self { name: name.to_owned(), path: path.to_owned() })
+    }
+}
+
+/// Fails if a field is mapped twice.
+pub fn check(mappings: &[Mapping]) -> Result<(), String> {
+    for (index, mapping) in mappings.iter().enumerate() {
+        if mappings[..index].iter().any(|earlier| keywords::is_same(&earlier.name, &mapping.name)) {
+            return Err(format!("--field specifies `{}` twice", mapping.name));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a column or key called `name` holds one of the two fields that every record has.
+pub fn is_required(mappings: &[Mapping], name: &str) -> bool {
+    ["do", "at_ms"].into_iter().any(|field| {
+        let is_source = |mapping: &Mapping| {
+            keywords::is_same(&mapping.name, field) && keywords::is_same(&mapping.path, name)
+        };
+        keywords::is_same(name, field) || mappings.iter().any(is_source)
+    })
+}
+
+/// Replaces each mapped field whose path the record has, and returns those mappings. The object that a path starts
+/// with counts as used.
+pub fn apply<'m>(mappings: &'m [Mapping], pairs: &mut Pairs<'_>) -> Vec<&'m Mapping> {
+    // All paths are resolved first, so that two fields can swap their names or share a source.
+    let mut found = Vec::new();
+    for mapping in mappings {
+        let entries = pairs.iter().map(|(name, value)| (&**name, value));
+        if let Some((root, value)) = resolve(entries.collect(), &mapping.path) {
+            found.push((mapping, root.to_owned(), value.clone()));
+        }
+    }
+    for (mapping, root, _) in &found {
+        pairs.retain(|(name, _)| name != root && !keywords::is_same(name, &mapping.name));
+    }
+    let mut applied = Vec::new();
+    for (mapping, _, value) in found {
+        pairs.push((mapping.name.clone().into(), value));
+        applied.push(mapping);
+    }
+    applied
+}
+
+/// Returns the entry that `path` starts with, and the value at its end. A name may itself contain dots.
+fn resolve<'v>(entries: Vec<(&'v str, &'v Value)>, path: &str) -> Option<(&'v str, &'v Value)> {
+    let splits = path.rmatch_indices('.').map(|(dot, _)| (&path[..dot], Some(&path[dot + 1..])));
+    [(path, None)].into_iter().chain(splits).find_map(|(head, rest)| {
+        let exact = entries.iter().find(|(name, _)| *name == head);
+        let &(name, value) =
+            exact.or_else(|| entries.iter().find(|(name, _)| keywords::is_same(name, head)))?;
+        Some((name, descend(value, rest)?))
+    })
+}
+
+fn descend<'v>(value: &'v Value, path: Option<&str>) -> Option<&'v Value> {
+    let Some(path) = path else { return Some(value) };
+    match value {
+        Value::Object(fields) => {
+            Some(resolve(fields.iter().map(|(name, value)| (&**name, value)).collect(), path)?.1)
+        }
+        Value::Array(items) => {
+            let (index, rest) =
+                path.split_once('.').map_or((path, None), |(index, rest)| (index, Some(rest)));
+            descend(items.get(index.parse::<usize>().ok()?)?, rest)
+        }
+        _ => None,
+    }
+}
+
+/// Appends the path of every value inside the field `name`.
+pub fn list_paths(name: &str, value: &Value, paths: &mut Vec<String>) {
+    match value {
+        Value::Object(fields) if !fields.is_empty() => {
+            for (inner, value) in fields {
+                list_paths(&format!("{name:.80}.{inner}"), value, paths);
+            }
+        }
+        _ => paths.push(name.to_owned()),
+    }
+}
