@@ -7,6 +7,7 @@ pub mod guard;
 mod judge_fuzz_tests;
 pub mod receipts;
 pub mod registry;
+pub mod store;
 pub mod streams;
 
 use groundhog_reports::timeline::{Caption, SequenceNumbers};

@@ -24,9 +24,9 @@ mod size;
 mod sweep;
 
 #[cfg(feature = "builtin")]
-use crate::builtin::streams::bench::admissions;
+use crate::builtin::store;
 #[cfg(feature = "builtin")]
-use crate::builtin::streams::store;
+use crate::builtin::streams::bench::admissions;
 use crate::compat::command_line;
 use crate::runner::campaign::check;
 use crate::runner::diagnosis;
@@ -112,7 +112,7 @@ enum Command {
     /// Run recorded traffic through a protection and print its verdicts.
     #[cfg(feature = "builtin")]
     Judge(judge::Arguments),
-    /// Inspect a real node's store, or clear one stream.
+    /// Inspect a real node's store, or clear one stream or peer.
     #[command(subcommand)]
     #[cfg(feature = "builtin")]
     Store(store::What),

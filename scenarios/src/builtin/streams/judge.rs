@@ -1,6 +1,6 @@
 //! Judges the log of a node that uses streams.
 
-use super::store::charged_to;
+use crate::builtin::store::charged_to;
 use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::memory::MemoryMachine;

@@ -3,5 +3,4 @@
 pub mod bench;
 pub mod judge;
 pub mod size;
-pub mod store;
 pub mod timeline;

@@ -116,3 +116,27 @@ fn assert_guard_is_restored(release: &str) {
         assert_eq!(guard.issue(NonZeroU64::MIN).await.expect("issued").first, Sequence(1_001));
     });
 }
+
+#[test]
+fn a_guard_store_is_listed_checked_and_cleared() {
+    for release in LATER_RELEASES {
+        let fixtures = Fixtures::of(release);
+        let list =
+            || json(&fixtures.run("store list node/guard --json", 0))["records"].as_array().unwrap().clone();
+        let peer = Did([0xaa; 20]).to_string();
+        let records = list();
+        let record = records.iter().find(|record| record["peer"] == peer).expect("the peer is listed");
+        assert_eq!(record["high"], 41);
+        assert!(records.iter().any(|record| record["leased"] == 1_000), "{records:?}");
+        fixtures.run("store check node/guard", 0);
+
+        let name = record["record"].as_str().unwrap();
+        std::fs::write(fixtures.path(&format!("node/guard/{name}")), "damaged").unwrap();
+        assert_eq!(json(&fixtures.run("store check node/guard --json", 1))["bad"][0]["record"], name);
+        fixtures.run(&format!("store clear node/guard {peer}"), 2);
+        assert_eq!(list().len(), 3);
+        fixtures.run(&format!("store clear node/guard {peer} --yes"), 0);
+        assert_eq!(list().len(), 2);
+        fixtures.run("store check node/guard", 0);
+    }
+}

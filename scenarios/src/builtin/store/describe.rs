@@ -1,6 +1,6 @@
 //! Describes a store record as text or JSON.
 
-use crate::support::print::text::{width, wrapped};
+use crate::support::print::text::{self, width, wrapped};
 use groundhog_engine::streams::inspect::Inspected;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::record::{Introducer, Stored};
@@ -98,4 +98,19 @@ pub fn data(inspected: &Inspected) -> Value {
     of["record"] = json!(inspected.record.to_string());
     (of["bytes"], of["marked"]) = (json!(inspected.file_bytes), json!(inspected.is_marked));
     of
+}
+
+/// Prints the irregularities that do no harm.
+pub fn print_leftovers(unmarked: usize, temporaries: usize, foreign: &[String]) {
+    let first = foreign.first().map_or("", String::as_str);
+    let other_names = format!("with unknown names, such as {first:?}; the store ignores them");
+    for (number, what) in [
+        (unmarked, "without a presence marker; opening the store creates it"),
+        (temporaries, "left over from an interrupted write; opening the store removes them"),
+        (foreign.len(), &other_names),
+    ] {
+        if number > 0 {
+            text::out(&format!("{}\n", wrapped(&format!("{number} {what}"), width(), 2)));
+        }
+    }
 }

@@ -6,7 +6,7 @@ use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::native::{NativeError, NativeMachine};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::OpenError;
-use groundhog_engine::store::look::{Cleared, clear};
+use groundhog_engine::store::look::{Cleared, Look, clear, look};
 use groundhog_engine::store::name::FileName;
 use groundhog_engine::streams::inspect::{Inspection, inspect};
 use std::path::Path;
@@ -35,10 +35,15 @@ pub fn foreign(path: &Path) -> Vec<String> {
     names(path).into_iter().filter(is_foreign).collect()
 }
 
-/// Everything in a store, which must be there.
+/// The records of a store of streams.
 pub fn inspected(path: &Path) -> Result<Inspection> {
+    on(path, NativeMachine::only_looking, async |host| inspect(&host, &DiskPath::root()).await)
+}
+
+/// The files of a store of either kind. Fails if `path` is not a store.
+pub fn looked(path: &Path) -> Result<Look> {
     let refused = |what: String| Err(format!("{} {what}", path.display()).into());
-    let store = format!("the `{STORE}` directory in a node's data directory");
+    let store = format!("the `{STORE}` directory in a node's data directory, or a guard's store");
     if !path.is_dir() {
         return refused(format!("is not a directory; pass {store}"));
     }
@@ -50,7 +55,7 @@ pub fn inspected(path: &Path) -> Result<Inspection> {
         let next = inside.map_or(store, |inside| inside.display().to_string());
         return refused(format!("is not a store; pass {next}"));
     }
-    on(path, NativeMachine::only_looking, async |host| inspect(&host, &DiskPath::root()).await)
+    on(path, NativeMachine::only_looking, async |host| look(&host, &DiskPath::root()).await)
 }
 
 /// Removes one record and its marker.

@@ -1,8 +1,9 @@
-//! `groundhog store`: inspects a store or clears one stream. Only `clear --yes` writes, and never while a node holds
+//! `groundhog store`: inspects a store of streams or of a guard, or clears one stream or peer. Only `clear --yes` writes, and never while a node holds
 //! the lock.
 
 mod describe;
 mod directory;
+mod guard;
 
 pub use describe::charged_to;
 
@@ -11,6 +12,7 @@ use crate::support::Result;
 use crate::support::invocation::this_call;
 use crate::support::print::text::{self, width, wrapped};
 use clap::{Args, Subcommand};
+use groundhog_engine::guard::inspect::is_guard_store;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::name::{FileName, record_name};
@@ -26,11 +28,11 @@ use std::path::PathBuf;
 /// The subcommands of `store`.
 #[derive(Subcommand)]
 pub enum What {
-    /// List every record with its stream, state and size.
+    /// List every record with its stream or peer, state and size.
     List(Look),
     /// Check that every record can be restored; exit with 1 if not.
     Check(Look),
-    /// Remove one stream's record and presence marker. The node must be stopped.
+    /// Remove one stream's or peer's record and presence marker. The node must be stopped.
     Clear(Clear),
 }
 
@@ -45,10 +47,20 @@ pub struct Look {
 }
 
 pub fn main(action: &What) -> Result<Exit> {
-    match action {
-        What::List(look) => list(look),
-        What::Check(look) => check(look),
-        What::Clear(arguments) => clear(arguments),
+    let (What::List(Look { directory, .. })
+    | What::Check(Look { directory, .. })
+    | What::Clear(Clear { directory, .. })) = action;
+    let files = directory::looked(directory)?;
+    match (action, is_guard_store(&files)) {
+        (What::List(look), false) => list(look),
+        (What::Check(look), false) => check(look),
+        (What::Clear(arguments), false) => clear(arguments),
+        (What::List(look), true) => Ok(guard::list(&files, look.json)),
+        (What::Check(look), true) => Ok(guard::check(&files, &directory::foreign(directory), look.json)),
+        (What::Clear(Clear { destination: Some(_), .. }), true) => {
+            Err("this is a guard's store, which has no streams; name a record or one peer".into())
+        }
+        (What::Clear(arguments), true) => guard::clear(&files, directory, &arguments.first, arguments.yes),
     }
 }
 
@@ -84,17 +96,7 @@ fn check(look: &Look) -> Result<Exit> {
         return Ok(failure.map_or(Exit::Passed, |failure| failure.exit));
     }
     text::out(&told(bad(), &inspection));
-    let first = foreign.first().map_or("", String::as_str);
-    let other_names = format!("with unknown names, such as {first:?}; the store ignores them");
-    for (number, what) in [
-        (unmarked, "without a presence marker; opening the store creates it"),
-        (temporaries, "left over from an interrupted write; opening the store removes them"),
-        (foreign.len(), &other_names),
-    ] {
-        if number > 0 {
-            text::out(&format!("{}\n", wrapped(&format!("{number} {what}"), width(), 2)));
-        }
-    }
+    describe::print_leftovers(unmarked, temporaries, &foreign);
     Ok(print_failures(failure.as_slice(), false))
 }
 
@@ -120,13 +122,15 @@ fn told<'r>(shown: impl Iterator<Item = &'r Inspected>, inspection: &Inspection)
 #[command(
     after_help = "A stream is named by the file name of its record, or by its origin, destination, class and table:\n\n  \
     groundhog store clear DIR 1f3a...\n  \
-    groundhog store clear DIR 0x01ab... 0x77fe... application receiver --yes"
+    groundhog store clear DIR 0x01ab... 0x77fe... application receiver --yes\n\n\
+    In a guard's store, name a record or a peer:\n\n  \
+    groundhog store clear DIR 0x01ab... --yes"
 )]
 pub struct Clear {
     /// The store's directory.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// The record's file name, or the stream's origin account.
+    /// The record's file name, the stream's origin account, or a guard's peer.
     #[arg(value_name = "RECORD|ORIGIN")]
     first: String,
     /// The stream's destination account.

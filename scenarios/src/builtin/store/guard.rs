@@ -1,0 +1,164 @@
+//! `groundhog store` for the store of a guard.
+
+use super::{describe, directory};
+use crate::runner::exit::{answered, print_failures};
+use crate::support::Result;
+use crate::support::invocation::this_call;
+use crate::support::print::text::{self, width, wrapped};
+use groundhog_engine::guard::inspect::{Content, Defect, Inspected, inspect};
+use groundhog_engine::guard::record::peer_key;
+use groundhog_engine::guard::regime::Regime;
+use groundhog_engine::identity::Did;
+use groundhog_engine::store::BadReason;
+use groundhog_engine::store::look::Look;
+use groundhog_engine::store::name::{FileName, record_name};
+use groundhog_reports::{Exit, Failure, count, counted};
+use serde_json::{Value, json};
+use std::path::Path;
+
+const PEER_COST: &str = "The guard forgets this peer's highest sequence and counter regime, and does not quarantine \
+    it. Its messages that are still fresh may be accepted once more. To rule that out, keep the node stopped for \
+    the maximum age plus the maximum skew, 10 minutes by default.";
+
+const LEASE_COST: &str = "This node's sequences restart at 1. Each peer refuses its messages until they pass the \
+    highest sequence that the peer has stored, or until the peer forgets this node, after an hour by default. \
+    Giving the node a new key avoids that.";
+
+pub fn list(files: &Look, is_json: bool) -> Exit {
+    let records = inspect(files);
+    if is_json {
+        let records: Vec<Value> = records.iter().map(|record| data(record, files)).collect();
+        text::json(&json!({ "protection": "guard", "records": records }));
+    } else {
+        records.iter().for_each(|record| text::out(&entry(record, files)));
+        text::out(&totals(&records, files));
+    }
+    Exit::Passed
+}
+
+pub fn check(files: &Look, foreign: &[String], is_json: bool) -> Exit {
+    let records = inspect(files);
+    let bad: Vec<&Inspected> = records.iter().filter(|record| record.finding.is_err()).collect();
+    let mut failures = Vec::new();
+    if !bad.is_empty() {
+        let saw = format!(
+            "{} of {} cannot be used",
+            count(bad.len() as u64),
+            counted(records.len() as u64, "record")
+        );
+        failures.push(Failure::new(Exit::Broken, "store check", saw).repeat(this_call()));
+    }
+    if is_json {
+        text::json(&json!({
+            "protection": "guard",
+            "healthy": bad.is_empty(),
+            "records": records.len(),
+            "bad": bad.iter().map(|record| data(record, files)).collect::<Vec<_>>(),
+            "unmarked": files.unmarked.len(),
+            "temporaries": files.temporaries,
+            "foreign": foreign,
+        }));
+        return groundhog_reports::exit(&failures);
+    }
+    bad.iter().for_each(|record| text::out(&entry(record, files)));
+    text::out(&totals(&records, files));
+    describe::print_leftovers(files.unmarked.len(), files.temporaries, foreign);
+    print_failures(&failures, false)
+}
+
+/// Clears one record, or every record of one peer. Without `is_confirmed`, only prints what that would cost.
+pub fn clear(files: &Look, path: &Path, target: &str, is_confirmed: bool) -> Result<Exit> {
+    let mut records = inspect(files);
+    if let Some(peer) = Did::parse(target) {
+        let canonical = record_name(&peer_key(&peer));
+        records.retain(|record| record.peer == Some(peer) || record.record == canonical);
+    } else if let FileName::Record(name) = FileName::parse(target) {
+        records.retain(|record| record.record == name);
+    } else {
+        let expected = "40 lower-case hex digits for a record, or 0x and 40 hex digits for a peer";
+        return Err(format!("invalid name {target:?}: expected {expected}").into());
+    }
+    let Some(first) = records.first() else {
+        return Err(
+            format!("{} has no record of {target}; see `groundhog store list`", path.display()).into()
+        );
+    };
+    records.iter().for_each(|record| text::out(&entry(record, files)));
+    text::out(&format!("{}\n", wrapped(if first.is_lease { LEASE_COST } else { PEER_COST }, width(), 0)));
+    if !is_confirmed {
+        return Err("nothing was changed; pass --yes to clear it".into());
+    }
+    for record in &records {
+        directory::cleared(path, record.record)?;
+    }
+    answered(&format!("\nremoved {}\n", counted(records.len() as u64, "record")))
+}
+
+const fn regime_name(regime: Regime) -> &'static str {
+    match regime {
+        Regime::Unproven => "unproven",
+        Regime::Durable => "durable",
+        Regime::Migrates => "migrating",
+    }
+}
+
+/// What a guard does about a record that it cannot use.
+const fn effect(record: &Inspected, defect: Defect) -> &'static str {
+    match (record.is_lease, defect) {
+        (true, Defect::Store(BadReason::Unreadable(_))) => {
+            "the node sends nothing until it can read the record"
+        }
+        (true, _) => "the node sends nothing until the record is restored or cleared",
+        (false, Defect::Unsupported) => "the peer is refused until the record is cleared",
+        (false, _) => {
+            "the peer is quarantined after each start, until an accepted message replaces the record"
+        }
+    }
+}
+
+fn entry(record: &Inspected, files: &Look) -> String {
+    let head = match record.finding {
+        Ok(Content::Lease(end)) => format!("lease     sequence numbers reserved up to {end}"),
+        Ok(Content::Peer(regime, highest)) => {
+            format!("peer      highest {highest}, {} counter", regime_name(regime))
+        }
+        Ok(_) => "other".to_owned(),
+        Err(defect) => {
+            format!("BAD       {}", wrapped(&format!("{defect}; {}", effect(record, defect)), width(), 10))
+        }
+    };
+    let owner = match record.peer {
+        Some(peer) => format!("  from    {peer}\n"),
+        None if record.is_lease => String::new(),
+        None => "  from    unknown: its key cannot be recovered\n".to_owned(),
+    };
+    let name = record.record;
+    let size = files.file_bytes.get(&name).map_or("no file".to_owned(), |bytes| counted(*bytes, "byte"));
+    let marker = if files.unmarked.contains(&name) { ", no marker yet" } else { "" };
+    format!("{head}\n{owner}  record  {name}  {size}{marker}\n\n")
+}
+
+fn totals(records: &[Inspected], files: &Look) -> String {
+    let peers = records.iter().filter(|record| !record.is_lease).count() as u64;
+    let lease = if records.iter().any(|record| record.is_lease) { "a lease" } else { "no lease" };
+    let bad = count(records.iter().filter(|record| record.finding.is_err()).count() as u64);
+    let bytes = counted(files.file_bytes.values().sum(), "byte");
+    format!("a guard's store with {} and {lease}, {bad} unusable, {bytes}\n", counted(peers, "peer record"))
+}
+
+fn data(record: &Inspected, files: &Look) -> Value {
+    let mut data = match record.finding {
+        Ok(Content::Lease(end)) => json!({ "leased": end }),
+        Ok(Content::Peer(regime, highest)) => json!({ "high": highest, "regime": regime_name(regime) }),
+        Ok(_) => json!({}),
+        Err(defect) => {
+            json!({ "bad": defect.id(), "why": defect.to_string(), "effect": effect(record, defect) })
+        }
+    };
+    data["table"] = json!(if record.is_lease { "sender" } else { "receiver" });
+    data["peer"] = json!(record.peer);
+    data["record"] = json!(record.record.to_string());
+    data["bytes"] = json!(files.file_bytes.get(&record.record));
+    data["marked"] = json!(!files.unmarked.contains(&record.record));
+    data
+}
