@@ -1,12 +1,12 @@
-//! The application: keys, the message format and the handlers.
+//! The application of streams: keys, the message format and the handlers.
 
-use crate::{Result, tcp};
+use super::log::{VerdictLog, hex};
+use super::{NETWORK, Result, Role, Setup, tcp};
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::native::NativeMachine;
+use groundhog_engine::identity::Did;
 use groundhog_engine::identity::delegation::{Delegation, Signer};
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
-use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::streams::chunks::CHUNK_DATA_MAX_BYTES;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::node::{Application, Node, Signed, Step};
@@ -15,37 +15,21 @@ use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::streams::{Streams, StreamsConfig};
 use groundhog_engine::units::WallMs;
-use std::path::Path;
 use std::sync::Arc;
 use tokio::net::tcp::OwnedWriteHalf;
 use tokio::sync::Mutex;
 
-const NETWORK: NetworkId = NetworkId(1);
 const KIND: MessageKind = MessageKind::Custom;
 
-#[derive(Clone, Copy)]
-pub enum Role {
-    Client,
-    Server,
-}
-
-impl Role {
-    /// These keys are public and never expire. A real node generates secret keys and rotates the delegated one.
-    fn signer(self) -> Signer {
-        let (account_seed, delegatee_seed) = match self {
-            Self::Client => ([1; 32], [2; 32]),
-            Self::Server => ([3; 32], [4; 32]),
-        };
-        let account = KeyPair::from_seed(&account_seed);
-        let delegatee = KeyPair::from_seed(&delegatee_seed);
-        let validity = (WallMs(0), WallMs(u64::MAX));
-        let delegation = Delegation::sign(&account, *delegatee.public(), validity, NETWORK, Crypto::Ed25519);
-        Signer::new(delegatee, delegation)
-    }
-
-    pub fn account(self) -> Did {
-        self.signer().account()
-    }
+/// This delegated key is public and never expires. A real node generates a secret one and rotates it.
+fn signer(role: Role) -> Signer {
+    let delegatee = KeyPair::from_seed(match role {
+        Role::Client => &[2; 32],
+        Role::Server => &[4; 32],
+    });
+    let validity = (WallMs(0), WallMs(u64::MAX));
+    let delegation = Delegation::sign(&role.keys(), *delegatee.public(), validity, NETWORK, Crypto::Ed25519);
+    Signer::new(delegatee, delegation)
 }
 
 pub struct EchoNode {
@@ -54,10 +38,10 @@ pub struct EchoNode {
 }
 
 impl EchoNode {
-    pub async fn open(directory: &Path, role: Role) -> Result<Self> {
-        let signer = Arc::new(role.signer());
-        let host = NativeMachine::new(directory)?.host();
-        let config = StreamsConfig::new(NETWORK, signer.account());
+    pub async fn open(setup: &Setup, role: Role) -> Result<Self> {
+        let signer = Arc::new(signer(role));
+        let host = setup.host.clone();
+        let config = StreamsConfig { bugs: setup.bugs, ..StreamsConfig::new(NETWORK, signer.account()) };
         let streams = Streams::open(&host, DiskPath::new("store"), config).await?;
         let node = Node::new(streams, move || Arc::clone(&signer)).with_chunk_bytes(CHUNK_DATA_MAX_BYTES);
         Ok(Self { node, host })
@@ -108,11 +92,12 @@ impl Application<()> for Printer {
 pub struct Responder<'a> {
     server: &'a EchoNode,
     writer: Mutex<OwnedWriteHalf>,
+    log: VerdictLog,
 }
 
 impl<'a> Responder<'a> {
-    pub fn new(server: &'a EchoNode, writer: OwnedWriteHalf) -> Self {
-        Self { server, writer: Mutex::new(writer) }
+    pub fn new(server: &'a EchoNode, writer: OwnedWriteHalf, log: VerdictLog) -> Self {
+        Self { server, writer: Mutex::new(writer), log }
     }
 
     async fn reply(&self, request: &Verified) -> Result<()> {
@@ -131,6 +116,18 @@ impl Application<()> for Responder<'_> {
     }
 
     fn observe(&self, tag: &mut (), step: Step<'_>) {
+        if let Step::Answered { message, result, .. } = step {
+            let transaction = message.transaction();
+            self.log.write(format_args!(
+                "do=admit origin={} destination=me class={} sequence={} digest={} stamp_ms={} observed={}",
+                message.stream().origin,
+                message.stream().class.id(),
+                transaction.sequence,
+                hex(message.digest()),
+                transaction.issued.0,
+                result.as_ref().map_or_else(|error| error.id(), |verdict| verdict.id()),
+            ));
+        }
         Printer.observe(tag, step);
     }
 }

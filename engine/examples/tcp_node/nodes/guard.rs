@@ -1,0 +1,80 @@
+//! Guard: the client numbers and signs each message, and the server answers with its verdict.
+
+use super::log::VerdictLog;
+use super::tcp::{self, FrameReader};
+use super::{NETWORK, Result, Role, Setup};
+use bytes::Bytes;
+use groundhog_engine::guard::conduct::Standing;
+use groundhog_engine::guard::envelope::Envelope;
+use groundhog_engine::guard::{Connection, Guard, GuardConfig, Refusal};
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::identity::signing::Crypto;
+use std::num::NonZeroU64;
+use tokio::net::tcp::OwnedWriteHalf;
+
+/// The application's only payload type.
+const TEXT: u8 = 1;
+
+async fn open(setup: &Setup, role: Role) -> Result<Guard> {
+    let config = GuardConfig { bugs: setup.bugs, ..GuardConfig::new(NETWORK, role.account()) };
+    Ok(Guard::open(&setup.host, DiskPath::new("guard"), config).await?)
+}
+
+pub async fn serve(setup: &Setup) -> Result<()> {
+    let guard = open(setup, Role::Server).await?;
+    let log = VerdictLog::open(setup)?;
+    tcp::serve(setup.port, |reader, writer| answer(guard.clone(), log.clone(), reader, writer)).await
+}
+
+/// Serves one connection. Messages of different connections share commits.
+async fn answer(
+    guard: Guard,
+    log: VerdictLog,
+    mut reader: FrameReader,
+    mut writer: OwnedWriteHalf,
+) -> Result<()> {
+    let connection = Connection { peer: Role::Client.account(), shown: None };
+    while let Some(frame) = reader.next().await? {
+        if guard.standing(&connection.peer) == Standing::Banned {
+            return Err("the peer is banned".into());
+        }
+        let envelope = Envelope::decode(&frame)?;
+        let result = guard.receive(&envelope, connection).await.map_err(|refused| refused.reason);
+        let verdict = result.as_ref().map_or_else(|reason| reason.id(), |_| "accept");
+        // `judge` takes only authentic messages.
+        if !matches!(result, Err(Refusal::InvalidSignature(_))) {
+            let Envelope { key, sequence, stamped, .. } = &envelope;
+            log.write(format_args!(
+                "do=receive from={} sequence={sequence} stamp_ms={} observed={verdict}",
+                key.did(),
+                stamped.0
+            ));
+        }
+        let line = format!("{verdict}: {}", envelope.payload.escape_ascii());
+        println!("{line}");
+        tcp::write_frames(&mut writer, &[line.into()]).await?;
+    }
+    Ok(())
+}
+
+pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
+    let guard = open(setup, Role::Client).await?;
+    let keys = Role::Client.keys();
+    let mut frames = Vec::new();
+    for text in texts {
+        let header = (guard.issue(NonZeroU64::MIN).await?.first, setup.host.wall_now());
+        frames.push(
+            Envelope::sign(&keys, header, (TEXT, text.clone().into()), NETWORK, Crypto::Ed25519).encode(),
+        );
+    }
+    setup.record(&frames).await?;
+    exchange(setup, &frames).await
+}
+
+pub async fn exchange(setup: &Setup, frames: &[Bytes]) -> Result<()> {
+    let mut connection = tcp::connect(setup.port).await?;
+    for frame in frames {
+        println!("{}", tcp::request(&mut connection, frame).await?);
+    }
+    Ok(())
+}

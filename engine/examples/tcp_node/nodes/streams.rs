@@ -1,0 +1,94 @@
+//! Streams: an echo server and its client. Each connection carries a single lane.
+
+use super::echo::{EchoNode, Printer, Responder};
+use super::log::VerdictLog;
+use super::tcp::{self, FrameReader};
+use super::{Result, Role, Setup};
+use bytes::Bytes;
+use groundhog_engine::streams::node::{Connection, Frame, Route, Source, Transport};
+use std::sync::Arc;
+use tokio::io::AsyncWriteExt;
+use tokio::sync::{Mutex, Semaphore};
+
+/// At this many unreleased frames the lane stops reading, and TCP slows the sender down.
+const MAX_UNRELEASED_FRAMES: usize = 8;
+
+struct TcpLane {
+    reader: Mutex<FrameReader>,
+    connection: Connection,
+    credit: Semaphore,
+}
+
+impl TcpLane {
+    fn new(reader: FrameReader, connection: Connection) -> Self {
+        Self { reader: Mutex::new(reader), connection, credit: Semaphore::new(MAX_UNRELEASED_FRAMES) }
+    }
+}
+
+impl Transport for TcpLane {
+    type Tag = ();
+
+    async fn receive(&self) -> Option<Frame<()>> {
+        self.credit.acquire().await.ok()?.forget();
+        match self.reader.lock().await.next().await {
+            Ok(frame) => frame.map(|bytes| Frame::new(bytes, Route::Local, ())),
+            Err(error) => {
+                eprintln!("connection closed: {error}");
+                None
+            }
+        }
+    }
+
+    fn source(&self, _: &()) -> Source {
+        self.connection.source()
+    }
+
+    fn release(&self, _: ()) {
+        self.credit.add_permits(1);
+    }
+}
+
+pub async fn serve(setup: &Setup) -> Result<()> {
+    let server = Arc::new(EchoNode::open(setup, Role::Server).await?);
+    let log = VerdictLog::open(setup)?;
+    tcp::serve(setup.port, |reader, writer| {
+        let server = Arc::clone(&server);
+        let log = log.clone();
+        async move {
+            let peer = Role::Client.account();
+            let lane = TcpLane::new(reader, server.node.connect(peer)?);
+            log.write(format_args!("do=connect peer={peer}"));
+            server.node.run_lane(peer, &lane, &Responder::new(&server, writer, log)).await;
+            Ok(())
+        }
+    })
+    .await
+}
+
+pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
+    let client = EchoNode::open(setup, Role::Client).await?;
+    let mut frames = Vec::new();
+    for text in texts {
+        frames.extend_from_slice(client.sign(Role::Server.account(), text.as_bytes()).await?.frames());
+    }
+    setup.record(&frames).await?;
+    exchange(&client, setup.port, &frames).await
+}
+
+pub async fn replay(setup: &Setup) -> Result<()> {
+    let frames = setup.recording().await?;
+    exchange(&EchoNode::open(setup, Role::Client).await?, setup.port, &frames).await
+}
+
+/// Sends frames and prints the replies until the server closes the connection.
+async fn exchange(client: &EchoNode, port: u16, frames: &[Bytes]) -> Result<()> {
+    let peer = Role::Server.account();
+    let (reader, mut writer) = tcp::connect(port).await?;
+    let lane = TcpLane::new(reader, client.node.connect(peer)?);
+    let write = async {
+        tcp::write_frames(&mut writer, frames).await?;
+        writer.shutdown().await
+    };
+    let (written, ()) = tokio::join!(write, client.node.run_lane(peer, &lane, &Printer));
+    Ok(written?)
+}

@@ -1,0 +1,74 @@
+//! The transport of all four nodes: length-prefixed frames over loopback TCP.
+
+use super::Result;
+use bytes::Bytes;
+use std::io;
+use std::net::Ipv4Addr;
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::net::{TcpListener, TcpStream};
+
+/// Large enough for the largest chunk with its envelope.
+const MAX_FRAME_BYTES: u32 = 64 * 1024;
+
+pub struct FrameReader<R = OwnedReadHalf>(BufReader<R>);
+
+impl<R: AsyncRead + Unpin> FrameReader<R> {
+    pub fn new(reader: R) -> Self {
+        Self(BufReader::new(reader))
+    }
+
+    /// Returns `None` if the peer closed the connection between two frames.
+    pub async fn next(&mut self) -> io::Result<Option<Bytes>> {
+        if self.0.fill_buf().await?.is_empty() {
+            return Ok(None);
+        }
+        let length = self.0.read_u32().await?;
+        if length > MAX_FRAME_BYTES {
+            return Err(io::Error::other(format!(
+                "a frame of {length} bytes exceeds the limit of {MAX_FRAME_BYTES}"
+            )));
+        }
+        let mut frame = vec![0; length as usize];
+        self.0.read_exact(&mut frame).await?;
+        Ok(Some(frame.into()))
+    }
+}
+
+pub async fn write_frames(writer: &mut (impl AsyncWrite + Unpin), frames: &[Bytes]) -> io::Result<()> {
+    for frame in frames {
+        let length = u32::try_from(frame.len()).map_err(io::Error::other)?;
+        writer.write_all(&[&length.to_be_bytes(), &frame[..]].concat()).await?;
+    }
+    Ok(())
+}
+
+pub async fn connect(port: u16) -> io::Result<(FrameReader, OwnedWriteHalf)> {
+    let (reader, writer) = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?.into_split();
+    Ok((FrameReader::new(reader), writer))
+}
+
+/// Accepts connections for ever, and runs `handle` for each in a task of its own.
+pub async fn serve<F>(port: u16, mut handle: impl FnMut(FrameReader, OwnedWriteHalf) -> F) -> Result<()>
+where
+    F: Future<Output = Result<()>> + Send + 'static,
+{
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
+    println!("listening on port {}", listener.local_addr()?.port());
+    loop {
+        let (reader, writer) = listener.accept().await?.0.into_split();
+        let connection = handle(FrameReader::new(reader), writer);
+        tokio::spawn(async move {
+            if let Err(error) = connection.await {
+                eprintln!("connection closed: {error}");
+            }
+        });
+    }
+}
+
+/// Sends a frame and returns the frame that answers it, as text.
+pub async fn request((reader, writer): &mut (FrameReader, OwnedWriteHalf), frame: &Bytes) -> Result<String> {
+    write_frames(writer, std::slice::from_ref(frame)).await?;
+    let answer = reader.next().await?.ok_or("the server closed the connection")?;
+    Ok(answer.escape_ascii().to_string())
+}
