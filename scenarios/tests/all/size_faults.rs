@@ -183,6 +183,30 @@ fn random_trials_get_more_seeds_and_the_safe_end_of_an_interval() {
 }
 
 #[test]
+fn a_sharp_limit_leaves_room_for_a_message_that_a_crash_catches_in_flight() {
+    let crash = "traffic.rate_per_s=4 traffic.duration_ms=30s crashes.at_time=1 crashes.down_us=8s";
+    let found = search("steady-receipts --vary receipts.waits=30..40 --require refused==0", crash, 0);
+    assert_eq!(found["first_bad"], 4 * 8);
+    assert_eq!(found["last_good"], 4 * 8 + 2);
+}
+
+#[test]
+fn a_violation_in_few_seeds_is_not_taken_for_a_limit() {
+    let command = "steady-guard --bug counter-in-memory --vary crashes.at_time=0,1 --require undelivered<=50% --seeds 16";
+    let found = search(command, "crashes.target=any", 1);
+    assert_eq!(found["status"], "inconclusive", "{found}");
+    assert!(found["answer"].as_str().is_some_and(|answer| answer.contains("may violate it too")), "{found}");
+}
+
+#[test]
+fn handlers_that_get_their_turns_at_one_instant_may_start_in_any_order() {
+    let run = "run steady-receipts --seed 2 --set traffic.arrivals=poisson --set receipts.handlers=3 \
+               --set receipts.handler_ms=380";
+    let output = groundhog(&Vec::from_iter(run.split_whitespace()));
+    assert_eq!(output.status.code(), Some(0), "{}", out(&output));
+}
+
+#[test]
 fn a_growing_backlog_fails_and_the_disk_is_named() {
     let disk = "guard.serial_flush=1 machines.flush_us=10ms machines.flush_directory_us=10ms machines.disk_jitter_per_mille=0";
     let found = search(

@@ -160,19 +160,22 @@ impl Analysis<'_> {
             return None;
         }
         let seeds = counted(self.series.trial(good, true).seeds, "seed");
-        let other_end =
-            clearly_bad.map_or_else(|| "the end of the range".to_owned(), |value| self.format(value));
-        let good = self.format(good);
-        Some(if self.checks.iter().any(Check::is_worst_case) {
-            format!(
-                "{good} to {other_end}. The answer is the safe end, which held in each of {seeds}. A rarer coincidence can \
-                 still exceed it."
-            )
-        } else {
-            format!(
-                "{good} to {other_end}. The answer is the safe end, which holds with 99% confidence over {seeds}."
-            )
-        })
+        let interval = match clearly_bad {
+            Some(other) => format!("{} to {}", self.format(good.min(other)), self.format(good.max(other))),
+            None => format!("{} to the end of the range", self.format(good)),
+        };
+        if !self.checks.iter().any(Check::is_worst_case) {
+            return Some(format!(
+                "{interval}. The answer is the safe end, which holds with 99% confidence over {seeds}."
+            ));
+        }
+        let between = good.min(bad) + 1..good.max(bad);
+        let has_margin = self.trials.iter().any(|trial| trial.passed() && between.contains(&trial.value));
+        let margin = if has_margin { " It keeps a margin from the last value that passed." } else { "" };
+        Some(format!(
+            "{interval}. The answer is the safe end, which held in each of {seeds}.{margin} A rarer coincidence can still \
+             exceed it."
+        ))
     }
 
     fn assumptions(&self, boundary: Option<Boundary>) -> Option<String> {

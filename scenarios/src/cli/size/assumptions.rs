@@ -57,10 +57,10 @@ fn arrivals(scenario: &Scenario) -> &'static str {
 fn skew(scenario: &Scenario) -> Option<String> {
     let per_mille = Some(largest(scenario, "clocks.skewed_per_mille")).filter(|share| *share > 0)?;
     let clocks = match word(scenario, "clocks.target")?.as_str() {
-        "receiver" => "the receiver's".to_owned(),
-        "all-senders" => "every sender's".to_owned(),
-        "any" => format!("about {}% of all", per_mille as f64 / 10.0),
-        _ => format!("{}% of the senders'", per_mille as f64 / 10.0),
+        "receiver" => "the receiver".to_owned(),
+        "all-senders" => "every sender".to_owned(),
+        "any" => format!("about {}% of all nodes", per_mille as f64 / 10.0),
+        _ => format!("{}% of the senders", per_mille as f64 / 10.0),
     };
-    Some(format!("Skewed clocks: {clocks}."))
+    Some(format!("Clock skew at {clocks}."))
 }

@@ -1,11 +1,11 @@
-//! The reasons to withhold an answer: its trials did not test what was asked, or were too short.
+//! The reasons to withhold an answer: its trials did not test what was asked, were too short, or met a rare bug.
 
 use super::confirmation::has_traffic;
 use super::experiment::{Experiment, largest};
 use super::trials::{Series, Trial};
 use crate::support::quantity::Unit;
 use crate::support::sizing::search::{Boundary, Finding};
-use groundhog_reports::adjustment_lines;
+use groundhog_reports::{adjustment_lines, counted};
 use groundhog_sim::plan::Adjustment;
 use groundhog_sim::plan::series::is_fault_key;
 
@@ -26,8 +26,21 @@ pub fn find(experiment: &Experiment<'_>, series: &Series, finding: &Finding) -> 
         series.trials.iter().filter(|trial| trial.passed() && values.contains(&trial.value)).collect();
     let unapplied = trials.iter().find_map(|trial| unapplied(experiment, series, trial));
     unapplied
+        .or_else(|| rare_violation(experiment, series, finding))
         .or_else(|| missed_traffic(experiment, &trials))
         .or_else(|| unsteady(experiment, series, finding))
+}
+
+/// A violation that most seeds do not show marks no boundary: it can be just as frequent at the values that passed.
+fn rare_violation(experiment: &Experiment<'_>, series: &Series, finding: &Finding) -> Option<String> {
+    let trial = series.trial(finding.decisive().boundary()?.bad, false);
+    let invariant = trial.violated.filter(|_| 2 * trial.violating_seeds <= trial.seeds)?;
+    Some(format!(
+        "at {}, only {} of {} violated {invariant}, so the values that passed may violate it too; fix that first",
+        experiment.varied.readable(trial.value),
+        trial.violating_seeds,
+        counted(trial.seeds, "seed")
+    ))
 }
 
 fn unapplied(experiment: &Experiment<'_>, series: &Series, trial: &Trial) -> Option<String> {

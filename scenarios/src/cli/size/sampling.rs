@@ -25,6 +25,8 @@ pub struct Randomness {
     pub per_message: bool,
     /// It has faults or bursts, whose phase differs.
     has_series: bool,
+    /// Some of those are faults.
+    pub has_faults: bool,
     /// Some seeds may be much worse than most: faults can coincide, or settings are sampled.
     has_outliers: bool,
 }
@@ -41,6 +43,7 @@ impl Randomness {
             per_message: switches.iter().any(|key| largest(scenario, key) > 0)
                 || scenario.draws.iter().any(is_chance),
             has_series: !series.is_empty(),
+            has_faults: series.iter().any(|series| !series.key().path.starts_with("load.")),
             has_outliers: is_swarm
                 || word(scenario, "clocks.target").is_some_and(|target| target == "any")
                 || series.len() > 1

@@ -42,6 +42,8 @@ pub struct Trial {
     pub adjustments: Vec<Adjustment>,
     /// An invariant that a run violated. Such a trial fails whatever it measured.
     pub violated: Option<&'static str>,
+    /// The number of seeds that violated any invariant.
+    pub violating_seeds: u64,
     /// Whether it fails because its backlog kept growing.
     pub is_overloaded: bool,
     /// The `run` command that repeats the trial.
@@ -217,6 +219,7 @@ impl Simulation<'_> {
             assessments: Vec::new(),
             adjustments: Vec::new(),
             violated: None,
+            violating_seeds: 0,
             is_overloaded: false,
             repeat: String::new(),
         };
@@ -289,6 +292,7 @@ impl Simulation<'_> {
         trial.metrics = Metrics::of(totals);
         trial.adjustments = totals.adjustments();
         trial.violated = totals.causes.keys().next().copied();
+        trial.violating_seeds = totals.causes.values().map(|cause| cause.seeds).sum();
         trial.is_overloaded = trial.metrics.is_overloaded
             && checks.iter().any(|check| !OVERLOAD_METRICS.contains(&check.column.name.as_str()));
         trial.repeat = run_command(
@@ -363,5 +367,9 @@ impl Oracle for Simulation<'_> {
         let mut verdicts = self.record.checks.iter().zip(&self.series.trial(bad, false).assessments);
         let is_worst_case = verdicts.any(|(check, verdict)| !verdict.holds && check.is_worst_case());
         is_worst_case.then(|| self.series.trial(good, true).seeds)
+    }
+
+    fn has_faults(&self, value: i64) -> bool {
+        self.series.trial(value, true).randomness.has_faults
     }
 }

@@ -39,6 +39,9 @@ pub trait Oracle {
 
     /// If the bad side failed by a worst case: the number of seeds in which the good side passed.
     fn worst_case_seeds(&self, boundary: Boundary) -> Option<u64>;
+
+    /// Whether the passing trial of a value has faults.
+    fn has_faults(&self, value: i64) -> bool;
 }
 
 /// How thoroughly to search.
@@ -211,9 +214,13 @@ impl<O: Oracle> Search<'_, O> {
         }
     }
 
-    /// `distance` away from `from`, in the direction of `sign`, but within the range.
+    /// At least `distance` away from `from`, in the direction of `sign`, but within the range. Digits beyond the precision
+    /// are rounded away from `from`.
     fn step(&self, from: i64, sign: i128, distance: u128) -> i64 {
-        (i128::from(from) + sign * distance as i128).clamp(self.low.into(), self.high.into()) as i64
+        let unit = 10_i128.pow(distance.clamp(1, self.tolerance(from)).ilog10());
+        let exact = i128::from(from) + sign * distance as i128;
+        let rounded = exact + sign * (-sign * exact).rem_euclid(unit);
+        rounded.clamp(self.low.into(), self.high.into()) as i64
     }
 
     /// Tests the good side of a boundary. While that fails, moves further away from the bad side.
@@ -251,7 +258,11 @@ impl<O: Oracle> Search<'_, O> {
         let Some(seeds) = self.oracle.worst_case_seeds(boundary) else { return Ok(()) };
         let end = if boundary.direction() > 0 { self.high } else { self.low };
         let ramp = u128::from(clearly_bad.unwrap_or(end).abs_diff(boundary.bad));
-        let margin = (ramp * MARGIN_FACTOR).div_ceil(seeds.into());
+        let mut margin = (ramp * MARGIN_FACTOR).div_ceil(seeds.into());
+        if self.oracle.has_faults(boundary.good) {
+            // Even at a sharp boundary, a fault can catch one more message in flight, too rarely for the seeds to show it.
+            margin = margin.max(self.tolerance(boundary.good));
+        }
         let good = self.step(boundary.good, -boundary.direction(), margin);
         let skipped = good.min(boundary.bad) + 1..good.max(boundary.bad);
         self.verdicts.0.retain(|value, _| !skipped.contains(value));
@@ -302,6 +313,10 @@ mod tests {
         fn worst_case_seeds(&self, _: Boundary) -> Option<u64> {
             Some(32)
         }
+
+        fn has_faults(&self, _: i64) -> bool {
+            false
+        }
     }
 
     fn find(low: i64, high: i64, precision_percent: u8, passes: impl Fn(i64, Phase) -> bool) -> Finding {
@@ -346,6 +361,17 @@ mod tests {
         // The steps from 501 double, and the margin is 10 / 32 of their sum.
         assert_eq!(finding.clearly_bad, Some(564));
         assert_eq!(finding.decisive().boundary(), Some(Boundary { good: 480, bad: 501 }));
+    }
+
+    #[test]
+    fn a_margin_has_no_digits_beyond_the_precision() {
+        let mut rule =
+            Rule { passes: |value, _| value <= 4_900_000, peak: None, clear_from: Some(5_600_000) };
+        let Ok(finding) =
+            search(&mut rule, 1_000_000, 10_000_000, Options { precision_percent: 2, confirm: true });
+        let good = finding.decisive().boundary().expect("it is bracketed").good;
+        assert!(good < 4_700_000 && good % 10_000 == 0, "{finding:?}");
+        assert_eq!(finding.clearly_bad.map(|value| value % 10_000), Some(0));
     }
 
     #[test]
