@@ -187,7 +187,11 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
     }
     let (seeds, passed) = report.seeds_and_passed();
     let run = report.scenarios.iter().filter(|scenario| scenario.totals.seeds > 0).count() as u64;
-    let how = if passed < seeds { " passed" } else { "" };
+    let how = match report.exit {
+        _ if passed < seeds => " passed",
+        Exit::Slow => " violated no invariant",
+        _ => "",
+    };
     let done = match seeds {
         0 => "no seed completed".to_owned(),
         _ => format!("{} of {} of {}{how}", count(passed), counted(seeds, "seed"), counted(run, "scenario")),
