@@ -63,7 +63,7 @@ fn nine_of_ten_crashes_strike_in_every_scenario() {
     for file in catalogue.read_dir().expect("the catalogue exists") {
         let path = file.expect("a directory entry").path();
         let scenario = path.file_stem().expect("a name").display().to_string();
-        let is_long = ["all-faults", "week-of-churn"].contains(&scenario.as_str());
+        let is_long = ["all-faults", "week-of-churn", "full-batch"].contains(&scenario.as_str());
         let crashes = Crashes::of(&scenario, if is_long { 1 } else { 5 });
         println!("{scenario}: {crashes:?}");
         if !crashes.mostly_strike() {

@@ -198,6 +198,7 @@ const SHORTENED: &[(&str, &[&str])] = &[
         ],
     ),
     ("all-faults", &["nodes=50", "adversaries.flood_keys=20"]),
+    ("full-batch", &["peers.hostile_messages=100"]),
 ];
 
 fn plan(scenario: &str, seed: &str) -> Plan {

@@ -104,7 +104,7 @@ fn every_word_of_real_outputs_is_explained() {
         let path = file.expect("an entry").path();
         words.extend(head(&std::fs::read_to_string(&path).expect("a scenario")));
         let name = path.file_stem().expect("a name").to_str().expect("it is plain");
-        if !["week-of-churn", "all-faults"].contains(&name) {
+        if !["week-of-churn", "all-faults", "full-batch"].contains(&name) {
             words.extend(of_summary(&json(&run(&["run", name, "--seed", "3", "--json"]))));
         }
     }

@@ -12,8 +12,8 @@ fn golden() -> impl Iterator<Item = [&'static str; 3]> {
     lines.map(|line| line.split(' ').collect::<Vec<_>>().try_into().expect("scenario, seed, fingerprint"))
 }
 
-/// Scenarios that simulate a week. One seed takes as long as all other scenarios together.
-const LONG: [&str; 2] = ["week-of-churn", "all-faults"];
+/// Scenarios of which one seed takes as long as dozens of the others.
+const LONG: [&str; 3] = ["week-of-churn", "all-faults", "full-batch"];
 
 #[test]
 fn golden_runs_have_the_fingerprints_that_were_written_down() {

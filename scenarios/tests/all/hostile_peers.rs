@@ -58,6 +58,15 @@ fn a_node_without_a_store_refuses_its_calls() {
 }
 
 #[test]
+#[ignore = "exhaustive: sends 66,000 transactions"]
+fn calls_beyond_a_full_batch_are_refused_as_overloaded() {
+    let output = groundhog(&["run", "full-batch", "-v"]);
+    assert_eq!(output.status.code(), Some(0), "{}", out(&output));
+    let text = out(&output);
+    assert!(text.lines().any(|line| line.starts_with("  refusals") && line.contains("overloaded")), "{text}");
+}
+
+#[test]
 fn invalid_hostile_actions_are_rejected() {
     let plan = plan("0");
     for (valid, invalid, message) in [

@@ -105,7 +105,7 @@ invariants! {
          earliest of them expires, which takes at most its lifetime plus 7 days and 12 seconds.";
     store_limits::StoreLimits, Outcome, "streams/store-bounds",
         "A store holds at most 32,768 records and no more bytes than its budget. A record that is still needed is never removed to make \
-         room.";
+         room. On a healthy disk, a batch fails only if it exceeds the budget.";
     markers::Markers, Outcome, "store/markers",
         "Each record has a marker file, so that a lost record is noticed. The marker is created only after the record is durable, and \
          is durable itself with the next batch.",

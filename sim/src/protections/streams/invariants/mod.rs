@@ -10,6 +10,7 @@ pub(super) mod audited;
 mod authentic;
 pub mod available;
 pub mod bad_records;
+mod budget_refusals;
 pub mod catalogue;
 pub mod chunks;
 pub mod conservation;

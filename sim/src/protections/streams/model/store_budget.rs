@@ -44,6 +44,11 @@ impl StoreBudget {
         self.0.at(node).budget_bytes = Some(budget.0);
     }
 
+    /// The budget with which the node's current incarnation opened its store.
+    pub fn bytes(&self, node: NodeId) -> Option<u64> {
+        self.0.get(node)?.budget_bytes
+    }
+
     /// Whether the largest possible batch would take the node's store past its budget.
     pub fn may_exceed(&self, node: NodeId, view: &dyn View) -> bool {
         let Some(Requests { peak, budget_bytes: Some(budget_bytes), .. }) = self.0.get(node) else {
