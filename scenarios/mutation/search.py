@@ -18,12 +18,15 @@ SURVIVALS = ("unreached", "passed", "same", "changed", "unclear")
 # Confirming a livelock takes millions of polls.
 MINIMUM_TIMEOUT_SECONDS = 120
 TIMEOUT_FACTOR = 10
+# An edit that hangs without a confirmed livelock would otherwise use up the timeout of every trial.
+MAXIMUM_TIMEOUTS = 2
 
 
 @dataclass(frozen=True)
 class Verdict:
     kind: str
     evidence: str = ""
+    is_timeout: bool = False
 
 
 class Search:
@@ -91,7 +94,8 @@ class Search:
             log = self.work / "logs" / f"{mutant.id}.txt"
             log.parent.mkdir(exist_ok=True)
             log.write_text(f"MUTANT={mutant.id} groundhog {' '.join(trial.arguments)}\n{result.output}")
-            return Verdict("killed" if trial.is_kill(result) else "unclear", evidence)
+            kind = "killed" if trial.is_kill(result) else "unclear"
+            return Verdict(kind, evidence, is_timeout=result.exit_code is None)
         # Baseline checks and the corpus report no fingerprints.
         if not result.fingerprints:
             return Verdict("passed", evidence)
@@ -100,6 +104,7 @@ class Search:
 
     def judge(self, mutant: Mutant | Regression) -> Verdict:
         strongest = Verdict("unreached")
+        timeouts = 0
         for trial in self.ordered_trials(mutant):
             verdict = self.attempt(mutant, trial)
             if verdict.kind == "killed":
@@ -109,4 +114,7 @@ class Search:
                         file.write(f"{mutant.id} {trial.name}\n")
                 return verdict
             strongest = max(strongest, verdict, key=lambda v: SURVIVALS.index(v.kind))
+            timeouts += verdict.is_timeout
+            if timeouts == MAXIMUM_TIMEOUTS:
+                break
         return strongest
