@@ -1,4 +1,5 @@
-//! The command of somebody who brings a protection of their own. This test is that command, and calls itself.
+//! Tests a third-party command built with `main_with`. This binary is both the test and the command: it runs
+//! itself as a child process.
 
 #[path = "all/guarantees/designs.rs"]
 mod designs;
@@ -73,32 +74,38 @@ const SCENARIOS: &[(&str, &str)] = &[
     ("mistyped", "format = 1\nname = \"mistyped\"\nnodes = 2\n[load]\nburst = 2\n"),
 ];
 
-/// What says that the command is called: cargo gives words to a test, too.
-const CALLED: &str = "GROUNDHOG_STRANGER";
+/// Set in the child process to make it act as the command. Arguments cannot signal that, because cargo also
+/// passes arguments to tests.
+const ACT_AS_COMMAND: &str = "GROUNDHOG_STRANGER";
 
-/// What the command prints, and its exit code.
+/// Runs this binary as the command, and returns its output and exit code.
 fn call(arguments: &[&str]) -> (String, Option<i32>) {
-    let mut command = Command::new(std::env::current_exe().expect("it runs"));
+    let mut command = Command::new(std::env::current_exe().expect("the path of this binary"));
     let folder = tempfile::tempdir().expect("a folder");
     command.current_dir(folder.path());
-    let output = command.args(arguments).env(CALLED, "").env("COLUMNS", "200").output().expect("it runs");
+    let output = command
+        .args(arguments)
+        .env(ACT_AS_COMMAND, "")
+        .env("COLUMNS", "200")
+        .output()
+        .expect("the command runs");
     (String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(), output.status.code())
 }
 
 fn main() -> ExitCode {
-    if std::env::var_os(CALLED).is_some() {
+    if std::env::var_os(ACT_AS_COMMAND).is_some() {
         return main_with(Own {
             protections: vec![protected(Idle), protected(Chatty), protected(designs::Cache)],
             scenarios: SCENARIOS,
             corpus: &[],
         });
     }
-    for (arguments, code, says, never) in [
-        // Plans and records of Groundhog's own protections are none of theirs.
+    for (arguments, code, expected, forbidden) in [
+        // The plans and documented behaviours of the built-in protections are not available.
         (&["list"][..], 0, "quiet, mistyped\n", "behaviours"),
         (&["list"], 0, "\n1 injected bug  ", "group-commit"),
         (&["run", "group-commit"], 2, "unknown scenario or file `group-commit`", "idle"),
-        // An injected bug that no scenario detects is told.
+        // An injected bug that no scenario detects is reported.
         (&["explain", "no-directory-flush"], 0, "add `detects = [\"no-directory-flush\"]` to one", "docs/"),
         (&["self-test"], 2, "error: no scenario detects no-directory-flush: add", "defect"),
         // A panic during plan generation fails that seed, and the violations of the other seeds are still reported.
@@ -108,9 +115,9 @@ fn main() -> ExitCode {
             "seed 13 of quiet panicked outside the simulation: unlucky seed",
             "Poison",
         ),
-        // A scenario has no file that the command knows.
+        // An embedded scenario has no file path, so errors use its name.
         (&["run", "mistyped"], 2, "error: scenario mistyped:5: load.burst: no such key", "toml"),
-        // Their protection can be sized without any code for it.
+        // A third-party protection can be sized without extra code.
         (
             &[
                 "size",
@@ -136,14 +143,14 @@ fn main() -> ExitCode {
         // Output of node code does not disturb the comparison of two processes.
         (&["run", "chat", "--check"], 0, "a second process produced identical results", "INCOMPLETE"),
         (&["run", "chat", "--check", "--set", "chatty.leaks_pid=1"], 4, "there           send", "INCOMPLETE"),
-        // Their words are theirs, and no others are.
+        // `explain` knows the registered protections' terms, but not those of the built-in ones.
         (&["explain", "idle"], 0, "idle   replay protection", "streams"),
         (&["explain", "replay"], 0, "replay   command", "verdict"),
         (&["explain", "quarantined"], 2, "see its source", "sender"),
     ] {
-        let (printed, ended) = call(arguments);
-        assert_eq!(ended, Some(code), "{arguments:?}: {printed}");
-        assert!(printed.contains(says) && !printed.contains(never), "{arguments:?}: {printed}");
+        let (printed, exit_code) = call(arguments);
+        assert_eq!(exit_code, Some(code), "{arguments:?}: {printed}");
+        assert!(printed.contains(expected) && !printed.contains(forbidden), "{arguments:?}: {printed}");
     }
     replay_shows_the_logs_of_the_selected_node();
     ExitCode::SUCCESS
@@ -152,7 +159,7 @@ fn main() -> ExitCode {
 fn replay_shows_the_logs_of_the_selected_node() {
     let plan = tempfile::NamedTempFile::with_suffix(".json").expect("a file");
     std::fs::write(&plan, call(&["plan", "reordering", "--set", "load.messages=1"]).0)
-        .expect("it is writable");
+        .expect("the file is writable");
     let (timeline, _) = call(&["replay", &plan.path().to_string_lossy(), "--all", "--node", "1"]);
     let logs: Vec<&str> = timeline.lines().filter(|line| line.ends_with("cache is empty")).collect();
     assert!(logs.len() == 1 && logs[0].contains("0.000000 s n1.0"), "{timeline}");

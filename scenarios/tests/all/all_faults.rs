@@ -1,4 +1,5 @@
-//! The five kinds of fault in `all-faults` meet traffic and each other. It runs too few seeds for coverage targets to apply.
+//! The five kinds of fault in `all-faults` overlap with traffic and with each other. The scenario runs too
+//! few seeds for coverage targets to apply, so these tests check its coverage points directly.
 
 use crate::common::{err, groundhog_in, json, out};
 use std::collections::BTreeSet;
@@ -30,7 +31,7 @@ fn the_scenario_reaches_every_combination() {
 }
 
 #[test]
-fn episodes_make_all_five_kinds_meet() {
+fn flood_episodes_make_all_five_kinds_overlap() {
     let together = reached(SMALL);
     assert_eq!(together.len(), POINTS, "{together:?}");
     let independent = reached(&format!("{SMALL} adversaries.flood_episodes=0"));

@@ -1,4 +1,4 @@
-//! Settings are applied in full, or every report says that they were not.
+//! Settings are applied in full, or every report shows how they were adjusted.
 
 use crate::common::{groundhog_in, json, out};
 use serde_json::Value;
@@ -37,7 +37,7 @@ fn an_overloaded_lane_is_drained() {
 }
 
 #[test]
-fn a_cut_clock_offset_appears_in_the_terminal_the_summary_and_the_report() {
+fn a_clamped_clock_offset_appears_in_the_terminal_the_summary_and_the_report() {
     let folder = tempfile::tempdir().unwrap();
     let arguments =
         ["run", "skewed-clocks", "--seeds", "2", "--set", "clocks.offset_ms=5000", "--out", "out"];

@@ -1,4 +1,4 @@
-//! `groundhog bench admissions` as a process, for the shortest of times: what it says, how it ends, what it leaves.
+//! The output, exit codes and cleanup of `groundhog bench admissions`, using very short measurements.
 
 use crate::common::{command, err, json, out};
 use serde_json::Value;
@@ -10,15 +10,15 @@ fn bench(directory: &Path, more: &[&str]) -> Output {
 }
 
 fn number(value: &Value) -> u64 {
-    value.as_u64().unwrap_or_else(|| panic!("{value} is no number"))
+    value.as_u64().unwrap_or_else(|| panic!("{value} is not a number"))
 }
 
 fn is_empty(directory: &Path) -> bool {
-    std::fs::read_dir(directory).expect("the directory is there").next().is_none()
+    std::fs::read_dir(directory).expect("the directory exists").next().is_none()
 }
 
 #[test]
-fn a_table_has_a_row_for_each_number_in_flight_and_nothing_is_left() {
+fn the_table_has_a_row_per_in_flight_count_and_no_files_remain() {
     let directory = tempfile::tempdir().expect("a directory");
     let output = bench(directory.path(), &["--seconds", "0.05", "--in-flight", "1,4"]);
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
@@ -36,12 +36,12 @@ fn a_table_has_a_row_for_each_number_in_flight_and_nothing_is_left() {
 }
 
 #[test]
-fn json_holds_what_was_counted_and_it_adds_up() {
+fn json_counts_are_consistent() {
     let directory = tempfile::tempdir().expect("a directory");
     let more = ["--seconds", "0.1", "--in-flight", "16", "--json"];
     let fresh = json(&bench(directory.path(), &more));
-    let going_on = json(&bench(directory.path(), &[&more[..], &["--streams", "2"]].concat()));
-    for (measured, streams) in [(&fresh, None), (&going_on, Some(2))] {
+    let shared_streams = json(&bench(directory.path(), &[&more[..], &["--streams", "2"]].concat()));
+    for (measured, streams) in [(&fresh, None), (&shared_streams, Some(2))] {
         assert_eq!(measured["streams"].as_u64(), streams);
         assert_eq!(measured["time"], "this machine's real time");
         let row = &measured["rows"][0];
@@ -72,18 +72,18 @@ fn a_killed_process_admits_nothing_twice_and_signs_no_sequence_twice() {
 }
 
 #[test]
-fn kills_are_told_as_json_and_transactions_of_all_lives_are_handed_in_again() {
+fn kill_results_are_reported_as_json_and_transactions_of_all_incarnations_are_resubmitted() {
     let directory = tempfile::tempdir().expect("a directory");
     let output = bench(directory.path(), &["--kill", "--rounds", "4", "--seed", "9", "--json"]);
     assert_eq!(output.status.code(), Some(0), "{}", out(&output));
-    let seen = json(&output);
-    assert_eq!(seen["rounds"].as_array().map(Vec::len), Some(4));
-    assert_eq!((number(&seen["admitted_twice"]), number(&seen["signed_twice"])), (0, 0));
+    let summary = json(&output);
+    assert_eq!(summary["rounds"].as_array().map(Vec::len), Some(4));
+    assert_eq!((number(&summary["admitted_twice"]), number(&summary["signed_twice"])), (0, 0));
     let new_at_the_end = 16 * 4;
-    let signed = number(&seen["sequences_signed"]);
-    assert_eq!(number(&seen["handed_in_at_the_end"]) + new_at_the_end, signed, "{seen}");
-    assert!(number(&seen["admitted"]) >= new_at_the_end, "{seen}");
-    assert!(number(&seen["most_skipped_by_a_kill"]) <= 64, "{seen}");
+    let signed = number(&summary["sequences_signed"]);
+    assert_eq!(number(&summary["handed_in_at_the_end"]) + new_at_the_end, signed, "{summary}");
+    assert!(number(&summary["admitted"]) >= new_at_the_end, "{summary}");
+    assert!(number(&summary["most_skipped_by_a_kill"]) <= 64, "{summary}");
 }
 
 #[test]
@@ -99,11 +99,11 @@ fn an_engine_that_forgets_is_detected() {
     let last = text.lines().next_back().unwrap_or_default();
     let repeat = last.trim().strip_prefix("repeat   ").unwrap_or_else(|| panic!("{text}"));
     assert!(repeat.contains("--kill --rounds 6") && repeat.contains("--bug memory-store"), "{repeat}");
-    assert!(is_empty(directory.path()), "an injected bug that was asked for leaves nothing behind");
+    assert!(is_empty(directory.path()), "a failure caused by an injected bug must leave no files");
 }
 
 #[test]
-fn a_wrong_call_ends_with_2_before_anything_is_measured() {
+fn invalid_arguments_exit_with_2_before_anything_is_measured() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("file");
     std::fs::write(&file, "in the way").expect("a file");
@@ -115,8 +115,8 @@ fn a_wrong_call_ends_with_2_before_anything_is_measured() {
         (directory.path(), &["--kill", "--streams", "3"], "cannot be used with"),
         (directory.path(), &["--seconds", "0"], "from 0.01 to 600 seconds"),
     ];
-    for (place, more, expected) in wrong {
-        let output = bench(place, more);
+    for (path, more, expected) in wrong {
+        let output = bench(path, more);
         let error = err(&output);
         assert_eq!(output.status.code(), Some(2), "{more:?}: {error}");
         assert!(error.contains(expected), "{more:?}: {error}");

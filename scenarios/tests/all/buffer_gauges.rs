@@ -1,4 +1,4 @@
-//! The gauges of buffers are read from the buffers themselves.
+//! Buffer gauges report the real occupancy of their buffers.
 
 use crate::common::{groundhog, json};
 

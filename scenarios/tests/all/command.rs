@@ -1,14 +1,14 @@
-//! The command as a process: what it says, how it ends, and that what it prints works when pasted.
+//! Basic behaviour of the command: output, exit codes, resource limits and printed repeat commands.
 
 use crate::common::{block, err, fingerprint, groundhog, groundhog_in, json, out, pasted_in, repeat};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::process::Output;
 
-/// A scenario so small that a run takes no time.
+/// Settings that make a run very short.
 const SMALL: &[&str] = &["--set", "nodes=4", "--set", "load.bursts=12", "--set", "adversaries.replays=2"];
 
-/// What fails is written into a folder of its own, so that no test finds that of another.
+/// Runs a small scenario in its own temporary directory, so that tests do not see each other's output files.
 fn run(target: &str, more: &[&str]) -> Output {
     let arguments: Vec<&str> =
         ["run", target].into_iter().chain(SMALL.iter().copied()).chain(more.iter().copied()).collect();
@@ -16,14 +16,14 @@ fn run(target: &str, more: &[&str]) -> Output {
 }
 
 #[test]
-fn without_arguments_it_says_what_to_try_first() {
+fn no_arguments_prints_a_first_command_to_try() {
     let output = groundhog(&[]);
     assert_eq!(output.status.code(), Some(0));
     assert!(out(&output).contains("groundhog run crash-mid-batch --seed 7"));
 }
 
 #[test]
-fn a_wrong_call_ends_with_2_and_names_the_nearest_valid_name() {
+fn invalid_arguments_exit_with_2_and_suggest_the_nearest_name() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = |name: &str, text: &str| {
         let path = folder.path().join(name);
@@ -61,7 +61,7 @@ fn a_wrong_call_ends_with_2_and_names_the_nearest_valid_name() {
 }
 
 #[test]
-fn an_unwritable_folder_is_found_before_the_run() {
+fn an_unwritable_output_folder_is_rejected_before_the_run() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("file");
     std::fs::write(&file, "in the way").expect("a file");
@@ -70,7 +70,7 @@ fn an_unwritable_folder_is_found_before_the_run() {
     assert_eq!(output.status.code(), Some(2));
     assert!(err(&output).contains("--out"), "{}", err(&output));
     assert_eq!(out(&output), "");
-    assert_eq!(std::fs::read(&file).expect("it is still there"), b"in the way");
+    assert_eq!(std::fs::read(&file).expect("the file still exists"), b"in the way");
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn many_seeds_give_one_combined_fingerprint_for_any_number_of_jobs() {
 }
 
 #[test]
-fn a_report_is_whole_and_nothing_else_is_left() {
+fn the_output_folder_has_every_report_and_no_partial_files() {
     let folder = tempfile::tempdir().expect("a folder");
     let at = folder.path().display().to_string();
     run("skewed-clocks", &["--seed", "1", "--out", &at]);
@@ -112,15 +112,16 @@ fn a_report_is_whole_and_nothing_else_is_left() {
     }
     assert!(names.iter().all(|name| !name.ends_with(".partial")), "{names:?}");
     let trace = std::fs::read(folder.path().join("trace.json")).expect("a trace");
-    is_whole(&serde_json::from_slice(&trace).expect("JSON"));
+    assert_valid_trace(&serde_json::from_slice(&trace).expect("JSON"));
 }
 
-/// Whether a viewer can show it: every process and every thread of an event has a name, and every arrow begins somewhere.
-fn is_whole(trace: &Value) {
+/// Asserts that a viewer can display the trace: every event's process and thread is named, and every flow
+/// that ends has a start.
+fn assert_valid_trace(trace: &Value) {
     let events = trace["traceEvents"].as_array().expect("events");
     let of = |kind: &str, field: &str| -> BTreeSet<String> {
-        let alike = events.iter().filter(|event| event["name"] == kind || event["ph"] == kind);
-        alike.map(|event| event[field].to_string()).collect()
+        let matching = events.iter().filter(|event| event["name"] == kind || event["ph"] == kind);
+        matching.map(|event| event[field].to_string()).collect()
     };
     let (processes, threads) = (of("process_name", "pid"), of("thread_name", "tid"));
     for event in events.iter().filter(|event| event["ph"] == "i" || event["ph"] == "X") {
@@ -132,16 +133,16 @@ fn is_whole(trace: &Value) {
 }
 
 #[test]
-fn json_is_one_document_and_lists_name_everything() {
+fn run_and_list_each_print_one_json_document() {
     let output = run("crash-mid-batch", &["--seed", "2", "--json"]);
     assert_eq!(json(&output)["scenario"], "crash-mid-batch");
     let listed = json(&groundhog(&["list", "--json"]));
     assert!(listed["scenarios"].as_array().is_some_and(|scenarios| scenarios.len() >= 3));
 }
 
-/// Switches on what breaks an invariant in every seed that restarts a sender, and pastes what is printed.
+/// The injected bug violates an invariant in every seed that restarts a sender.
 #[test]
-fn the_command_of_the_failure_block_repeats_the_failure_when_pasted() {
+fn the_printed_repeat_command_reproduces_the_failure() {
     let folder = tempfile::tempdir().expect("a folder");
     let first = groundhog_in(
         folder.path(),
@@ -169,7 +170,7 @@ fn the_command_of_the_failure_block_repeats_the_failure_when_pasted() {
 }
 
 #[test]
-fn a_poll_budget_ends_a_run_with_3_and_the_block() {
+fn exceeding_the_poll_limit_is_incomplete() {
     let output = run("crash-mid-batch", &["--seed", "1", "--max-polls", "50"]);
     assert_eq!(output.status.code(), Some(3), "{}{}", out(&output), err(&output));
     let text = out(&output);
@@ -177,7 +178,7 @@ fn a_poll_budget_ends_a_run_with_3_and_the_block() {
 }
 
 #[test]
-fn a_watchdog_and_a_memory_limit_end_the_command_with_3_and_the_block() {
+fn exceeding_the_watchdog_or_the_memory_limit_is_incomplete() {
     for (limit, word) in
         [(["--watchdog", "1ns"], "INCOMPLETE   real time"), (["--max-memory", "1"], "INCOMPLETE   memory")]
     {
@@ -189,7 +190,7 @@ fn a_watchdog_and_a_memory_limit_end_the_command_with_3_and_the_block() {
 }
 
 #[test]
-fn a_time_budget_runs_seeds_until_it_is_over() {
+fn seeds_run_until_the_time_budget_is_spent() {
     // Double the budget until this machine finishes more than one seed in it.
     let run_for = |ms: u64| run("crash-mid-batch", &["--for", &format!("{ms}ms"), "--json"]);
     let mut attempts = (0..14).map(|attempt| run_for(100 << attempt));

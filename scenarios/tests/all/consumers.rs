@@ -1,4 +1,4 @@
-//! Output files as other tools read them.
+//! Output files meet the expectations of other tools: the summary's JSON schema and trace viewers.
 
 use crate::common::{SMALL_SEARCH, err, groundhog_in, out};
 use serde_json::Value;

@@ -1,10 +1,10 @@
-//! Regression cases as a person meets them: added with invariant and reason, run under 16 schedule seeds, and told when they
-//! no longer show what they were added for.
+//! `groundhog corpus`: adding a regression case with its invariant and reason, running it under 16 schedule
+//! seeds, and failing once it no longer detects its bug.
 
 use crate::common::{assert_exit, command, err, groundhog, groundhog_in, out, pasted, repeat};
 use std::path::Path;
 
-/// A small plan that breaks what its injected bug breaks.
+/// Writes a small plan with the injected bug, and returns its path.
 fn plan(folder: &Path, bug: &str) -> String {
     let small = ["--set", "nodes=4", "--set", "load.bursts=12", "--set", "crypto=keyed-hash", "--bug", bug];
     let output = groundhog(&[&["plan", "crash-mid-batch", "--seed", "3"], &small[..]].concat());
@@ -14,7 +14,7 @@ fn plan(folder: &Path, bug: &str) -> String {
 }
 
 #[test]
-fn a_plan_is_added_with_its_invariant_and_still_breaks_it_and_holds_without_its_bugs() {
+fn a_case_can_be_added_replaced_listed_and_run() {
     let folder = tempfile::tempdir().expect("a folder");
     let plan = plan(folder.path(), "early-release");
     let corpus = folder.path().join("corpus").display().to_string();
@@ -24,14 +24,14 @@ fn a_plan_is_added_with_its_invariant_and_still_breaks_it_and_holds_without_its_
     };
     let several = add("a test", &[]);
     assert_eq!(several.status.code(), Some(2), "{}", out(&several));
-    let said = err(&several);
-    assert!(said.contains("commit/release") && said.contains("--invariant"), "{said}");
+    let error = err(&several);
+    assert!(error.contains("commit/release") && error.contains("--invariant"), "{error}");
     let wrong = add("a test", &["--invariant", "streams/markers"]);
     assert_eq!(wrong.status.code(), Some(2), "{}", err(&wrong));
     let release = ["--invariant", "commit/release"];
     let added = add("a test", &release);
     assert_eq!(added.status.code(), Some(0), "{}", err(&added));
-    let runs = out(&added).lines().last().map(pasted).expect("it says how it runs");
+    let runs = out(&added).lines().last().map(pasted).expect("the last line is a command that runs the case");
     assert!(out(&runs).starts_with("PASSED   1 of 1 regression case, "), "{}", out(&added));
     let other = add("another", &release);
     assert_eq!(other.status.code(), Some(2), "{}", out(&other));
@@ -45,14 +45,14 @@ fn a_plan_is_added_with_its_invariant_and_still_breaks_it_and_holds_without_its_
 }
 
 #[test]
-fn a_case_whose_invariant_no_longer_sees_its_bug_fails_and_its_command_fails_again() {
+fn a_case_that_no_longer_detects_its_bug_fails_and_so_does_its_repeat_command() {
     let folder = tempfile::tempdir().expect("a folder");
     let (plan, corpus) = (plan(folder.path(), "early-release"), folder.path().join("corpus"));
     let at = corpus.display().to_string();
     let add = ["corpus", "add", &plan, "--reason", "a test", "--corpus", &at, "--name", "x"];
     groundhog(&[&add[..], &["--invariant", "commit/release"]].concat());
     let path = corpus.join("x.json");
-    let text = std::fs::read_to_string(&path).expect("it was written");
+    let text = std::fs::read_to_string(&path).expect("the case was written");
     std::fs::write(&path, text.replace("commit/release", "streams/one-digest")).expect("a file");
     let failed = groundhog(&["corpus", "run", "x", "--corpus", &at]);
     assert_eq!(failed.status.code(), Some(1), "{}", out(&failed));
@@ -78,7 +78,7 @@ fn a_case_fails_if_it_violates_an_invariant_other_than_its_own() {
 }
 
 #[test]
-fn no_folder_an_empty_one_and_an_unknown_name_are_told() {
+fn a_missing_folder_an_empty_folder_and_an_unknown_name_are_reported() {
     let folder = tempfile::tempdir().expect("a folder");
     let at = folder.path().display().to_string();
     let none = groundhog(&["corpus", "--corpus", "/nowhere/at/all"]);
@@ -95,9 +95,11 @@ fn no_folder_an_empty_one_and_an_unknown_name_are_told() {
 #[test]
 fn the_list_fits_the_terminal() {
     for columns in [40, 80] {
-        let list =
-            command(&["corpus", "list"]).env("COLUMNS", columns.to_string()).output().expect("it runs");
-        // Names stand whole, to be copied.
+        let list = command(&["corpus", "list"])
+            .env("COLUMNS", columns.to_string())
+            .output()
+            .expect("the command runs");
+        // Only indented lines must fit. Case names are never wrapped, so that they can be copied.
         let too_long =
             out(&list).lines().find(|line| line.starts_with(' ') && line.len() > columns).map(str::to_owned);
         assert_eq!(too_long, None);
@@ -105,10 +107,11 @@ fn the_list_fits_the_terminal() {
 }
 
 #[test]
-fn every_case_that_comes_along_still_shows_what_it_was_added_for() {
+fn every_built_in_case_passes() {
     let folder = tempfile::tempdir().expect("a folder");
     let output = groundhog_in(folder.path(), &["corpus"]);
     assert_eq!(output.status.code(), Some(0), "{}{}", out(&output), err(&output));
-    let cases = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")).expect("it is there");
+    let cases =
+        std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")).expect("the folder exists");
     assert!(out(&output).starts_with(&format!("PASSED   {0} of {0} ", cases.count())), "{}", out(&output));
 }

@@ -1,5 +1,5 @@
-//! The examination of determinism, examined: what is planted is seen and named, as a process that a person calls; and
-//! what must change nothing changes nothing.
+//! Tests the determinism check. Injected nondeterminism (`--plant`) must be detected and located, and the
+//! environment, reporting options and other runs must not affect a run.
 
 use crate::common::{block, command, err, fingerprint, groundhog, json, labelled, out, pasted};
 use groundhog_sim::outcome::Outcome;
@@ -9,26 +9,26 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::{Output, Stdio};
 
-/// A scenario so small that a run takes no time.
+/// Settings that make a run very short.
 const SMALL: &[&str] = &["--set", "nodes=6", "--set", "load.bursts=24", "--set", "adversaries.replays=2"];
 
-/// What `run` of a small scenario with these options gives.
+/// Runs the small scenario with extra options.
 fn small(options: &[&str]) -> Output {
     let all = [&["run", "crash-mid-batch", "--seed", "7"], SMALL, options].concat();
     groundhog(&all)
 }
 
-/// So many sends wait for each other that a map of another order cannot agree by chance about all of them.
+/// Settings with so many queued sends that two map iteration orders cannot agree on all of them by chance.
 const BUSY: &[&str] = &["--set", "nodes=6", "--set", "load.bursts=240", "--set", "load.streams=4"];
 
-/// What `run` of a busy scenario with these options gives.
+/// Runs the busy scenario with extra options.
 fn busy(options: &[&str]) -> Output {
     let all = [&["run", "crash-mid-batch", "--seed", "7"], BUSY, options].concat();
     groundhog(&all)
 }
 
 #[test]
-fn a_divergence_that_draws_no_random_number_is_named_with_its_event_node_and_task() {
+fn a_divergence_that_uses_no_random_number_is_located_by_event_node_and_task() {
     for plant in ["map-before", "counter-before", "entropy-inside"] {
         let output = busy(&["--plant", plant, "--check"]);
         let text = out(&output);
@@ -55,7 +55,7 @@ fn a_divergence_that_draws_no_random_number_is_named_with_its_event_node_and_tas
 }
 
 #[test]
-fn of_many_seeds_the_first_that_differs_is_named_and_machines_are_told() {
+fn the_first_diverging_seed_is_named_and_json_counts_all_of_them() {
     let options =
         ["run", "crash-mid-batch", "--seeds", "3", "--jobs", "2", "--plant", "map-before", "--check"];
     let output = groundhog(&[&options, BUSY, &["--json"]].concat());
@@ -66,12 +66,12 @@ fn of_many_seeds_the_first_that_differs_is_named_and_machines_are_told() {
         (&summary["scenarios"][0]["seeds_differ"], &summary["scenarios"][0]["seeds_passed"]),
         (&3.into(), &0.into())
     );
-    let said = err(&output);
-    assert!(said.contains("FAILED   not deterministic   crash-mid-batch seed 0, at event "), "{said}");
+    let error = err(&output);
+    assert!(error.contains("FAILED   not deterministic   crash-mid-batch seed 0, at event "), "{error}");
 }
 
 #[test]
-fn a_figure_that_differs_while_every_event_is_equal_is_a_defect_of_the_ledger_and_named() {
+fn differing_metrics_with_identical_events_are_reported_as_a_ledger_defect() {
     let output = small(&["--plant", "figure-of-process", "--check"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(4), "{text}");
@@ -86,7 +86,7 @@ fn a_figure_that_differs_while_every_event_is_equal_is_a_defect_of_the_ledger_an
 }
 
 #[test]
-fn a_thread_started_inside_a_run_is_a_named_finding_and_no_divergence() {
+fn starting_a_thread_is_a_violation_and_not_a_divergence() {
     let output = small(&["--plant", "thread-inside", "--check"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(1), "{text}");
@@ -99,7 +99,7 @@ fn a_thread_started_inside_a_run_is_a_named_finding_and_no_divergence() {
 }
 
 #[test]
-fn a_task_that_never_ends_is_ended_by_the_limit_on_polls_and_named() {
+fn an_endless_task_is_stopped_by_the_poll_limit_and_named() {
     let output = small(&["--plant", "task-without-end"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(3), "{text}");
@@ -123,7 +123,7 @@ fn a_task_that_never_ends_is_ended_by_the_limit_on_polls_and_named() {
 }
 
 #[test]
-fn a_task_that_never_gives_way_is_ended_with_its_process() {
+fn a_task_that_never_yields_is_stopped_by_the_watchdog() {
     let output = small(&["--plant", "loop-without-end", "--watchdog", "200ms"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(3), "{text}");
@@ -140,12 +140,12 @@ fn clocks_and_maps_of_the_standard_library_are_simulated_inside_a_run() {
         let output = small(&["--plant", plant, "--check"]);
         assert_eq!(output.status.code(), Some(0), "{plant}: {}", out(&output));
         assert_eq!(fingerprint(&output), fingerprint(&small(&["--plant", plant])), "{plant}");
-        assert_ne!(fingerprint(&output), fingerprint(&small(&[])), "{plant} does something");
+        assert_ne!(fingerprint(&output), fingerprint(&small(&[])), "{plant} must affect the run");
     }
 }
 
 #[test]
-fn an_unknown_plant_is_a_wrong_call_and_help_says_nothing_of_plants() {
+fn an_unknown_plant_is_rejected_and_help_omits_plants() {
     let output = small(&["--plant", "map"]);
     assert_eq!(output.status.code(), Some(2));
     assert!(err(&output).contains("the nearest is `map-before`"));
@@ -156,7 +156,7 @@ fn an_unknown_plant_is_a_wrong_call_and_help_says_nothing_of_plants() {
 }
 
 #[test]
-fn neither_the_environment_nor_an_option_that_is_only_a_view_changes_an_event() {
+fn the_environment_and_reporting_options_do_not_change_the_fingerprint() {
     let plain = fingerprint(&small(&[]));
     let folder = tempfile::tempdir().expect("a folder");
     let at = folder.path().display().to_string();
@@ -184,8 +184,8 @@ fn neither_the_environment_nor_an_option_that_is_only_a_view_changes_an_event() 
     assert_eq!(fingerprint(&output), plain);
 }
 
-/// Days of the same are cut down to two hours of it: these tests run each plan several times in a debug build. Counts that
-/// are meant for the whole time shrink with it.
+/// Settings that scale down the longest scenarios, because these tests run each plan several times in a debug
+/// build. Counts that apply to the whole run are reduced along with its duration.
 const SHORTENED: &[(&str, &[&str])] = &[
     (
         "week-of-churn",
@@ -220,20 +220,20 @@ fn outcome(plan: &Plan) -> Outcome {
     run(plan, RunOptions::default()).expect("the plan runs")
 }
 
-/// What a process that runs this plan alone says of it.
-fn alone(plan: &Plan) -> (String, BTreeMap<String, String>) {
+/// Runs the plan in a fresh process, and returns its fingerprint and metrics.
+fn run_in_fresh_process(plan: &Plan) -> (String, BTreeMap<String, String>) {
     let mut process = command(&["say-checkpoints", "--max-polls", "200000000", "--invariants", "all"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .expect("the command runs");
-    let mut input = process.stdin.take().expect("its input is piped");
-    writeln!(input, "{}", serde_json::to_string(plan).expect("JSON")).expect("it reads its plan");
-    let output = process.wait_with_output().expect("it ends");
+    let mut input = process.stdin.take().expect("stdin is piped");
+    writeln!(input, "{}", serde_json::to_string(plan).expect("JSON")).expect("the process reads the plan");
+    let output = process.wait_with_output().expect("the process exits");
     drop(input);
-    let said = &json(&output)["outcome"];
-    let figures = serde_json::from_value(said["figures"].clone()).expect("figures");
-    (said["fingerprint"].as_str().expect("a fingerprint").to_owned(), figures)
+    let reported = &json(&output)["outcome"];
+    let figures = serde_json::from_value(reported["figures"].clone()).expect("figures");
+    (reported["fingerprint"].as_str().expect("a fingerprint").to_owned(), figures)
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -266,10 +266,10 @@ fn assert_independent_of_earlier_runs(scenarios: &[String]) {
     for scenario in scenarios {
         let (a, b) = (plan(scenario, "11"), plan(scenario, "12"));
         let [first, between, again] = [&a, &b, &a].map(outcome);
-        assert!(first == again, "{scenario}: what ran between shows");
-        // A plan that has a name is the same for every seed.
+        assert!(first == again, "{scenario}: an earlier run changed the outcome");
+        // A named plan is the same for every seed.
         assert_eq!(first.fingerprint == between.fingerprint, a == b, "{scenario}");
-        let (fingerprint, figures) = alone(&a);
+        let (fingerprint, figures) = run_in_fresh_process(&a);
         assert_eq!(fingerprint, hex(&first.fingerprint), "{scenario}");
         assert_eq!(figures, first.values(), "{scenario}");
     }
@@ -282,8 +282,8 @@ fn assert_independent_of_parallel_runs(scenarios: &[String]) {
     std::thread::scope(|scope| {
         let running: Vec<_> =
             plans.iter().chain(&plans).map(|plan| scope.spawn(move || outcome(plan))).collect();
-        for (beside, alone) in running.into_iter().zip(alone.iter().chain(&alone)) {
-            assert!(beside.join().expect("the run ends") == *alone);
+        for (parallel, alone) in running.into_iter().zip(alone.iter().chain(&alone)) {
+            assert!(parallel.join().expect("the run ends") == *alone);
         }
     });
 }

@@ -1,4 +1,4 @@
-//! What the terminal shows of a failure: its order, its plan and cause, and its diagram.
+//! Terminal output for a failure: the order of its parts, its plan and cause, and its sequence diagram.
 
 use crate::common::{block, err, groundhog, groundhog_in, json, out, pasted_in, repeat};
 use tempfile::TempDir;
@@ -27,12 +27,15 @@ fn assert_in_order(text: &str, phrases: &[&str]) {
     let words = unwrapped(text);
     let mut rest = words.as_str();
     for phrase in phrases {
-        rest = rest.split_once(phrase).unwrap_or_else(|| panic!("no {phrase:?} in its place:\n{text}")).1;
+        rest = rest
+            .split_once(phrase)
+            .unwrap_or_else(|| panic!("no {phrase:?} in the expected order:\n{text}"))
+            .1;
     }
 }
 
 #[test]
-fn a_failure_tells_the_whole_story_before_the_statistics_and_so_does_its_repeat_command() {
+fn a_failure_and_its_replay_show_plan_cause_and_diagram_before_the_statistics() {
     let (folder, text) = failing(LOST_RENAME);
     assert!(
         text.starts_with("FAILED   streams/at-most-once   node 0 dispatched n1->n0/application#0 twice"),
@@ -71,7 +74,7 @@ fn a_failure_tells_the_whole_story_before_the_statistics_and_so_does_its_repeat_
 }
 
 #[test]
-fn repeated_rows_collapse_and_the_models_objection_stays() {
+fn repeated_rows_collapse_and_the_models_expectation_is_kept() {
     let (_folder, text) = failing("run corrupt-row --bug one-sided-horizon");
     assert!(text.matches("(fault)").count() <= 6, "{text}");
     assert_in_order(
@@ -81,7 +84,7 @@ fn repeated_rows_collapse_and_the_models_objection_stays() {
 }
 
 #[test]
-fn a_failure_without_a_fault_says_so_and_names_its_message_as_the_engine_rows_do() {
+fn a_failure_without_a_fault_reports_that_and_names_its_message_consistently() {
     let (folder, text) = failing("run same-id-everywhere --bug not-atomic");
     assert_in_order(
         &text,
@@ -129,7 +132,7 @@ fn a_violation_between_two_events_keeps_the_rows_in_order_of_time() {
 }
 
 #[test]
-fn a_model_of_a_link_states_its_objection_in_words() {
+fn the_link_model_describes_a_mismatch_in_words() {
     let text = replayed_case("lane-window-64");
     assert_in_order(&text, &["the next frame to send is part of control transfer 8", "expects none"]);
 }

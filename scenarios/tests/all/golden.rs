@@ -1,4 +1,4 @@
-//! Golden runs: a change that moves one of these fingerprints is seen here, and must be explained in its message.
+//! Golden fingerprints. A change that alters one fails here, and its commit message must explain why.
 
 use crate::common::{fingerprint, groundhog};
 use std::fmt::Write;
@@ -6,7 +6,7 @@ use std::path::Path;
 
 const GOLDEN: &str = include_str!("../../baselines/fingerprints.txt");
 
-/// Scenario, seed and fingerprint of each.
+/// The scenario, seed and fingerprint of each golden run.
 fn golden() -> impl Iterator<Item = [&'static str; 3]> {
     let lines = GOLDEN.lines().filter(|line| !line.starts_with('#'));
     lines.map(|line| line.split(' ').collect::<Vec<_>>().try_into().expect("scenario, seed, fingerprint"))
@@ -16,7 +16,7 @@ fn golden() -> impl Iterator<Item = [&'static str; 3]> {
 const LONG: [&str; 3] = ["week-of-churn", "all-faults", "full-batch"];
 
 #[test]
-fn golden_runs_have_the_fingerprints_that_were_written_down() {
+fn golden_runs_have_their_recorded_fingerprints() {
     assert_golden(|scenario| !LONG.contains(&scenario));
 }
 
@@ -28,22 +28,22 @@ fn long_golden_runs_have_their_fingerprints() {
 
 fn assert_golden(is_selected: fn(&str) -> bool) {
     let golden = || golden().filter(|[scenario, ..]| is_selected(scenario));
-    let mut now = String::new();
+    let mut actual = String::new();
     for [scenario, seed, _] in golden() {
         let found = fingerprint(&groundhog(&["run", scenario, "--seed", seed]));
-        let _ = writeln!(now, "{scenario} {seed} {found}");
+        let _ = writeln!(actual, "{scenario} {seed} {found}");
     }
-    let then: String = golden().map(|line| line.join(" ") + "\n").collect();
+    let expected: String = golden().map(|line| line.join(" ") + "\n").collect();
     assert!(
-        then == now,
-        "fingerprints moved. If the change is meant to change what happens, say so and write these down instead:\n{now}"
+        expected == actual,
+        "fingerprints changed. If that is intended, explain it in the commit and copy these to baselines/fingerprints.txt:\n{actual}"
     );
 }
 
 #[test]
 fn each_scenario_has_golden_runs() {
     let catalogue = Path::new(env!("CARGO_MANIFEST_DIR")).join("catalogue");
-    for file in std::fs::read_dir(catalogue).expect("it is there") {
+    for file in std::fs::read_dir(catalogue).expect("the folder exists") {
         let path = file.expect("an entry").path();
         let name = path.file_stem().expect("a name").to_string_lossy();
         let least = if LONG.contains(&&*name) { 1 } else { 2 };
@@ -52,18 +52,21 @@ fn each_scenario_has_golden_runs() {
 }
 
 #[test]
-fn baselines_are_of_the_same_runs_as_golden_fingerprints() {
+fn baselines_agree_with_the_golden_fingerprints() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("baselines");
-    let mut both = 0;
+    let mut compared = 0;
     for [scenario, seed, fingerprint] in golden() {
         let text = std::fs::read(folder.join(format!("{scenario}.json")));
         let text =
             text.unwrap_or_else(|error| panic!("{scenario} has no baseline: {error}; see docs/compare.md"));
-        let baseline: serde_json::Value = serde_json::from_slice(&text).expect("it is JSON");
-        if let Some(begins) = baseline["fingerprints"][seed].as_str() {
-            assert!(fingerprint.starts_with(begins), "seed {seed} of {scenario} moved: see docs/compare.md");
-            both += 1;
+        let baseline: serde_json::Value = serde_json::from_slice(&text).expect("valid JSON");
+        if let Some(prefix) = baseline["fingerprints"][seed].as_str() {
+            assert!(
+                fingerprint.starts_with(prefix),
+                "seed {seed} of {scenario} changed: see docs/compare.md"
+            );
+            compared += 1;
         }
     }
-    assert!(both > 50, "{both}");
+    assert!(compared > 50, "{compared}");
 }

@@ -1,4 +1,4 @@
-//! What the guard's scenarios reach and report.
+//! The guard's scenarios reach every refusal reason and report correct metrics.
 
 use crate::common::{groundhog_in, json};
 use serde_json::Value;

@@ -1,9 +1,10 @@
-//! The command, called as a process. One binary for all of these tests, since each costs seconds to link.
+//! Integration tests, most of which run the command as a process. They share one binary because each binary
+//! takes seconds to link.
 
 mod all_faults;
 mod applied_settings;
-mod asked_for;
 mod bench_admissions;
+mod browser;
 mod buffer_gauges;
 mod calibration;
 mod charts;
@@ -14,10 +15,9 @@ mod consumers;
 mod corpus;
 mod crashes;
 mod determinism;
-mod examination;
 mod exec;
-mod explained;
 mod failure_output;
+mod glossary;
 mod golden;
 mod guarantees;
 mod guard_scenarios;
@@ -27,16 +27,16 @@ mod input;
 mod interrupted;
 mod judge;
 mod judge_logs;
-mod lost_output;
 mod manual;
 mod nightly;
 mod nightly_history;
 mod nightly_recovery;
 mod nightly_usage;
-mod pages;
+mod output_errors;
 mod recipes;
 mod released;
 mod replay;
+mod self_test;
 mod shrink;
 mod sim_test;
 mod size;
@@ -51,5 +51,6 @@ mod table_limits;
 mod traffic;
 mod unrelated_faults;
 mod unusual_settings;
+mod usage;
 mod user_text;
 mod verdicts;

@@ -1,5 +1,5 @@
-//! A night as a process: it finds what is planted, cuts it down, and says what it had no time for. Exit code, terminal, JSON and page
-//! agree, however it ends.
+//! `groundhog nightly` finds and shrinks injected bugs and reports skipped work. However it ends, the exit
+//! code, terminal output, JSON summary and HTML report agree.
 
 use crate::common::{TERMINATE, command, err, groundhog_in, json, out, pasted_in, repeat, send};
 use serde_json::Value;
@@ -8,62 +8,66 @@ use std::path::Path;
 use std::process::{Child, Output, Stdio};
 use std::time::Duration;
 
-const NIGHT: &[&str] = &["nightly", "--from", "5", "--jobs", "2"];
+const NIGHTLY: &[&str] = &["nightly", "--from", "5", "--jobs", "2"];
 
-/// The summary that lies in a folder.
+/// Reads `summary.json` in `folder`.
 fn summary(folder: &Path) -> Value {
     let text = std::fs::read(folder.join("summary.json")).expect("a summary");
     serde_json::from_slice(&text).expect("JSON")
 }
 
-/// Exit code, terminal, summary and page say this.
-fn says(folder: &Path, output: &Output, code: i32, verdict: &str) {
-    let (text, left) = (out(output), folder.join("out/nightly"));
+/// Asserts that the exit code, terminal output, summary and HTML report all give this verdict.
+fn assert_verdict(folder: &Path, output: &Output, code: i32, verdict: &str) {
+    let (text, out_dir) = (out(output), folder.join("out/nightly"));
     assert_eq!(output.status.code(), Some(code), "{text}{}", err(output));
     assert!(text.contains(&format!("\n{verdict}   ")), "{text}");
-    let summary = summary(&left);
+    let summary = summary(&out_dir);
     assert_eq!((&summary["verdict"], &summary["exit_code"]), (&verdict.into(), &code.into()));
-    let page = std::fs::read_to_string(left.join("report.html")).expect("a page");
+    let page = std::fs::read_to_string(out_dir.join("report.html")).expect("an HTML report");
     assert!(page.contains(&format!("<b>{verdict}</b>")), "{verdict}");
 }
 
-/// Waits until the summary that a command writes meanwhile says this.
-fn wait_for(process: &mut Child, left: &Path, says: impl Fn(&Value) -> bool) {
-    while !left.join("summary.json").exists() || !says(&summary(left)) {
-        assert!(process.try_wait().expect("it can be asked").is_none(), "it ended by itself");
+/// Waits until the running command's summary satisfies `condition`.
+fn wait_for(process: &mut Child, out_dir: &Path, condition: impl Fn(&Value) -> bool) {
+    while !out_dir.join("summary.json").exists() || !condition(&summary(out_dir)) {
+        assert!(
+            process.try_wait().expect("the process status is available").is_none(),
+            "the process exited early"
+        );
         std::thread::sleep(Duration::from_millis(50));
     }
 }
 
-/// What a night gives that is told to end once its summary says this: how long that takes is the machine's business.
-fn night_until(at: &Path, left: &str, arguments: &[&str], says: impl Fn(&Value) -> bool) -> Output {
-    let mut night = command(&[NIGHT, &["--for", "1h", "--out", left], arguments].concat());
+/// Starts a nightly run and sends SIGTERM once its summary satisfies `condition`, so that the test does not
+/// depend on the machine's speed.
+fn nightly_until(at: &Path, out_dir: &str, arguments: &[&str], condition: impl Fn(&Value) -> bool) -> Output {
+    let mut night = command(&[NIGHTLY, &["--for", "1h", "--out", out_dir], arguments].concat());
     let night = night.current_dir(at).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut night = night.spawn().expect("it runs");
-    wait_for(&mut night, &at.join(left), says);
+    let mut night = night.spawn().expect("the command runs");
+    wait_for(&mut night, &at.join(out_dir), condition);
     send(&night, TERMINATE);
-    night.wait_with_output().expect("it ends")
+    night.wait_with_output().expect("the process exits")
 }
 
 #[test]
-fn a_night_with_a_bug_names_the_invariant_and_cuts_it_down_apart_from_the_corpus() {
+fn an_injected_bug_is_found_and_shrunk_but_not_offered_for_the_corpus() {
     let folder = tempfile::tempdir().expect("a folder");
     let options = ["crash-mid-batch", "--bug", "early-release", "--random-runs", "0"];
-    let output = night_until(folder.path(), "out/nightly", &options, |summary| {
+    let output = nightly_until(folder.path(), "out/nightly", &options, |summary| {
         summary["failures"][0]["details"]["smallest_case"].is_string()
     });
-    says(folder.path(), &output, 1, "FAILED");
+    assert_verdict(folder.path(), &output, 1, "FAILED");
     let text = out(&output);
     assert!(text.contains("\n  smallest case   "), "{text}");
     assert!(text.contains("\nreport   out/nightly/report.html\n"), "{text}");
-    assert!(!text.contains("corpus add"), "what was planted is no business of the corpus: {text}");
+    assert!(!text.contains("corpus add"), "an injected bug must not be offered for the corpus: {text}");
     let line = repeat(&text);
     assert!(line.contains(" replay out/nightly/"), "{line}");
     let again = pasted_in(folder.path(), line);
     assert_eq!(again.status.code(), Some(1), "{line}: {}", err(&again));
 }
 
-/// A folder with a regression case that says to show what it does not.
+/// Creates `corpus/` with a regression case that names an invariant that it does not violate.
 fn failing_corpus(folder: &Path) {
     let corpus = folder.join("corpus");
     std::fs::create_dir(&corpus).expect("a folder");
@@ -73,70 +77,71 @@ fn failing_corpus(folder: &Path) {
 }
 
 #[test]
-fn a_night_with_a_failing_regression_case_fails_and_one_without_time_is_incomplete() {
+fn a_failing_regression_case_fails_and_running_out_of_time_is_incomplete() {
     let folder = tempfile::tempdir().expect("a folder");
     failing_corpus(folder.path());
-    // As a nightly job does that stands anywhere: the regression cases come with the command.
+    // The regression cases are built in, so a nightly job can run from any directory.
     let at = |below: &str| folder.path().join(below).display().to_string();
     let (out_folder, corpus) = (at("out/nightly"), at("corpus"));
-    let failed = night_until(Path::new("/"), &out_folder, &["--corpus", &corpus], |summary| {
+    let failed = nightly_until(Path::new("/"), &out_folder, &["--corpus", &corpus], |summary| {
         summary["parts"][0]["verdict"].is_string()
     });
-    says(folder.path(), &failed, 1, "FAILED");
+    assert_verdict(folder.path(), &failed, 1, "FAILED");
     let summary = summary(&folder.path().join("out/nightly"));
     assert_eq!(summary["parts"][0]["verdict"], "FAILED", "{summary:#}");
     let built_in = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")).expect("a folder");
     assert_eq!(summary["parts"][0]["of"], built_in.count() + 1);
 
-    let short = groundhog_in(folder.path(), &[NIGHT, &["--for", "1ms"]].concat());
-    says(folder.path(), &short, 3, "INCOMPLETE");
+    let short = groundhog_in(folder.path(), &[NIGHTLY, &["--for", "1ms"]].concat());
+    assert_verdict(folder.path(), &short, 3, "INCOMPLETE");
     let text = out(&short);
     assert!(
         !text.contains("FAILED") && text.contains("INCOMPLETE   self-test   time ran out before"),
         "{text}"
     );
     assert!(text.contains(" injected bugs:") && text.contains("--for 1ms --from 5"), "{text}");
-    let earlier = std::fs::read_dir(folder.path().join("out/nightly/earlier")).expect("it was moved");
-    assert_eq!(earlier.count(), 1, "what the first night left is whole and apart");
-    // Whoever reads the folder of a night that could not begin must not find the night before.
-    let wrong = groundhog_in(folder.path(), &[NIGHT, &["--corpus", "mistyped"]].concat());
+    let earlier =
+        std::fs::read_dir(folder.path().join("out/nightly/earlier")).expect("the first run was archived");
+    assert_eq!(earlier.count(), 1, "the first run must be archived in one folder");
+    // A run that fails to start must not leave the previous run's summary in place.
+    let wrong = groundhog_in(folder.path(), &[NIGHTLY, &["--corpus", "mistyped"]].concat());
     assert_eq!(wrong.status.code(), Some(2), "{}", out(&wrong));
     assert!(!folder.path().join("out/nightly/summary.json").exists());
 }
 
-/// Kills a command as soon as its summary names a failure; gives the summary that it leaves.
-fn killed(folder: &Path, arguments: &[&str], left: &str) -> Value {
+/// Kills the command as soon as its summary lists a failure, and returns the summary left behind.
+fn kill_after_failure(folder: &Path, arguments: &[&str], out_dir: &str) -> Value {
     let mut process = command(arguments);
-    let mut process = process.current_dir(folder).stdout(Stdio::null()).spawn().expect("it runs");
-    let left = folder.join(left);
-    wait_for(&mut process, &left, |summary| !summary["failures"][0].is_null());
-    process.kill().expect("it is there");
-    process.wait().expect("it ends");
-    let page = std::fs::read_to_string(left.join("report.html")).expect("a page");
+    let mut process = process.current_dir(folder).stdout(Stdio::null()).spawn().expect("the command runs");
+    let out_dir = folder.join(out_dir);
+    wait_for(&mut process, &out_dir, |summary| !summary["failures"][0].is_null());
+    process.kill().expect("the process is running");
+    process.wait().expect("the process exits");
+    let page = std::fs::read_to_string(out_dir.join("report.html")).expect("an HTML report");
     assert!(page.contains("<b>INCOMPLETE</b>"));
-    summary(&left)
+    summary(&out_dir)
 }
 
 #[test]
-fn what_is_killed_leaves_what_it_found_and_says_that_it_is_incomplete() {
+fn a_killed_run_leaves_its_failures_in_an_incomplete_summary() {
     let folder = tempfile::tempdir().expect("a folder");
     failing_corpus(folder.path());
-    let night = [NIGHT, &["--for", "1h", "--corpus", "corpus"]].concat();
+    let night = [NIGHTLY, &["--for", "1h", "--corpus", "corpus"]].concat();
     let series = ["run", "crash-mid-batch", "--seeds", "1000000", "--bug", "early-release", "--out", "many"];
-    for (arguments, left) in [(&night[..], "out/nightly"), (&series, "many")] {
-        let summary = killed(folder.path(), arguments, left);
+    for (arguments, out_dir) in [(&night[..], "out/nightly"), (&series, "many")] {
+        let summary = kill_after_failure(folder.path(), arguments, out_dir);
         assert_eq!((&summary["verdict"], &summary["exit_code"]), (&"INCOMPLETE".into(), &3.into()));
         assert_eq!(summary["failures"][0]["exit"], "FAILED", "{summary:#}");
     }
     assert!(folder.path().join("many/crash-mid-batch-0/plan.json").exists(), "the failing plan");
-    let goes_on = groundhog_in(
+    let resumed = groundhog_in(
         folder.path(),
         &[&night[..1], &["--for", "1h", "--corpus", "corpus", "--from", "5", "--max-memory", "1"]].concat(),
     );
-    assert!(err(&goes_on).contains("resuming an interrupted nightly run"), "{}", err(&goes_on));
+    assert!(err(&resumed).contains("resuming an interrupted nightly run"), "{}", err(&resumed));
 }
 
-/// Every file below a folder with what it holds, without what a clock says.
+/// The contents of the files below `folder`, with wall-clock durations removed.
 fn files(folder: &Path) -> BTreeMap<String, String> {
     let mut files = BTreeMap::new();
     for entry in std::fs::read_dir(folder).expect("a folder").flatten() {
@@ -152,7 +157,7 @@ fn files(folder: &Path) -> BTreeMap<String, String> {
     files
 }
 
-/// The same text, with nothing where real time stands.
+/// Removes wall-clock durations from `text`.
 fn without_times(text: &str) -> String {
     let before = [
         "shrunk in ",
@@ -176,7 +181,7 @@ fn without_times(text: &str) -> String {
 }
 
 #[test]
-fn four_shards_leave_what_one_whole_night_leaves() {
+fn four_merged_shards_equal_one_unsharded_run() {
     let (whole, shards) = (tempfile::tempdir().expect("a folder"), tempfile::tempdir().expect("a folder"));
     let night = |folder: &Path, more: &[&str]| {
         let scenarios = ["nightly", "same-id-everywhere", "handler-rejects", "registry-flood"];
@@ -184,18 +189,18 @@ fn four_shards_leave_what_one_whole_night_leaves() {
         groundhog_in(folder, &[&scenarios, &options[..], more].concat())
     };
     let one = night(whole.path(), &["--history", "history"]);
-    says(whole.path(), &one, 1, "FAILED");
+    assert_verdict(whole.path(), &one, 1, "FAILED");
     let folders = ["1/4", "2/4", "3/4", "4/4"].map(|shard| {
         let out = shard.replace('/', "-of-");
         let done = night(shards.path(), &["--shard", shard, "--out", &out]);
         assert!(matches!(done.status.code(), Some(0 | 1)), "{shard}: {}{}", self::out(&done), err(&done));
         out
     });
-    // In whatever order they come.
+    // The order of the shards must not matter.
     let mut merge = vec!["merge", "--out", "out/nightly", "--history", "history"];
     merge.extend(folders.iter().rev().map(String::as_str));
     let merged = groundhog_in(shards.path(), &merge);
-    says(shards.path(), &merged, 1, "FAILED");
+    assert_verdict(shards.path(), &merged, 1, "FAILED");
     assert_eq!(without_times(&out(&merged)), without_times(&out(&one)));
     let (one, merged) = (files(&whole.path().join("out/nightly")), files(&shards.path().join("out/nightly")));
     assert!(
@@ -204,11 +209,11 @@ fn four_shards_leave_what_one_whole_night_leaves() {
     );
     assert_eq!(one.keys().collect::<Vec<_>>(), merged.keys().collect::<Vec<_>>());
     for (name, text) in &one {
-        let unlike = text.lines().zip(merged[name].lines()).find(|(one, merged)| one != merged);
-        assert!(*text == merged[name], "{name}: {unlike:#?}");
+        let first_difference = text.lines().zip(merged[name].lines()).find(|(one, merged)| one != merged);
+        assert!(*text == merged[name], "{name}: {first_difference:#?}");
     }
 
-    let remembered = |folder: &Path| {
+    let history_entry = |folder: &Path| {
         assert!(folder.join("out/nightly/nightly.html").exists());
         let line = std::fs::read_to_string(folder.join("history")).expect("a history");
         let mut night: Value = serde_json::from_str(&line).expect("one line of JSON");
@@ -217,34 +222,39 @@ fn four_shards_leave_what_one_whole_night_leaves() {
         assert_eq!(fields["next_seed"], 9);
         night
     };
-    assert_eq!(remembered(whole.path()), remembered(shards.path()));
-    let told =
+    assert_eq!(history_entry(whole.path()), history_entry(shards.path()));
+    let printed =
         out(&groundhog_in(whole.path(), &["history", "history", "registry/handled-once with no-registry"]));
-    assert_eq!(out(&groundhog_in(whole.path(), &["history", "history", "registry/handled-once"])), told);
-    assert!(told.contains("first bad commit") && told.contains("\n  repeat  "), "{told}");
+    assert_eq!(out(&groundhog_in(whole.path(), &["history", "history", "registry/handled-once"])), printed);
+    assert!(printed.contains("first bad commit") && printed.contains("\n  repeat  "), "{printed}");
     let history = std::fs::read_to_string(whole.path().join("history")).expect("a history");
     std::fs::write(whole.path().join("history"), format!("{history}{}", &history[..50])).expect("a file");
-    let told = out(&groundhog_in(whole.path(), &["history", "history"]));
+    let printed = out(&groundhog_in(whole.path(), &["history", "history"]));
     assert!(
-        told.starts_with("1 nightly run\n") && told.contains("\nThe last entry of the file is incomplete"),
-        "{told}"
+        printed.starts_with("1 nightly run\n")
+            && printed.contains("\nThe last entry of the file is incomplete"),
+        "{printed}"
     );
 
-    // A machine that never came back is no machine that found nothing.
+    // A missing shard must not count as a shard that passed.
     let missing = groundhog_in(shards.path(), &["merge", &folders[0], &folders[2], "--json"]);
-    let told = json(&missing);
-    let all = told["failures"].as_array().expect("failures");
+    let result = json(&missing);
+    let all = result["failures"].as_array().expect("failures");
     for shard in [2, 4] {
         let is_missing = |failure: &&Value| failure["saw"] == format!("shard {shard} of 4 is missing");
         let repeat = all.iter().find(is_missing).and_then(|failure| failure["repeat"].as_str());
-        assert!(repeat.is_some_and(|repeat| repeat.ends_with(&format!(" --shard {shard}/4"))), "{told:#}");
+        assert!(repeat.is_some_and(|repeat| repeat.ends_with(&format!(" --shard {shard}/4"))), "{result:#}");
     }
-    for (call, says) in [
+    for (call, expected) in [
         (&["merge", &folders[0], &folders[0]][..], "duplicates shard 1"),
         (&["merge", "nowhere"], "nowhere"),
         (&["merge", &folders[0], "--out", "."], "use a different folder"),
     ] {
         let wrong = groundhog_in(shards.path(), call);
-        assert!(wrong.status.code() == Some(2) && err(&wrong).contains(says), "{call:?}: {}", err(&wrong));
+        assert!(
+            wrong.status.code() == Some(2) && err(&wrong).contains(expected),
+            "{call:?}: {}",
+            err(&wrong)
+        );
     }
 }

@@ -66,7 +66,7 @@ fn a_slowdown_fails_until_the_printed_command_accepts_it() {
 }
 
 #[test]
-fn a_run_without_time_leaves_its_work_to_the_next_and_blames_no_commit() {
+fn a_run_that_times_out_leaves_its_work_to_the_next_and_blames_no_commit() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let nightly = "nightly handler-rejects registry-flood --for 1ns --from 0";

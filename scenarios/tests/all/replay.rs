@@ -1,14 +1,14 @@
-//! `groundhog replay` as a process: what it shows of a run, how it fits, and how it ends.
+//! `groundhog replay`: event selection, line widths, JSON output and exit codes.
 
-use crate::common::{INTERRUPT, err, out, pasted, repeat, send, wait_until_it_listens};
+use crate::common::{INTERRUPT, err, out, pasted, repeat, send, wait_for_signal_handler};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
-/// A scenario so small that a run takes no time.
+/// Settings that make a run very short.
 const SMALL: &[&str] = &["--set", "nodes=4", "--set", "load.bursts=12", "--set", "crypto=keyed-hash"];
 
-/// An invariant that this injected bug breaks with the first message of any run.
+/// An injected bug, and the invariant that it violates on the first message of any run.
 const BUG: (&str, &str) = ("early-release", "commit/release");
 
 fn command(arguments: &[&str]) -> Command {
@@ -21,12 +21,12 @@ fn groundhog(arguments: &[&str]) -> Output {
     command(arguments).output().expect("the command runs")
 }
 
-/// A plan in a file of its own, which goes with the folder.
-struct Written {
+/// A plan file in a temporary directory.
+struct PlanFile {
     folder: tempfile::TempDir,
 }
 
-impl Written {
+impl PlanFile {
     fn new(scenario: &str, more: &[&str]) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let plan = groundhog(&[&["plan", scenario], more].concat());
@@ -35,11 +35,11 @@ impl Written {
         Self { folder }
     }
 
-    fn breaking() -> Self {
+    fn failing() -> Self {
         Self::new("crash-mid-batch", &[SMALL, &["--bug", BUG.0]].concat())
     }
 
-    fn holding() -> Self {
+    fn passing() -> Self {
         Self::new("lane-interleaving", &[SMALL, &["--seed", "2"]].concat())
     }
 
@@ -76,8 +76,8 @@ fn events(text: &str) -> Vec<&str> {
         .collect()
 }
 
-/// How many events it says that it does not show.
-fn left_out(text: &str) -> u64 {
+/// The number of events that the output reports as omitted.
+fn omitted_events(text: &str) -> u64 {
     let gaps = text.lines().filter_map(|line| {
         let events = line.trim().strip_prefix("... ")?;
         events.split(' ').next()?.replace(',', "").parse::<u64>().ok()
@@ -85,20 +85,20 @@ fn left_out(text: &str) -> u64 {
     gaps.sum()
 }
 
-fn all(text: &str) -> u64 {
+fn total_events(text: &str) -> u64 {
     let line = text.lines().find_map(|line| line.strip_suffix(" events"));
     line.and_then(|events| events.parse().ok()).unwrap_or_else(|| panic!("{text}"))
 }
 
 #[test]
-fn by_default_the_last_events_before_the_first_broken_invariant_are_shown_with_the_invariant_in_its_place() {
-    let output = Written::breaking().replay(&[]);
+fn the_default_view_ends_at_the_first_violation() {
+    let output = PlanFile::failing().replay(&[]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(1), "{text}{}", err(&output));
     let shown = events(&text);
     assert_eq!(shown.len(), 40, "{text}");
-    assert_eq!(left_out(&text) + shown.len() as u64, all(&text), "{text}");
-    let last = text.lines().position(|line| line == shown[39]).expect("it is a line");
+    assert_eq!(omitted_events(&text) + shown.len() as u64, total_events(&text), "{text}");
+    let last = text.lines().position(|line| line == shown[39]).expect("the event is in the output");
     let broken = text.lines().nth(last + 1).expect("a line");
     assert!(broken.starts_with(&format!("!!! {}: ", BUG.1)), "{text}");
     assert!(text.contains("The last 40 of ") && text.contains("--all"), "{text}");
@@ -106,8 +106,8 @@ fn by_default_the_last_events_before_the_first_broken_invariant_are_shown_with_t
 }
 
 #[test]
-fn where_no_invariant_is_broken_the_last_events_are_shown_and_it_says_so() {
-    let output = Written::holding().replay(&["--last", "7"]);
+fn a_passing_run_shows_its_last_events() {
+    let output = PlanFile::passing().replay(&["--last", "7"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(0), "{text}{}", err(&output));
     assert_eq!(events(&text).len(), 7, "{text}");
@@ -119,8 +119,8 @@ fn where_no_invariant_is_broken_the_last_events_are_shown_and_it_says_so() {
 }
 
 #[test]
-fn an_invariant_that_is_named_is_replayed_up_to_whatever_else_was_broken_before() {
-    let plan = Written::breaking();
+fn a_named_invariant_is_shown_despite_earlier_violations_of_others() {
+    let plan = PlanFile::failing();
     let text = out(&plan.replay(&["--invariant", "streams/lease", "--last", "3"]));
     assert!(
         text.contains("!!! streams/lease: ") && text.contains("first violation of streams/lease"),
@@ -131,9 +131,9 @@ fn an_invariant_that_is_named_is_replayed_up_to_whatever_else_was_broken_before(
 }
 
 #[test]
-fn it_goes_to_the_invariant_that_the_verdict_names_and_a_window_has_only_what_broke_in_it() {
-    // Others break at other nodes long before.
-    let plan = Written::new("crash-mid-batch", &["--bug", "no-directory-flush", "--seed", "2"]);
+fn filtered_views_show_the_verdicts_violation_and_a_time_window_omits_others() {
+    // Other invariants are violated much earlier, at other nodes.
+    let plan = PlanFile::new("crash-mid-batch", &["--bug", "no-directory-flush", "--seed", "2"]);
     let shows = |more: &[&str], nodes: &[&str]| {
         let text = out(&plan.replay(more));
         let verdict = "\nFAILED   streams/at-most-once   node 14 dispatched n13->n14/control";
@@ -150,16 +150,16 @@ fn it_goes_to_the_invariant_that_the_verdict_names_and_a_window_has_only_what_br
 }
 
 #[test]
-fn every_event_is_shown_when_all_are_asked_for() {
-    let text = out(&Written::breaking().replay(&["--all"]));
-    assert_eq!(events(&text).len() as u64, all(&text), "{text}");
-    assert_eq!(left_out(&text), 0);
+fn the_all_flag_shows_every_event() {
+    let text = out(&PlanFile::failing().replay(&["--all"]));
+    assert_eq!(events(&text).len() as u64, total_events(&text), "{text}");
+    assert_eq!(omitted_events(&text), 0);
     assert!(text.contains(&format!("!!! {}: ", BUG.1)), "{text}");
 }
 
 #[test]
-fn lines_fit_any_terminal_but_for_what_is_pasted() {
-    let plan = Written::breaking();
+fn lines_fit_the_terminal_except_fingerprints_and_commands() {
+    let plan = PlanFile::failing();
     for width in [40, 80, 132] {
         for more in [&[][..], &["--all"], &["--columns"], &["--columns", "--all"]] {
             let text = out(&plan.replay_at(Some(width), more));
@@ -176,20 +176,20 @@ fn lines_fit_any_terminal_but_for_what_is_pasted() {
 
 #[test]
 fn events_are_filtered_by_node_by_stream_and_by_time() {
-    let plan = Written::breaking();
+    let plan = PlanFile::failing();
     let json: Value =
-        serde_json::from_slice(&std::fs::read(plan.path()).expect("the plan")).expect("it is JSON");
+        serde_json::from_slice(&std::fs::read(plan.path()).expect("the plan")).expect("valid JSON");
     let action = json["actions"].as_array().expect("actions").iter().find(|action| action["do"] == "send");
-    let action = action.expect("somebody sends something");
+    let action = action.expect("the plan has a send action");
     let (from, send) = (&action["node"], action);
     let stream = format!("n{from}->n{}/{}", send["to"], send["class"].as_str().expect("a class"));
 
     let of_node = out(&plan.replay(&["--all", "--node", "1"]));
-    // A broken invariant is shown wherever it broke, with the event that it broke at.
+    // A violation and the event that caused it are shown even if they belong to another node.
     let lines: Vec<&str> = of_node.lines().collect();
-    let breaks = |line: &str| {
-        let place = lines.iter().position(|other| *other == line).unwrap_or_default();
-        lines.get(place + 1).is_some_and(|next| next.starts_with("!!! "))
+    let precedes_violation = |line: &str| {
+        let index = lines.iter().position(|other| *other == line).unwrap_or_default();
+        lines.get(index + 1).is_some_and(|next| next.starts_with("!!! "))
     };
     let expected = |line: &&str| {
         let at = line.split_whitespace().nth(2).unwrap_or_default();
@@ -197,15 +197,15 @@ fn events_are_filtered_by_node_by_stream_and_by_time() {
             || at.starts_with("n1.")
             || line.contains(" fault")
             || line.contains("lost")
-            || breaks(line)
+            || precedes_violation(line)
     };
     let shown = events(&of_node);
-    let strange: Vec<&&str> = shown.iter().filter(|line| !expected(line)).collect();
-    assert!(shown.len() > 20 && strange.is_empty(), "{strange:#?}");
+    let unexpected: Vec<&&str> = shown.iter().filter(|line| !expected(line)).collect();
+    assert!(shown.len() > 20 && unexpected.is_empty(), "{unexpected:#?}");
 
     let of_stream = out(&plan.replay(&["--all", "--stream", &stream]));
     assert!(events(&of_stream).iter().any(|line| line.contains(&format!("{stream}#0"))), "{of_stream}");
-    // As people write it, and as invariants do.
+    // The abbreviated form, and the form that violation messages use.
     let short = format!("{from}->{}/{}", send["to"], &send["class"].as_str().expect("a class")[..2]);
     let long = format!("node {from}->node {}/{}#0", send["to"], send["class"].as_str().expect("a class"));
     for written in [short, long] {
@@ -223,20 +223,20 @@ fn events_are_filtered_by_node_by_stream_and_by_time() {
 
 #[test]
 fn traffic_of_any_protection_is_filtered() {
-    let plan = Written::new("frozen-snapshot", &[]);
+    let plan = PlanFile::new("frozen-snapshot", &[]);
     let text = out(&plan.replay(&["--all", "--json", "--stream", "/p"]));
     let mut streams = text.lines().filter_map(|line| {
         let event: Value = serde_json::from_str(line).expect(line);
         event["stream"].as_str().map(str::to_owned)
     });
-    let stream = streams.next_back().expect("somebody sends a packet");
+    let stream = streams.next_back().expect("an event has a stream");
     let text = out(&plan.replay(&["--all", "--stream", &stream]));
     assert!(stream.ends_with("/packet") && text.contains(&format!(" of {stream}.")), "{stream}: {text}");
 }
 
 #[test]
-fn json_is_one_object_a_line_and_the_last_one_has_the_verdict() {
-    let plan = Written::breaking();
+fn json_has_one_object_per_line_and_ends_with_the_verdict() {
+    let plan = PlanFile::failing();
     let output = plan.replay(&["--json"]);
     let lines: Vec<Value> =
         out(&output).lines().map(|line| serde_json::from_str(line).expect(line)).collect();
@@ -255,15 +255,15 @@ fn json_is_one_object_a_line_and_the_last_one_has_the_verdict() {
         "{last}"
     );
     assert!(last["events"].as_u64() > broken["index"].as_u64());
-    // The block goes where a machine does not read it.
+    // The failure block goes to stderr, so that stdout stays valid JSON lines.
     assert!(err(&output).contains(&format!("FAILED   {}", BUG.1)), "{}", err(&output));
     let whole = out(&plan.replay(&["--json", "--all"]));
     assert_eq!(whole.lines().count() as u64, last["events"].as_u64().expect("a number") + 1);
 }
 
 #[test]
-fn a_call_that_cannot_be_ends_with_2_and_says_what_there_is() {
-    let plan = Written::breaking();
+fn invalid_arguments_exit_with_2_and_list_valid_values() {
+    let plan = PlanFile::failing();
     for (more, expected) in [
         (&["--stream", "n0->n0/control"][..], "the plan has no such stream; it has n"),
         (&["--stream", "alice/application"], "such as n3->n1/control"),
@@ -285,8 +285,8 @@ fn a_call_that_cannot_be_ends_with_2_and_says_what_there_is() {
 }
 
 #[test]
-fn the_command_of_the_block_fails_again_in_the_same_way() {
-    let plan = Written::breaking();
+fn the_repeat_command_reproduces_the_verdict() {
+    let plan = PlanFile::failing();
     for (more, code, word) in [
         (&[][..], 1, format!("FAILED   {}", BUG.1)),
         (&["--max-polls", "50"], 3, "INCOMPLETE   polls".to_owned()),
@@ -303,7 +303,7 @@ fn the_command_of_the_block_fails_again_in_the_same_way() {
 
 #[test]
 fn columns_show_the_nodes_that_take_part_and_end_with_the_invariant() {
-    let plan = Written::breaking();
+    let plan = PlanFile::failing();
     let output = plan.replay(&["--columns", "--invariant", "streams/lease"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(1), "{text}");
@@ -317,8 +317,8 @@ fn columns_show_the_nodes_that_take_part_and_end_with_the_invariant() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
-fn ctrl_c_ends_long_work_with_3_and_the_block() {
-    let long = Written::new("crash-mid-batch", &["--set", "nodes=2000", "--set", "crypto=keyed-hash"]);
+fn ctrl_c_stops_a_long_command_as_incomplete() {
+    let long = PlanFile::new("crash-mid-batch", &["--set", "nodes=2000", "--set", "crypto=keyed-hash"]);
     let path = long.path().display().to_string();
     for (arguments, repeats) in [
         (vec!["replay", &path, "--all"], format!("replay {path} --all")),
@@ -329,12 +329,14 @@ fn ctrl_c_ends_long_work_with_3_and_the_block() {
         ),
     ] {
         let mut process = command(&arguments);
-        let mut process = process.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it runs");
-        wait_until_it_listens(&mut process, INTERRUPT);
+        let mut process =
+            process.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command runs");
+        wait_for_signal_handler(&mut process, INTERRUPT);
         send(&process, INTERRUPT);
-        // Whoever writes into a full pipe waits here until it was told to stop.
+        // Until its output is read, a command that fills the pipe blocks and cannot finish before it sees the
+        // signal.
         std::thread::sleep(std::time::Duration::from_millis(300));
-        let output = process.wait_with_output().expect("it ends");
+        let output = process.wait_with_output().expect("the process exits");
         let text = out(&output);
         assert_eq!(output.status.code(), Some(3), "{arguments:?}: {}", err(&output));
         let block: Vec<&str> = text.lines().rev().take(2).collect();

@@ -1,14 +1,14 @@
-//! Shrinking as a process: what a failure is cut down to, by which invariant it fails, and what is written where.
+//! Shrinking through the command: the minimal case, the invariant that it preserves, and the files written.
 
 use crate::common::{
     INTERRUPT, assert_exit, block, command, err, groundhog_in, json, labelled, out, pasted_in, repeat, send,
-    wait_until_it_listens,
+    wait_for_signal_handler,
 };
 use serde_json::Value;
 use std::path::Path;
 use std::process::Stdio;
 
-/// A scenario small enough to be shrunk in no time, and an injected bug that breaks an invariant in its first seed.
+/// A scenario that shrinks quickly, with an injected bug that its first seed detects.
 const FAILING: &[&str] = &[
     "crash-mid-batch",
     "--seed",
@@ -38,7 +38,7 @@ fn failing_plan(folder: &Path, more: &[&str]) {
 }
 
 #[test]
-fn what_a_run_broke_is_cut_down_to_a_small_plan_that_its_repeat_command_shows_again() {
+fn a_failure_shrinks_to_a_small_plan_that_the_repeat_command_reproduces() {
     let folder = tempfile::tempdir().expect("a folder");
     let output = groundhog_in(folder.path(), &[&["run"], FAILING, &["--invariants", "outcome"]].concat());
     assert_eq!(output.status.code(), Some(1), "{}", err(&output));
@@ -49,31 +49,32 @@ fn what_a_run_broke_is_cut_down_to_a_small_plan_that_its_repeat_command_shows_ag
     assert!(labelled(&block, "smallest case").contains(" (from "), "{text}");
     assert_eq!(output.stderr, b"", "no progress without a terminal");
     let written = folder.path().join("out/crash-mid-batch-0");
-    assert!(items(&plan_of(&written.join("plan.json"))) > 20, "the plan that failed lies beside it");
+    assert!(items(&plan_of(&written.join("plan.json"))) > 20, "the original plan must be saved too");
     assert!(written.join("report.html").exists());
     let name = invariant.rsplit('/').next().expect("a name");
     let small = plan_of(&written.join(name).with_extension("json"));
     assert!(items(&small) <= 5 && small["nodes"].as_array().is_some_and(|nodes| nodes.len() <= 3));
     assert_eq!(small["shows"], invariant);
-    let told = std::fs::read_to_string(written.join(name).with_extension("txt")).expect("its picture");
-    assert!(told.starts_with(&format!("{invariant}\n")) && told.contains("Shrunk from"), "{told}");
+    let diagram =
+        std::fs::read_to_string(written.join(name).with_extension("txt")).expect("the diagram file");
+    assert!(diagram.starts_with(&format!("{invariant}\n")) && diagram.contains("Shrunk from"), "{diagram}");
     let last = repeat(&text);
     assert!(last.ends_with(&format!("replay out/crash-mid-batch-0/{name}.json")), "{last}");
     let again = pasted_in(folder.path(), last);
     assert_eq!(again.status.code(), Some(1));
     let again = out(&again);
-    // The timeline ends where the invariant breaks, and the block says the same of it.
+    // The timeline ends at the violation, and the failure block has the same first line.
     assert!(again.contains(&format!("!!! {invariant}: ")), "{again}");
     let head = |text: &str| crate::common::block(text)[0].to_owned();
     assert_eq!(head(&again), head(&text));
-    // A small case is not cut down again, and running it moves nothing.
+    // Running a minimal case neither shrinks it again nor archives its folder.
     let run = groundhog_in(folder.path(), &["run", last.split_whitespace().next_back().expect("a path")]);
     assert_eq!((run.status.code(), out(&run).contains("smallest case")), (Some(1), false), "{}", out(&run));
     assert!(!written.join("earlier").exists());
 }
 
 #[test]
-fn nothing_is_cut_down_where_nobody_wants_it() {
+fn no_shrink_disables_shrinking() {
     let folder = tempfile::tempdir().expect("a folder");
     let output = groundhog_in(folder.path(), &[&["run"], FAILING, &["--no-shrink"]].concat());
     assert_eq!(output.status.code(), Some(1));
@@ -82,7 +83,7 @@ fn nothing_is_cut_down_where_nobody_wants_it() {
 }
 
 #[test]
-fn a_plan_is_shrunk_beside_itself_and_what_comes_out_depends_on_no_core() {
+fn the_shrunk_plan_is_written_next_to_its_input_and_is_the_same_for_any_job_count() {
     let folder = tempfile::tempdir().expect("a folder");
     failing_plan(folder.path(), &[]);
     let invariant = "streams/old-or-new";
@@ -107,12 +108,12 @@ fn a_plan_is_shrunk_beside_itself_and_what_comes_out_depends_on_no_core() {
     let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).expect("a file");
     assert_eq!(read("plan-shrunk.json"), read("other/small.json"));
     assert_eq!(read("plan-shrunk.txt"), read("other/small.txt"));
-    let told = json(&as_json);
-    assert_eq!((&told["invariant"], &told["plan"]), (&invariant.into(), &"other/small.json".into()));
-    assert_eq!((&told["one_minimal"], &told["holds_without_bugs"]), (&true.into(), &true.into()));
-    assert!(told["from"]["actions"].as_u64() > told["to"]["actions"].as_u64(), "{told}");
+    let result = json(&as_json);
+    assert_eq!((&result["invariant"], &result["plan"]), (&invariant.into(), &"other/small.json".into()));
+    assert_eq!((&result["one_minimal"], &result["holds_without_bugs"]), (&true.into(), &true.into()));
+    assert!(result["from"]["actions"].as_u64() > result["to"]["actions"].as_u64(), "{result}");
     assert_eq!(
-        told["words"].as_array().map(Vec::len),
+        result["words"].as_array().map(Vec::len),
         Some(items(&plan_of(&folder.path().join("other/small.json"))))
     );
 
@@ -127,10 +128,10 @@ fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
     let folder = tempfile::tempdir().expect("a folder");
     failing_plan(folder.path(), &[]);
     let invariant = ["--invariant", "streams/old-or-new"];
-    let cut =
+    let timed_out =
         groundhog_in(folder.path(), &[&["shrink", "plan.json", "--for", "1ms"], &invariant[..]].concat());
-    assert_eq!(cut.status.code(), Some(1), "{}", err(&cut));
-    assert!(out(&cut).contains("Time ran out"), "{}", out(&cut));
+    assert_eq!(timed_out.status.code(), Some(1), "{}", err(&timed_out));
+    assert!(out(&timed_out).contains("Time ran out"), "{}", out(&timed_out));
 
     failing_plan(folder.path(), &["--set", "nodes=400"]);
     let arguments =
@@ -141,10 +142,10 @@ fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
             .stdout(Stdio::piped())
             .spawn()
             .expect("the command runs");
-        wait_until_it_listens(&mut shrink, INTERRUPT);
+        wait_for_signal_handler(&mut shrink, INTERRUPT);
         std::thread::sleep(std::time::Duration::from_millis(delay_ms));
         send(&shrink, INTERRUPT);
-        shrink.wait_with_output().expect("it ends")
+        shrink.wait_with_output().expect("the process exits")
     };
     // A signal that arrives before the failure is reproduced gives exit code 3 and no plan. Then wait longer.
     let mut attempts = (0..12).map(|attempt| interrupt_after(500 << attempt));
@@ -163,17 +164,17 @@ fn the_environment_sets_the_default_time_limit() {
     {
         let mut shrink = command(&["shrink", "plan.json"]);
         shrink.current_dir(folder.path()).env("GROUNDHOG_SHRINK_TIME", limit);
-        assert_exit(&shrink.output().expect("it runs"), code, expected);
+        assert_exit(&shrink.output().expect("the command runs"), code, expected);
     }
 }
 
 #[test]
-fn what_cannot_be_shrunk_ends_with_2_and_says_why() {
+fn invalid_input_exits_with_2_and_gives_the_reason() {
     let folder = tempfile::tempdir().expect("a folder");
     failing_plan(folder.path(), &[]);
-    let mut holding = plan_of(&folder.path().join("plan.json"));
-    holding["bugs"] = Value::Array(Vec::new());
-    std::fs::write(folder.path().join("holding.json"), holding.to_string()).expect("a file");
+    let mut passing = plan_of(&folder.path().join("plan.json"));
+    passing["bugs"] = Value::Array(Vec::new());
+    std::fs::write(folder.path().join("holding.json"), passing.to_string()).expect("a file");
     for (arguments, expected) in [
         (
             vec!["holding.json"],
@@ -191,8 +192,8 @@ fn what_cannot_be_shrunk_ends_with_2_and_says_why() {
         assert!(err(&output).contains(expected), "{arguments:?}: {}", err(&output));
         assert_eq!(out(&output), "", "{arguments:?}");
     }
-    let held: Vec<_> = std::fs::read_dir(folder.path()).expect("a folder").collect();
-    assert_eq!(held.len(), 2, "nothing was written");
+    let entries: Vec<_> = std::fs::read_dir(folder.path()).expect("a folder").collect();
+    assert_eq!(entries.len(), 2, "nothing was written");
     let polls = groundhog_in(folder.path(), &["shrink", "plan.json", "--max-polls", "50"]);
     assert_eq!(polls.status.code(), Some(3), "{}", err(&polls));
     assert!(out(&polls).starts_with("\nINCOMPLETE   plan.json"), "{}", out(&polls));

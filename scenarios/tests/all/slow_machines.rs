@@ -1,10 +1,10 @@
-//! An operator asks what slow links, disks and processors do: no invariant is called broken because a run ended before
-//! they had done what was asked of them.
+//! Slow links, disks and processors must not cause false violations by leaving work unfinished when the run
+//! ends.
 
 use crate::common::{groundhog, out};
 
 #[test]
-fn a_run_of_slow_links_disks_processors_and_handlers_goes_on_until_they_are_done() {
+fn a_run_waits_for_slow_links_disks_processors_and_handlers() {
     for (scenario, slow) in [
         ("crash-mid-batch", "links.latency_us=3000000"),
         ("crash-mid-batch", "links.latency_us=60000000"),

@@ -1,5 +1,5 @@
-//! The plans that come along for `groundhog sweep` do what they are for, hold at every crash point, and show at crash
-//! points what is wrong with an engine.
+//! The built-in plans for `groundhog sweep` reach their intended states, pass at every crash point, and
+//! detect injected bugs.
 
 use crate::common::{err, groundhog_in, json, out, pasted_in};
 use serde_json::Value;
@@ -10,50 +10,53 @@ fn folder() -> TempDir {
     tempfile::tempdir().expect("a folder")
 }
 
-/// What the command says of a plan that holds.
-fn held(arguments: &[&str]) -> Value {
+/// Runs a command that must pass, and returns its JSON summary.
+fn assert_passes(arguments: &[&str]) -> Value {
     let output = groundhog_in(folder().path(), &[arguments, &["--json"]].concat());
     assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}{}", out(&output), err(&output));
     json(&output)
 }
 
 #[test]
-fn a_retirement_batch_retires_three_streams_and_they_begin_again() {
-    let text = held(&["run", "retirement-batch"]).to_string();
+fn retirement_batch_retires_and_restarts_three_streams() {
+    let text = assert_passes(&["run", "retirement-batch"]).to_string();
     for part in ["\"stream/retired\":3", "\"retirement/began-again\":3"] {
         assert!(text.contains(part), "{part} in {text}");
     }
 }
 
 #[test]
-fn a_custody_take_takes_one_mail_and_leaves_two_after_a_failed_batch_and_a_gap() {
-    let text = held(&["run", "custody-take"]).to_string();
+fn custody_take_takes_one_of_three_mails_after_a_failed_batch_and_a_lease_gap() {
+    let text = assert_passes(&["run", "custody-take"]).to_string();
     for part in ["\"taken\":1", "\"held\":3", "\"failed-flush\":1", "\"lease/gap-after-crash\":1"] {
         assert!(text.contains(part), "{part} in {text}");
     }
 }
 
 #[test]
-fn both_hold_at_every_crash_point_of_the_node_that_admits() {
+fn both_plans_pass_at_every_crash_point_of_the_receiver() {
     for (plan, node) in [("retirement-batch", "1"), ("custody-take", "0")] {
-        held(&["sweep", plan, "--depth", "0", "--node", node]);
+        assert_passes(&["sweep", plan, "--depth", "0", "--node", node]);
     }
 }
 
-/// What the sweep of the node that admits finds at crash points from a time on, with this injected bug.
+/// Sweeps the crash points of `node` from time `from` with an injected bug, and returns the failures.
 fn failures(folder: &Path, plan: &str, node: &str, from: &str, bug: &str) -> Vec<Value> {
     let sweep = ["sweep", plan, "--depth", "0", "--node", node, "--from", from, "--bug", bug];
     let options = ["--out", "swept", "--no-shrink", "--json"];
     let output = groundhog_in(folder, &[&sweep[..], &options].concat());
     assert_eq!(output.status.code(), Some(1), "{plan} {bug}: {}", out(&output));
-    let told = json(&output);
-    assert_eq!(told["points"]["done"], told["points"]["of"], "every point was struck: {told}");
-    told["failures"].as_array().expect("a list").clone()
+    let summary = json(&output);
+    assert_eq!(
+        summary["points"]["done"], summary["points"]["of"],
+        "every crash point must be tested: {summary}"
+    );
+    summary["failures"].as_array().expect("a list").clone()
 }
 
 #[test]
-fn each_shows_at_crash_points_what_is_wrong_with_an_engine_and_leaves_a_plan_that_fails_again() {
-    // What a batch retires was admitted long before.
+fn sweeps_detect_injected_bugs_and_save_plans_that_reproduce_them() {
+    // The streams are admitted long before they are retired, so this sweep starts late.
     let retiring = ("retirement-batch", "1", "6.4");
     let taking = ("custody-take", "0", "0");
     for ((plan, node, from), bug, invariant) in [
@@ -67,12 +70,13 @@ fn each_shows_at_crash_points_what_is_wrong_with_an_engine_and_leaves_a_plan_tha
     ] {
         let folder = folder();
         let failures = failures(folder.path(), plan, node, from, bug);
-        let about = |failure: &&Value| {
+        let names_invariant = |failure: &&Value| {
             let detail = |name: &str| failure["details"][name].as_str().unwrap_or_default();
             let also = format!("{}, {}", detail("first_broke"), detail("also_broke"));
             failure["what"] == invariant || also.contains(invariant) || also.contains(" more")
         };
-        let found = failures.iter().find(about).unwrap_or_else(|| panic!("{plan} {bug}: {failures:?}"));
+        let found =
+            failures.iter().find(names_invariant).unwrap_or_else(|| panic!("{plan} {bug}: {failures:?}"));
         let again = pasted_in(folder.path(), found["repeat"].as_str().expect("a command"));
         assert_eq!(again.status.code(), Some(1), "{plan} {bug}: {}", out(&again));
         let (what, text) = (found["what"].as_str().expect("an invariant"), out(&again));
@@ -81,7 +85,7 @@ fn each_shows_at_crash_points_what_is_wrong_with_an_engine_and_leaves_a_plan_tha
 }
 
 #[test]
-fn a_failing_point_is_shrunk_to_a_small_plan_that_breaks_the_same_invariant() {
+fn a_failing_point_is_shrunk_to_a_small_plan_that_violates_the_same_invariant() {
     let folder = folder();
     let bug = "record-removed-before-marker";
     let sweep = [
@@ -106,7 +110,7 @@ fn a_failing_point_is_shrunk_to_a_small_plan_that_breaks_the_same_invariant() {
         .expect("a plan is JSON");
     let items = |list: &str| small[list].as_array().map_or(0, Vec::len);
     assert!(items("actions") + items("faults") <= 6, "{small}");
-    let head = block.iter().rfind(|line| line.starts_with("FAILED")).expect("it failed");
+    let head = block.iter().rfind(|line| line.starts_with("FAILED")).expect("a FAILED line");
     let invariant = head.split_whitespace().nth(1).expect("an invariant");
     let again = groundhog_in(folder.path(), &["run", path, "--no-shrink"]);
     assert!(out(&again).contains(&format!("FAILED   {invariant} ")), "{invariant}: {}", out(&again));

@@ -98,7 +98,7 @@ fn local_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
     faults
 }
 
-/// Those faults, and the ones that affect all of `node`.
+/// The [`local_faults`], and the faults that affect all of `node`.
 fn all_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
     let mut faults = local_faults(plan, node, sender);
     // A write-back makes any pending change durable, including one that a bug has left unflushed.
@@ -339,7 +339,7 @@ fn files(folder: &str) -> BTreeMap<String, String> {
 /// A failing seed for each injected bug of a protection that `is_wanted` selects.
 fn injected_bugs(protection: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<Case> {
     let all = protection::all();
-    let protection = all.iter().find(|one| one.id() == protection).expect("it is built in");
+    let protection = all.iter().find(|one| one.id() == protection).expect("the protection is built in");
     let scenarios = files("catalogue");
     let case = |bug: &Bug| {
         let name = bug.id();
@@ -360,7 +360,7 @@ fn named_bugs(protection: &str, names: &[&str]) -> Vec<Case> {
 }
 
 #[test]
-fn streams() {
+fn no_streams_bug_is_hidden() {
     let mut cases = Vec::new();
     for (name, text) in files("corpus") {
         let plan: Plan = serde_json::from_str(&text).expect("a plan");
@@ -372,25 +372,25 @@ fn streams() {
 }
 
 #[test]
-fn guard() {
+fn no_guard_bug_is_hidden() {
     let bugs =
         ["accepted-from-buffer", "counter-in-memory", "one-sided-horizon", "damaged-for-ever", "restart-gap"];
     assert_nothing_is_hidden(&named_bugs("guard", &bugs), true);
 }
 
 #[test]
-fn registry() {
+fn no_registry_bug_is_hidden() {
     assert_nothing_is_hidden(&named_bugs("registry", &["no-registry", "panic-keeps-id"]), false);
 }
 
 #[test]
-fn receipts() {
+fn no_receipts_bug_is_hidden() {
     assert_nothing_is_hidden(&named_bugs("receipts", &["no-jitter", "unbounded-retries"]), false);
 }
 
 #[test]
 #[ignore = "takes half a minute"]
-fn all_quickly_found_bugs_of_the_programs() {
+fn no_quickly_found_bug_of_a_built_in_program_is_hidden() {
     // The search for a seed that shows this bug would take almost as long as all the rest.
     let is_wanted = |bug: &str| bug != "wait-ends-at-restart";
     let cases = ["guard", "registry", "receipts"].map(|protection| injected_bugs(protection, is_wanted));
@@ -445,7 +445,7 @@ async fn save(peer: &Peer, message: MessageId) -> Result<(), DiskError> {
 }
 
 #[test]
-fn a_third_party_program() {
+fn no_bug_of_a_third_party_program_is_hidden() {
     let case = |(defect, invariant): (Defective, &str)| {
         let mut scenario = Scenario::new("defective", protected(defect), 3);
         scenario.draws.insert("crashes.at_time", Draw::Fixed(4));

@@ -1,4 +1,4 @@
-//! What tests of the command share: it is called as a process, and what it printed is read as a person or a machine would.
+//! Helpers that run the `groundhog` command as a process and parse its output.
 
 use serde_json::Value;
 use std::path::Path;
@@ -9,22 +9,22 @@ pub const SMALL_SEARCH: &str = "size steady-registry --vary traffic.rate_per_s=1
     --by registry.max_entries=15,50 --set traffic.duration_ms=4000 --set traffic.warmup_ms=0 \
     --set registry.valid_for_s=2 --set crypto=keyed-hash";
 
-/// The command with these arguments, for whoever wants to change something before it runs.
+/// Builds the command without running it.
 pub fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_groundhog"));
-    // What cargo says to tests it says to whoever runs the command too, which then believes to be run by cargo.
+    // The child would inherit this variable from `cargo test` and conclude that cargo had started it.
     command.args(arguments).env_remove("CARGO_PKG_NAME");
     // Shrinking must reach the same minimal case on a slow machine.
     command.env("GROUNDHOG_SHRINK_TIME", "1h");
     command
 }
 
-/// What the command gives.
+/// Runs the command and captures its output.
 pub fn groundhog(arguments: &[&str]) -> Output {
     command(arguments).output().expect("the command runs")
 }
 
-/// What it gives in this folder, where it writes what it writes.
+/// Runs the command in `folder`, with the default terminal width.
 pub fn groundhog_in(folder: &Path, arguments: &[&str]) -> Output {
     command(arguments).current_dir(folder).env_remove("COLUMNS").output().expect("the command runs")
 }
@@ -37,13 +37,13 @@ pub fn err(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// The one document that it printed.
+/// Parses standard output as one JSON document.
 pub fn json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|error| panic!("{error}: {}{}", out(output), err(output)))
 }
 
-/// What it says that everything which happened comes to.
+/// The run fingerprint printed on standard output.
 pub fn fingerprint(output: &Output) -> String {
     let text = out(output);
     let line = text.lines().find_map(|line| line.strip_prefix("fingerprint "));
@@ -63,7 +63,7 @@ pub fn block(text: &str) -> Vec<&str> {
     block
 }
 
-/// What stands behind a label of a block.
+/// The text that follows `label` in a failure block.
 pub fn labelled<'t>(block: &[&'t str], label: &str) -> &'t str {
     let start = format!("  {label:<16}");
     let found = block.iter().find_map(|line| line.strip_prefix(&start));
@@ -76,22 +76,22 @@ pub fn repeat(text: &str) -> &str {
     last.unwrap_or_else(|| panic!("no command to repeat it in {text}"))
 }
 
-/// What a shell makes of a line that was pasted.
+/// Runs `line` in a shell, as if a user had pasted it.
 pub fn pasted(line: &str) -> Output {
-    Command::new("sh").args(["-c", line]).env_remove("CARGO_PKG_NAME").output().expect("there is a shell")
+    Command::new("sh").args(["-c", line]).env_remove("CARGO_PKG_NAME").output().expect("the shell runs")
 }
 
-/// What a shell makes of it in this folder.
+/// Like [`pasted`], with `folder` as the working directory.
 pub fn pasted_in(folder: &Path, line: &str) -> Output {
     Command::new("sh")
         .args(["-c", line])
         .env_remove("CARGO_PKG_NAME")
         .current_dir(folder)
         .output()
-        .expect("there is a shell")
+        .expect("the shell runs")
 }
 
-/// Signals by their numbers.
+/// Signal numbers.
 pub const HANG_UP: u32 = 1;
 pub const INTERRUPT: u32 = 2;
 pub const TERMINATE: u32 = 15;
@@ -104,10 +104,13 @@ fn has_handler(process: u32, signal: u32) -> bool {
     found.is_some_and(|mask| mask & (1 << (signal - 1)) != 0)
 }
 
-/// Waits until a process would rather hear of a signal than end by it.
-pub fn wait_until_it_listens(process: &mut Child, signal: u32) {
+/// Waits until the process has installed a handler for `signal`.
+pub fn wait_for_signal_handler(process: &mut Child, signal: u32) {
     while !has_handler(process.id(), signal) {
-        assert!(process.try_wait().expect("it can be asked").is_none(), "it ended before it was told to");
+        assert!(
+            process.try_wait().expect("the process status is available").is_none(),
+            "the process exited before it installed a handler"
+        );
         std::thread::sleep(std::time::Duration::from_millis(5));
     }
 }

@@ -1,4 +1,5 @@
-//! The other commands with `-- COMMAND`, and stated guarantees.
+//! External programs (`-- COMMAND`) with `shrink`, `replay`, `corpus`, `sweep`, `nightly`, `merge` and
+//! `size`.
 
 use super::Project;
 use crate::common::{assert_exit, fingerprint, json, pasted_in};

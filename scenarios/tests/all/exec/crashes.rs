@@ -1,4 +1,5 @@
-//! The default scenario finds storage bugs that need a crash at the right point, or the right loss.
+//! The default scenario finds storage bugs that need a crash at a specific point, or the loss of a specific
+//! write.
 
 use super::Project;
 

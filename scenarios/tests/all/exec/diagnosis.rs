@@ -32,7 +32,7 @@ fn a_request_that_wrote_nothing_is_named() {
 
 #[test]
 #[ignore = "needs strace"]
-fn one_account_names_the_lost_file_of_the_repeated_request_as_text() {
+fn the_cause_names_the_lost_file_once_and_escapes_its_name() {
     let project = project();
     let line = "exec --seed 0 --no-shrink -- sh diagnosed.sh hostile";
     let text = project.expect(line, 1, "before the answer (in the request that first accepted the message)");

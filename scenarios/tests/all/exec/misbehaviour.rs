@@ -1,4 +1,4 @@
-//! Programs and calls that cannot be tested, and programs with other defects than a missing fsync.
+//! Programs and arguments that `exec` cannot test, and programs with defects other than a missing fsync.
 
 use super::Project;
 use crate::common::{INTERRUPT, assert_exit, send};
@@ -16,7 +16,7 @@ fn without_strace_only_process_crashes_are_tested() {
 }
 
 #[test]
-fn impossible_calls_are_rejected() {
+fn invalid_arguments_and_unresponsive_programs_are_reported() {
     let project = Project::new();
     project.expect("exec --no-trace -- ./missing", 2, "is not an executable file");
     project.expect("exec --no-trace --set disks.errors=1 -- sh", 2, "disk errors cannot be injected");
@@ -36,7 +36,7 @@ fn a_plan_holds_no_command() {
 
 #[test]
 #[ignore = "needs strace and python3"]
-fn what_cannot_be_observed_is_incomplete() {
+fn protocol_errors_and_unobservable_writes_are_incomplete() {
     let project = Project::new();
     let log = format!("log {}", project.path("log.txt").display());
     for (mode, cause) in [

@@ -231,7 +231,7 @@ fn following_a_remedy_tests_what_a_pass_had_left_out() {
 }
 
 #[test]
-fn a_rust_program_is_told_what_to_declare_in_rust() {
+fn remedies_for_a_rust_program_use_the_rust_api() {
     let totals = super::without_crashes().seeds(1).try_run().unwrap();
     let line = sentence(&tested(&totals).untested(Caller::Test));
     assert!(line.starts_with("durability, because no power failure was followed by a replay"), "{line}");

@@ -1,30 +1,30 @@
-//! What a command does with files and an output that it cannot write, and with files that are not its own: as a process.
+//! Unwritable output does not hide a verdict, and existing files are not overwritten.
 
 use crate::common::{command, err, groundhog_in as groundhog, out};
 use std::fs::File;
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-/// A scenario so small that a run takes no time.
+/// Settings that make a run very short.
 const SMALL: &[&str] = &["--set", "nodes=4", "--set", "load.bursts=12", "--no-shrink"];
 
 fn run(folder: &Path, more: &[&str]) -> Output {
     groundhog(folder, &[&["run", "crash-mid-batch"], SMALL, more].concat())
 }
 
-/// A seed that an injected bug shows in, and the injected bug.
-const BROKEN: &[&str] = &["--seed", "0", "--bug", "early-release"];
+/// An injected bug and a seed that detects it.
+const FAILING: &[&str] = &["--seed", "0", "--bug", "early-release"];
 
 #[test]
-fn a_folder_that_is_gone_takes_no_verdict_away() {
-    // Nothing can be made in a folder that is no longer there, whoever asks.
+fn a_deleted_working_directory_does_not_hide_the_verdict() {
+    // Even root cannot create files in a deleted directory.
     let gone =
         |code: &str| format!("mkdir gone && cd gone && rmdir ../gone; exec \"$0\" \"$@\"; exit {code}");
     let folder = tempfile::tempdir().expect("a folder");
-    let arguments = [&["run", "crash-mid-batch"], SMALL, BROKEN].concat();
+    let arguments = [&["run", "crash-mid-batch"], SMALL, FAILING].concat();
     let mut shell = std::process::Command::new("sh");
     shell.current_dir(folder.path()).args(["-c", &gone("9"), env!("CARGO_BIN_EXE_groundhog")]);
-    let output = shell.args(&arguments).output().expect("there is a shell");
+    let output = shell.args(&arguments).output().expect("the shell runs");
     assert_eq!(output.status.code(), Some(1), "{}{}", out(&output), err(&output));
     assert!(err(&output).contains("not written: "), "{}", err(&output));
     assert!(out(&output).starts_with("FAILED"), "{}", out(&output));
@@ -32,9 +32,9 @@ fn a_folder_that_is_gone_takes_no_verdict_away() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
-fn an_output_that_is_full_hides_no_broken_invariant_and_is_no_success() {
+fn a_full_stdout_neither_hides_a_violation_nor_passes() {
     let folder = tempfile::tempdir().expect("a folder");
-    for (series, code) in [(BROKEN, 1), (&["--seed", "0"], 3)] {
+    for (series, code) in [(FAILING, 1), (&["--seed", "0"], 3)] {
         let full = File::options().write(true).open("/dev/full").expect("this test needs /dev/full");
         let mut command = command(&[&["run", "crash-mid-batch"], SMALL, series].concat());
         command.current_dir(folder.path());
@@ -44,7 +44,7 @@ fn an_output_that_is_full_hides_no_broken_invariant_and_is_no_success() {
         assert_eq!(
             err(&output).contains("FAILED   "),
             code == 1,
-            "the block is told all the same: {}",
+            "a failure must be printed on stderr instead: {}",
             err(&output)
         );
     }
@@ -52,14 +52,14 @@ fn an_output_that_is_full_hides_no_broken_invariant_and_is_no_success() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
-fn errors_that_nobody_can_read_still_have_their_exit_code() {
+fn a_full_stderr_does_not_change_the_exit_code() {
     let full = File::options().write(true).open("/dev/full").expect("this test needs /dev/full");
-    let ended = command(&["run", "nothing-of-this-name"]).stderr(Stdio::from(full)).status();
-    assert_eq!(ended.expect("the command runs").code(), Some(2));
+    let status = command(&["run", "nothing-of-this-name"]).stderr(Stdio::from(full)).status();
+    assert_eq!(status.expect("the command runs").code(), Some(2));
 }
 
 #[test]
-fn a_folder_of_somebody_else_is_left_alone_and_one_run_does_not_lie_beside_another() {
+fn a_foreign_output_folder_is_rejected_and_an_earlier_run_is_archived() {
     let folder = tempfile::tempdir().expect("a folder");
     let theirs = folder.path().join("theirs");
     std::fs::create_dir(&theirs).expect("a folder");
@@ -67,16 +67,16 @@ fn a_folder_of_somebody_else_is_left_alone_and_one_run_does_not_lie_beside_anoth
     let refused = run(folder.path(), &["--seed", "0", "--out", "theirs"]);
     assert_eq!(refused.status.code(), Some(2), "{}", err(&refused));
     assert!(err(&refused).contains("groundhog did not write"), "{}", err(&refused));
-    assert_eq!(out(&refused), "", "it is found before the run");
-    assert_eq!(std::fs::read(theirs.join("plan.json")).expect("it is there"), b"mine");
+    assert_eq!(out(&refused), "", "the folder must be rejected before the run");
+    assert_eq!(std::fs::read(theirs.join("plan.json")).expect("the file exists"), b"mine");
 
     let at = folder.path().join("out");
-    let failing = [BROKEN, &["--out", "out"]].concat();
+    let failing = [FAILING, &["--out", "out"]].concat();
     assert_eq!(run(folder.path(), &failing).status.code(), Some(1));
     assert_eq!(run(folder.path(), &["--seed", "1", "--out", "out"]).status.code(), Some(0));
     let summary = std::fs::read_to_string(at.join("summary.json")).expect("a summary");
     assert!(summary.contains("\"verdict\": \"PASSED\""), "{summary}");
-    // A plan of the first run is found where it was moved.
+    // `replay` finds the first run's plan in the folder that it was archived to.
     std::fs::remove_file(at.join("plan.json")).expect("the second run has one");
     let again = groundhog(folder.path(), &["replay", "out/plan.json"]);
     assert_eq!(again.status.code(), Some(1), "{}", out(&again));
@@ -84,20 +84,20 @@ fn a_folder_of_somebody_else_is_left_alone_and_one_run_does_not_lie_beside_anoth
 }
 
 #[test]
-fn two_commands_do_not_write_into_one_folder_at_a_time() {
+fn a_locked_output_folder_is_rejected() {
     let folder = tempfile::tempdir().expect("a folder");
     assert_eq!(run(folder.path(), &["--seed", "0", "--out", "out"]).status.code(), Some(0));
-    let held = File::open(folder.path().join("out/.groundhog")).expect("it marks the folder");
-    held.try_lock().expect("nobody else holds it");
+    let lock_file = File::open(folder.path().join("out/.groundhog")).expect("the marker file exists");
+    lock_file.try_lock().expect("the lock is free");
     let refused = run(folder.path(), &["--seed", "0", "--out", "out"]);
     assert_eq!(refused.status.code(), Some(2), "{}", err(&refused));
     assert!(err(&refused).contains("another groundhog process is writing to out"), "{}", err(&refused));
-    drop(held);
+    drop(lock_file);
     assert_eq!(run(folder.path(), &["--seed", "0", "--out", "out"]).status.code(), Some(0));
 }
 
 #[test]
-fn a_plan_is_shrunk_for_the_invariant_that_it_was_shrunk_for_and_never_onto_another_file() {
+fn shrink_keeps_the_plans_invariant_and_overwrites_no_file() {
     let folder = tempfile::tempdir().expect("a folder");
     let plan = groundhog(
         folder.path(),
@@ -107,8 +107,8 @@ fn a_plan_is_shrunk_for_the_invariant_that_it_was_shrunk_for_and_never_onto_anot
     let itself = groundhog(folder.path(), &["shrink", "plan.json", "--out", "./plan.json"]);
     assert_eq!(itself.status.code(), Some(2), "{}", out(&itself));
     assert!(err(&itself).contains("already exists"), "{}", err(&itself));
-    assert_eq!(std::fs::read(folder.path().join("plan.json")).expect("it is there"), plan.stdout);
-    // The invariant that it says to show, and not the first that breaks.
+    assert_eq!(std::fs::read(folder.path().join("plan.json")).expect("the file exists"), plan.stdout);
+    // `shrink` targets the invariant in the plan's `shows` field, not the first one violated.
     let all = groundhog(folder.path(), &["run", "plan.json", "--json", "--no-shrink"]);
     let summary: serde_json::Value = serde_json::from_slice(&all.stdout).expect("JSON");
     let listed = summary["violations_listed"].as_array().expect("violations");
@@ -116,17 +116,17 @@ fn a_plan_is_shrunk_for_the_invariant_that_it_was_shrunk_for_and_never_onto_anot
     let other = invariants
         .iter()
         .find(|invariant| **invariant != invariants[0])
-        .expect("the injected bug breaks two invariants");
+        .expect("the injected bug violates two invariants");
     let text = out(&plan).replacen("{", &format!("{{ \"shows\": \"{other}\","), 1);
     std::fs::write(folder.path().join("plan.json"), text).expect("a file");
     let small = groundhog(folder.path(), &["shrink", "plan.json", "--for", "1ms", "--json"]);
     let small: serde_json::Value = serde_json::from_slice(&small.stdout).expect("JSON");
     assert_eq!(small["invariant"], **other);
-    // Somebody may have edited the smaller plan: the next one lies beside it.
+    // The user may have edited the shrunk plan, so the next one gets a new name.
     let edited = folder.path().join("plan-shrunk.json");
     std::fs::write(&edited, "mine").expect("a file");
     let next = groundhog(folder.path(), &["shrink", "plan.json", "--for", "1ms"]);
     assert_eq!(next.status.code(), Some(1), "{}", err(&next));
-    assert_eq!(std::fs::read_to_string(&edited).expect("it is there"), "mine");
+    assert_eq!(std::fs::read_to_string(&edited).expect("the file exists"), "mine");
     assert!(folder.path().join("plan-shrunk-2.json").exists());
 }

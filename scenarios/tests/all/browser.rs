@@ -1,4 +1,5 @@
-//! Pages in a real browser, as wide as a telephone and as a desk: no text is cut off, and no script fails.
+//! HTML reports in a real browser, at phone and desktop widths: no text is clipped, no script fails, and the
+//! controls work.
 
 use crate::common::{SMALL_SEARCH, err, groundhog_in, out};
 use std::fs;
@@ -6,8 +7,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
 
-/// What looks at a page from within, and tells whoever shows it.
-const LOOK: &str = "<script>
+/// A script injected into the report. It sends script errors and clipped text to the parent frame.
+const CHECK_LAYOUT: &str = "<script>
 const found = [];
 addEventListener('error', event => found.push('script error: ' + event.message));
 addEventListener('load', () => {
@@ -26,8 +27,8 @@ addEventListener('load', () => {
 });
 </script>";
 
-/// A page that shows another in both widths, and what is found there.
-const SHOW: &str = "<!doctype html><pre id=found></pre>
+/// A host page that loads the report at both widths and collects the findings.
+const HOST_PAGE: &str = "<!doctype html><pre id=found></pre>
 <iframe src=page.html style='border:0;height:900px;width:400px'></iframe>
 <iframe src=page.html style='border:0;height:900px;width:1400px'></iframe>";
 
@@ -69,22 +70,22 @@ addEventListener('load', () => {
 </script>";
 
 /// Opens a page at two widths and asserts that `script` finds nothing wrong.
-fn assert_fine(page: &Path, script: &str) {
+fn assert_no_findings(page: &Path, script: &str) {
     let browser = std::env::var("GROUNDHOG_BROWSER").unwrap_or_else(|_| "chromium".to_owned());
-    let found = look(&browser, page, script);
+    let found = findings(&browser, page, script);
     let mut widths: Vec<&str> = found.lines().collect();
     widths.sort_unstable();
     assert_eq!(widths, ["1400 px: fine", "400 px: fine"], "{}", page.display());
 }
 
-/// What `script` finds on a page.
-fn look(browser: &str, page: &Path, script: &str) -> String {
+/// Injects `script` into the page, opens it in the browser, and returns the findings.
+fn findings(browser: &str, page: &Path, script: &str) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     let text = fs::read_to_string(page).expect("a page");
     let (head, rest) = text.split_once("<head>").expect("a page has a head");
     fs::write(folder.path().join("page.html"), format!("{head}<head>{script}{rest}")).expect("a file");
     let shown = folder.path().join("shown.html");
-    fs::write(&shown, SHOW).expect("a file");
+    fs::write(&shown, HOST_PAGE).expect("a file");
     let mut command = Command::new(browser);
     command.args([
         "--headless",
@@ -93,8 +94,10 @@ fn look(browser: &str, page: &Path, script: &str) -> String {
         "--disable-background-networking",
         "--disable-sync",
     ]);
-    // It does not start as root otherwise.
-    command.args((fs::metadata(&shown).expect("a file").uid() == 0).then_some("--no-sandbox"));
+    // Chromium does not start as root without this flag.
+    if fs::metadata(&shown).expect("a file").uid() == 0 {
+        command.arg("--no-sandbox");
+    }
     command.arg(format!("--user-data-dir={}", folder.path().join("profile").display()));
     command.args(["--allow-file-access-from-files", "--dump-dom"]).arg(format!("file://{}", shown.display()));
     let output = command.output().unwrap_or_else(|error| panic!("{browser}: {error}"));
@@ -105,7 +108,7 @@ fn look(browser: &str, page: &Path, script: &str) -> String {
 
 #[test]
 #[ignore = "needs chromium, or the browser named in GROUNDHOG_BROWSER"]
-fn nothing_on_a_page_is_cut_off_and_no_script_fails() {
+fn no_report_has_clipped_text_or_a_script_error() {
     let folder = tempfile::tempdir().expect("a folder");
     let call = |arguments: &[&str]| {
         let output = groundhog_in(folder.path(), arguments);
@@ -117,7 +120,7 @@ fn nothing_on_a_page_is_cut_off_and_no_script_fails() {
     let search: Vec<&str> = SMALL_SEARCH.split(' ').chain(["--out", "size"]).collect();
     assert!(groundhog_in(folder.path(), &search).status.success());
     for page in ["size/report.html", "one/report.html", "night/report.html", "night/nightly.html"] {
-        assert_fine(&folder.path().join(page), LOOK);
+        assert_no_findings(&folder.path().join(page), CHECK_LAYOUT);
     }
 }
 
@@ -128,5 +131,5 @@ fn a_timeline_expands_and_is_filtered_by_node_and_message() {
     let output =
         groundhog_in(folder.path(), &["run", "corrupt-row", "--bug", "one-sided-horizon", "--out", "one"]);
     assert_eq!(output.status.code(), Some(1), "{}{}", out(&output), err(&output));
-    assert_fine(&folder.path().join("one/report.html"), USE_CONTROLS);
+    assert_no_findings(&folder.path().join("one/report.html"), USE_CONTROLS);
 }

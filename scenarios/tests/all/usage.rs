@@ -1,11 +1,11 @@
-//! What a user asks for and cannot be, or comes to nothing, is told as that: as a process.
+//! Command-line usage: rejecting impossible or empty requests, the scope of `run all`, and `explain`.
 
 use crate::common::{err, groundhog_in as groundhog, out};
 use std::path::Path;
 use std::process::Command;
 
-/// The call ends with 2, says this, and prints nothing else.
-fn refused(folder: &Path, arguments: &[&str], expected: &str) {
+/// Asserts exit code 2, an error that contains `expected`, and an empty standard output.
+fn assert_rejected(folder: &Path, arguments: &[&str], expected: &str) {
     let output = groundhog(folder, arguments);
     assert_eq!(output.status.code(), Some(2), "{arguments:?}: {}{}", out(&output), err(&output));
     assert!(err(&output).contains(expected), "{arguments:?}: {}", err(&output));
@@ -17,13 +17,13 @@ fn a_setting_that_makes_a_plan_impossible_is_named_by_every_command() {
     let folder = tempfile::tempdir().expect("a folder");
     let crashes = ["crash-mid-batch", "--set", "crashes.at_time=1000000"];
     for command in ["run", "plan", "sweep"] {
-        refused(
+        assert_rejected(
             folder.path(),
             &[&[command], &crashes[..]].concat(),
             "--set crashes.at_time=1000000 produces",
         );
     }
-    refused(
+    assert_rejected(
         folder.path(),
         &[&["run"], &crashes[..], &["--seeds", "4", "--json"]].concat(),
         "produces a plan that",
@@ -31,7 +31,7 @@ fn a_setting_that_makes_a_plan_impossible_is_named_by_every_command() {
 }
 
 #[test]
-fn what_comes_to_nothing_is_refused_and_never_held() {
+fn a_request_that_would_check_nothing_is_rejected() {
     let folder = tempfile::tempdir().expect("a folder");
     for (arguments, expected) in [
         (vec!["sweep", "group-commit", "--depth", "0", "--from", "100"], "has no crash point from 100"),
@@ -45,30 +45,30 @@ fn what_comes_to_nothing_is_refused_and_never_held() {
             "has no invariants of this kind",
         ),
     ] {
-        refused(folder.path(), &arguments, expected);
+        assert_rejected(folder.path(), &arguments, expected);
     }
 }
 
 #[test]
-fn a_pipe_or_a_device_is_no_plan() {
+fn a_pipe_or_a_device_is_rejected_as_input() {
     let folder = tempfile::tempdir().expect("a folder");
     let pipe = folder.path().join("pipe.json");
     assert!(Command::new("mkfifo").arg(&pipe).status().is_ok_and(|status| status.success()));
-    refused(folder.path(), &["run", "pipe.json"], "not a regular file");
+    assert_rejected(folder.path(), &["run", "pipe.json"], "not a regular file");
     std::os::unix::fs::symlink("/dev/zero", folder.path().join("zero.toml")).expect("a link");
-    refused(folder.path(), &["run", "zero.toml"], "not a regular file");
-    refused(folder.path(), &["run", "/dev/zero"], "neither a scenario");
+    assert_rejected(folder.path(), &["run", "zero.toml"], "not a regular file");
+    assert_rejected(folder.path(), &["run", "/dev/zero"], "neither a scenario");
 }
 
 #[test]
-fn every_scenario_gets_a_seed_and_every_regression_case_runs_wherever_it_is_started() {
+fn run_all_runs_every_scenario_and_regression_case_from_any_directory() {
     let folder = tempfile::tempdir().expect("a folder");
-    // Few polls cut every run short: what counts here is which there are.
+    // The poll limit cuts every run short. This test checks only which runs are started.
     let output = groundhog(folder.path(), &["run", "all", "--seeds", "1", "--max-polls", "2000", "--json"]);
     let summary: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
     let scenarios = summary["scenarios"].as_array().expect("scenarios");
     assert!(scenarios.len() > 20 && scenarios.iter().all(|scenario| scenario["seeds"] == 1), "{summary:#}");
-    // Wherever it is started, every regression case comes along.
+    // The regression cases are built in, so they run from any working directory.
     let cases = &summary["parts"][0];
     assert_eq!((&cases["what"], &cases["passed"]), (&"regression cases".into(), &cases["of"]), "{summary:#}");
     assert!(cases["of"].as_u64() > Some(50), "{summary:#}");
@@ -76,7 +76,7 @@ fn every_scenario_gets_a_seed_and_every_regression_case_runs_wherever_it_is_star
 }
 
 #[test]
-fn a_bug_is_explained_with_its_invariant_and_a_command_that_a_run_elsewhere_hints_at() {
+fn explain_and_a_passing_run_suggest_the_command_that_detects_a_bug() {
     let folder = tempfile::tempdir().expect("a folder");
     let explained = groundhog(folder.path(), &["explain", "keyed-by-delegatee"]);
     let command = "groundhog run skewed-clocks --bug keyed-by-delegatee --seeds 200";
@@ -85,13 +85,13 @@ fn a_bug_is_explained_with_its_invariant_and_a_command_that_a_run_elsewhere_hint
     }
     let small = ["--set", "nodes=4", "--set", "load.bursts=4", "--seed", "0"];
     let other = [&["run", "lane-interleaving", "--bug", "never-retired"], &small[..]].concat();
-    let held = groundhog(folder.path(), &other);
-    assert_eq!(held.status.code(), Some(0), "{}", out(&held));
-    assert!(out(&held).contains("run retirement --bug never-retired --seeds 200"), "{}", out(&held));
+    let passed = groundhog(folder.path(), &other);
+    assert_eq!(passed.status.code(), Some(0), "{}", out(&passed));
+    assert!(out(&passed).contains("run retirement --bug never-retired --seeds 200"), "{}", out(&passed));
 }
 
 #[test]
-fn words_of_a_summary_are_explained_and_a_part_of_a_name_finds_it() {
+fn explain_defines_summary_terms_and_suggests_names_for_partial_ones() {
     let folder = tempfile::tempdir().expect("a folder");
     for (word, expected) in [
         ("power-failure", "power-failure   crash"),

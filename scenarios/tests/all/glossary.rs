@@ -1,14 +1,14 @@
-//! `groundhog explain` knows every word of real outputs: labels, verdicts, causes, reasons and names.
+//! `groundhog explain` defines every term in real output: labels, verdicts, causes, reasons and names.
 
 use crate::common::{groundhog, groundhog_in, json, out};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// Keys of a summary whose own keys are words.
+/// Summary fields that map terms to counts.
 const COUNTS: &[&str] = &["losses", "faults", "coverage", "swarm"];
 
-/// Labels of lines: what stands before the column at which their text begins.
+/// The labels of all labelled lines. A label is the lower-case text in a line's first 18 columns.
 fn labels(text: &str) -> impl Iterator<Item = String> {
     let label = |line: &str| {
         let (label, text) = line.split_at_checked(18)?;
@@ -29,8 +29,8 @@ fn labels(text: &str) -> impl Iterator<Item = String> {
         .into_iter()
 }
 
-/// The words that a summary counts by, and names in its lists.
-fn of_summary(summary: &Value) -> Vec<String> {
+/// The terms that a summary uses as keys, column names and list entries.
+fn summary_terms(summary: &Value) -> Vec<String> {
     let keys =
         COUNTS.iter().filter_map(|counts| summary[*counts].as_object()).flat_map(serde_json::Map::keys);
     let mut words: Vec<String> = keys.cloned().collect();
@@ -49,8 +49,8 @@ fn of_summary(summary: &Value) -> Vec<String> {
     words
 }
 
-/// What stands over the columns of tables that have one line of it, and why a run ended early.
-fn columns_and_cuts(text: &str) -> Vec<String> {
+/// The column headings of tables with a one-line header, and the reasons why runs ended early.
+fn headings_and_early_ends(text: &str) -> Vec<String> {
     let tables = ["  Latency", "  Batches", "  Limits"];
     let is_title = |line: &str| tables.iter().any(|title| line.starts_with(title));
     let heads = text.lines().zip(text.lines().skip(1)).filter(|(title, _)| is_title(title));
@@ -59,26 +59,26 @@ fn columns_and_cuts(text: &str) -> Vec<String> {
 }
 
 /// The keys of a scenario file that belong to no section.
-fn head(text: &str) -> impl Iterator<Item = String> {
+fn top_level_keys(text: &str) -> impl Iterator<Item = String> {
     let lines = text.lines().take_while(|line| !line.starts_with('['));
     lines.filter_map(|line| Some(line.split_once(" = ")?.0.to_owned()))
 }
 
-/// The words for all kinds of events that the sources in a folder list.
-fn events(folder: &Path) -> Vec<String> {
+/// The names of all event kinds declared in the source files below `folder`.
+fn event_kinds(folder: &Path) -> Vec<String> {
     let word = |line: &str| {
         let (number, word) = line.split_once(" = ")?.1.split_once(" \"")?;
         number.parse::<u8>().ok().and(word.split('"').next()).map(str::to_owned)
     };
     let of = |path: &Path| match path.is_dir() {
-        true => events(path),
+        true => event_kinds(path),
         false => std::fs::read_to_string(path).expect("a source").lines().filter_map(word).collect(),
     };
-    let entries = std::fs::read_dir(folder).expect("it is there");
+    let entries = std::fs::read_dir(folder).expect("the folder exists");
     entries.flat_map(|entry| of(&entry.expect("an entry").path())).collect()
 }
 
-/// Those that nobody explains.
+/// The words that `groundhog explain` does not know.
 fn unknown(words: &BTreeSet<String>) -> Vec<&String> {
     words.iter().filter(|word| groundhog(&["explain", word]).status.code() != Some(0)).collect()
 }
@@ -87,8 +87,8 @@ fn unknown(words: &BTreeSet<String>) -> Vec<&String> {
 fn every_kind_of_event_is_explained_even_if_no_run_here_shows_it() {
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository");
     let mut words: BTreeSet<String> =
-        ["engine/src", "sim/src"].iter().flat_map(|sources| events(&crates.join(sources))).collect();
-    // These hold an event of somebody else, whose word is printed.
+        ["engine/src", "sim/src"].iter().flat_map(|sources| event_kinds(&crates.join(sources))).collect();
+    // These kinds wrap another event, whose name is printed instead.
     words.retain(|word| !["commit", "engine", "seen"].contains(&word.as_str()));
     assert!(words.len() > 60, "{words:?}");
     assert!(unknown(&words).is_empty(), "glossary.toml lacks {:?}", unknown(&words));
@@ -100,12 +100,12 @@ fn every_word_of_real_outputs_is_explained() {
     let run = |arguments: &[&str]| groundhog_in(folder.path(), arguments);
     let mut words = BTreeSet::new();
     let catalogue = Path::new(env!("CARGO_MANIFEST_DIR")).join("catalogue");
-    for file in std::fs::read_dir(catalogue).expect("it is there") {
+    for file in std::fs::read_dir(catalogue).expect("the folder exists") {
         let path = file.expect("an entry").path();
-        words.extend(head(&std::fs::read_to_string(&path).expect("a scenario")));
-        let name = path.file_stem().expect("a name").to_str().expect("it is plain");
+        words.extend(top_level_keys(&std::fs::read_to_string(&path).expect("a scenario")));
+        let name = path.file_stem().expect("a name").to_str().expect("the name is UTF-8");
         if !["week-of-churn", "all-faults", "full-batch"].contains(&name) {
-            words.extend(of_summary(&json(&run(&["run", name, "--seed", "3", "--json"]))));
+            words.extend(summary_terms(&json(&run(&["run", name, "--seed", "3", "--json"]))));
         }
     }
     for arguments in [
@@ -117,19 +117,21 @@ fn every_word_of_real_outputs_is_explained() {
         &["sweep", "group-commit", "--depth", "0"],
     ] {
         let printed = out(&run(arguments));
-        words.extend(labels(&printed).chain(columns_and_cuts(&printed)));
+        words.extend(labels(&printed).chain(headings_and_early_ends(&printed)));
     }
     let replayed = out(&run(&["replay", "out/crash-mid-batch-0/plan.json", "--all", "--json"]));
     for event in replayed.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON")) {
         // The last line is about the whole run.
         let Some(kind) = event["kind"].as_str() else { continue };
         let step = event["text"].as_str().and_then(|text| text.split(' ').next());
-        words.extend((kind == "step").then_some(step).flatten().map(str::to_owned));
+        if kind == "step" {
+            words.extend(step.map(str::to_owned));
+        }
         words.insert(kind.to_owned());
     }
     let terms = ["slot", "lease", "custody", "quota", "batch", "dispatched", "NOTHING CHECKED", "self-test"];
     let sections = ["deviations", "may_rise_percent"];
-    // As `groundhog history` names it.
+    // A metric name in the form that `groundhog history` prints.
     let figure = ["latency control p99"];
     words.extend(terms.iter().chain(&sections).chain(&figure).map(|word| (*word).to_owned()));
     assert!(words.len() > 150, "{words:?}");
