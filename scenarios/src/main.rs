@@ -1,4 +1,4 @@
-//! The command `groundhog`.
+//! The `groundhog` binary.
 
 use groundhog_allocator as _;
 

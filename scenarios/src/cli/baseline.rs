@@ -4,8 +4,8 @@ use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::campaign::series::Seeds;
 use crate::runner::exit::{answered, interrupted, print_failures};
-use crate::runner::night;
 use crate::runner::options::Jobs;
+use crate::runner::seed_list;
 use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
 use crate::support::Result;
 use crate::support::file_names::{hashed_stem, stem_among};
@@ -20,7 +20,7 @@ use groundhog_reports::{Exit, Failure, Measured, compare, counted, exit, file_st
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The folder of the repository's baselines, seen from its root.
+/// The baseline folder, relative to the root of the repository.
 const FOLDER: &str = "scenarios/baselines";
 
 /// A scenario's first baseline has its share of these seeds, as in `run all --seeds 10`.
@@ -77,7 +77,7 @@ pub fn main(what: &What) -> Result<Exit> {
 }
 
 fn check(arguments: &Check) -> Result<Exit> {
-    let targets = night::select(&arguments.scenarios)?;
+    let targets = seed_list::select(&arguments.scenarios)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     let (work, missing) = slowdowns::work(&targets, &Vec::from_iter(0..targets.len()), &baselines);
     let Measurements { finished, mut failures } = measure(&targets, &work, arguments.jobs)?;
@@ -99,7 +99,7 @@ fn check(arguments: &Check) -> Result<Exit> {
     Ok(print_failures(&failures, false))
 }
 
-/// Runs all of `work`. An interruption is among the failures.
+/// Runs all of `work`. An interrupt is reported as a failure.
 fn measure(targets: &[Target], work: &[FixedSeeds], jobs: Jobs) -> Result<Measurements> {
     let monitor = Monitor::listen(Limits::NONE)?;
     let manner = Manner::stopped_by(&monitor.stop);
@@ -125,7 +125,7 @@ fn update(arguments: &Update) -> Result<Exit> {
     if let Some(run) = &arguments.run {
         return save(&folder, &measured(run)?, arguments);
     }
-    let targets = night::select(&arguments.scenario)?;
+    let targets = seed_list::select(&arguments.scenario)?;
     let has_files = folder.read_dir().is_ok_and(|mut files| files.next().is_some());
     let baselines = Baselines::load(has_files.then_some(&*folder))?;
     let seeds = |target: &Target| match baselines.of(target) {

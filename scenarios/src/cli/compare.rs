@@ -36,15 +36,18 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         let (before, after) = (arguments.before.display(), arguments.after.display());
         return Err(format!("{before} and {after} have no scenario in common").into());
     }
-    let parting =
-        arguments.program.as_ref().map(|program| parting(&comparison, &after, program)).transpose()?;
+    let divergence = arguments
+        .program
+        .as_ref()
+        .map(|program| find_divergence(&comparison, &after, program))
+        .transpose()?;
     let mut failures = if arguments.verbose || arguments.json { failures } else { shortened(&failures) };
     if let Some(last) = failures.last_mut() {
         last.repeat = Some(this_call());
     }
     if arguments.json {
         let mut json = comparison.json(exit(&failures));
-        if let Some((saw, details)) = parting {
+        if let Some((saw, details)) = divergence {
             let details: serde_json::Map<_, _> =
                 details.into_iter().map(|(label, words)| (label.to_owned(), words.into())).collect();
             json["first_event"] = serde_json::json!({ "saw": saw, "details": details });
@@ -53,7 +56,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     } else {
         let width = text::width();
         text::out(&if arguments.verbose { comparison.text(width) } else { comparison.brief(width) });
-        if let Some((saw, details)) = parting {
+        if let Some((saw, details)) = divergence {
             let details = details.iter().map(|(label, words)| labelled(label, words, 18, width));
             text::out(&format!("\n{}\n{}", text::wrapped(&saw, width, 0), details.collect::<String>()));
         }
@@ -72,11 +75,11 @@ fn shortened(failures: &[Failure]) -> Vec<Failure> {
     failures.chunk_by(|one, other| one.exit == other.exit).map(first).collect()
 }
 
-/// Where two versions part: in a sentence, and more about it.
-type Parting = (String, Vec<(&'static str, String)>);
+/// A sentence on where two versions diverge, and labelled details.
+type Divergence = (String, Vec<(&'static str, String)>);
 
-/// Runs the first seed that differs with both versions, and says where they part.
-fn parting(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> Result<Parting> {
+/// Runs the first differing seed with both versions, and describes where they diverge.
+fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> Result<Divergence> {
     let first = comparison.scenarios.iter().find_map(|pair| Some((pair.scenario, pair.first_seed?)));
     let Some((scenario, seed)) = first else {
         return Ok(("No seed differs, so there is no event to look for.".to_owned(), Vec::new()));
@@ -92,16 +95,16 @@ fn parting(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> R
         None => target::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
     let compared = at_once(&this_call(), || check::event_by_event(program, &plan, &Manner::default()))?;
-    let whose = format!("{scenario} seed {seed}");
+    let run_name = format!("{scenario} seed {seed}");
     match compared.map_err(failed)? {
         None => {
             let saw =
                 "both versions produce the same events from the same plan, so their generated plans differ";
-            Ok((format!("{whose}: {saw}. `groundhog plan` prints them."), Vec::new()))
+            Ok((format!("{run_name}: {saw}. `groundhog plan` prints them."), Vec::new()))
         }
-        Some(told) => {
+        Some(difference) => {
             let sides = format!("here: this version; there: {}", program.display());
-            Ok((format!("The versions diverge in {} ({sides}).", told.saw), told.details))
+            Ok((format!("The versions diverge in {} ({sides}).", difference.saw), difference.details))
         }
     }
 }

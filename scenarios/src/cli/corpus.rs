@@ -76,16 +76,16 @@ fn run(arguments: &Run) -> Result<Exit> {
     let left = |cases| corpus::left(cases, "interrupted before").repeat(this_call());
     let give_up = || print_failures(&[left(corpus.cases.len() as u64)], false);
     let manner = Manner::stopped_by(&monitor.stop);
-    let examine = || corpus::examine_all(&corpus, arguments.jobs.threads(), &manner, || {});
-    let mut account = monitor.during(&give_up, examine);
-    let part = account.part();
+    let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &manner, || {});
+    let mut results = monitor.during(&give_up, check);
+    let part = results.part();
     let cases = format!("{} of {}", count(part.passed), counted(part.of, "regression case"));
-    let (verdict, runs) = (part.verdict.coloured(text::colour()), counted(account.runs, "run"));
+    let (verdict, runs) = (part.verdict.coloured(text::colour()), counted(results.runs, "run"));
     let line = format!("{verdict}   {cases}, {runs} under {SCHEDULE_SEEDS} schedule seeds\n");
-    if !account.left.is_empty() {
-        account.failures.push(left(account.left.len() as u64));
+    if !results.left.is_empty() {
+        results.failures.push(left(results.left.len() as u64));
     }
-    Ok(print_with_statistics(&account.failures, false, || text::out(&line)))
+    Ok(print_with_statistics(&results.failures, false, || text::out(&line)))
 }
 
 fn listed(corpus: &Corpus) -> String {
@@ -120,7 +120,7 @@ pub struct Add {
 }
 
 fn add(arguments: &Add) -> Result<Exit> {
-    let here = corpus::folder_here();
+    let here = corpus::repository_folder();
     let nowhere = "specify a folder for regression cases, such as --corpus corpus";
     let folder = arguments.corpus.clone().or_else(|| here.clone()).ok_or(nowhere)?;
     let plan = target::plan(&arguments.plan)?;
@@ -153,7 +153,8 @@ fn add(arguments: &Add) -> Result<Exit> {
     answered(&format!("added     {}\n{expects}{runs}          {run}\n", path.display()))
 }
 
-/// The invariant that the plan shows: the one that was named, or that it was cut down for, or the only one that it breaks.
+/// The invariant of a new case: the one given with `--invariant`, else the one that the plan was shrunk for,
+/// else the only one that it violates.
 fn invariant(plan: &Plan, arguments: &Add) -> Result<String> {
     let outcome = simulate::simulate(plan, &Manner::default())?;
     let broken: BTreeSet<&str> = outcome.violations.iter().map(|violation| violation.invariant).collect();

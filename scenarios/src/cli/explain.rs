@@ -19,9 +19,10 @@ pub struct Arguments {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let (asked, known) = (arguments.word.join(" "), names::everything());
+    let asked = arguments.word.join(" ");
+    let known = names::everything();
     let find = |asked: &str| -> Vec<&Named> {
-        let matches = |name: &str| plain(name) == plain(asked);
+        let matches = |name: &str| normalised(name) == normalised(asked);
         known
             .iter()
             .filter(|named| matches(named.name) || behaviours::released_id(named.name).is_some_and(matches))
@@ -30,26 +31,26 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let name = asked.strip_prefix("deviations.").unwrap_or(&asked);
     let mut found = find(crate::compat::invariant(name));
     if found.is_empty() {
-        // A figure of a night is several words, such as "latency control p99".
+        // The name of a nightly metric has several words, such as "latency control p99". Explain each.
         let words: Vec<_> = asked.split(' ').map(find).collect();
         if words.iter().any(Vec::is_empty) {
-            return Err(not_known(&asked, &known).into());
+            return Err(unknown_term_error(&asked, &known).into());
         }
         found = words.concat();
     }
-    let mut told: Vec<String> = found.into_iter().map(explained).collect();
+    let mut sections: Vec<String> = found.into_iter().map(explained).collect();
     for incident in incidents::all().iter().filter(|incident| incident.bug == asked) {
-        told.push(happened(incident)?);
+        sections.push(describe_incident(incident)?);
     }
-    answered(&told.join("\n"))
+    answered(&sections.join("\n"))
 }
 
 /// Normalises case and hyphens.
-fn plain(name: &str) -> String {
+fn normalised(name: &str) -> String {
     name.to_lowercase().replace('-', " ")
 }
 
-fn not_known(asked: &str, known: &[Named]) -> String {
+fn unknown_term_error(asked: &str, known: &[Named]) -> String {
     let unknown = unknown("term", asked, known.iter().map(|named| named.name));
     let reasons = "for the refusal reasons of a third-party protection, see its source";
     if BROUGHT.get().is_some() { format!("{unknown}; {reasons}") } else { unknown }
@@ -68,7 +69,7 @@ fn explained(Named { sense, name, about, more }: &Named) -> String {
 }
 
 /// Compares a published incident with its simulation.
-fn happened(incident: &Incident) -> Result<String> {
+fn describe_incident(incident: &Incident) -> Result<String> {
     let (Incident { source, about, tolerance_percent, .. }, shown) = (incident, incident.command()?);
     let width = text::width();
     let row = |(what, both): (&str, [Compared; 2])| {

@@ -20,30 +20,30 @@ pub struct Arguments {
     figure: Option<String>,
 }
 
-/// Columns of a label, its indent included.
-const LABEL: usize = 20;
+/// The width of the label column, including its indent.
+const LABEL_WIDTH: usize = 20;
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let history = History::read(&arguments.file)?;
-    let is_cut = history.ends_truncated;
+    let is_truncated = history.ends_truncated;
     let notes = truncation_notes(&history);
     let nights = history.into_nights();
     let Some(last) = nights.last() else {
-        let (file, whole) = (arguments.file.display(), if is_cut { "complete " } else { "" });
+        let (file, whole) = (arguments.file.display(), if is_truncated { "complete " } else { "" });
         return Err(
             format!("{file} has no {whole}entry; `groundhog nightly --history {file}` adds one").into()
         );
     };
     let is_scenario = |name: &str| nights.iter().any(|night| night.scenarios.contains_key(name));
     let answer = match (&arguments.name, &arguments.figure) {
-        (None, _) => everything(&nights, last),
+        (None, _) => overview(&nights, last),
         (Some(name), Some(figure)) if is_scenario(name) => trend(&nights, name, figure)?,
-        (Some(name), None) if is_scenario(name) => of_scenario(&nights, name),
+        (Some(name), None) if is_scenario(name) => describe_scenario(&nights, name),
         (Some(name), Some(figure)) => {
             let none = "only scenarios have metrics, and the history has no scenario";
             return Err(format!("`{figure}`: {none} `{name}`").into());
         }
-        (Some(name), None) => of_failures(&nights, name)?,
+        (Some(name), None) => describe_failures(&nights, name)?,
     };
     answered(&(answer + &notes))
 }
@@ -59,16 +59,16 @@ fn truncation_notes(history: &History) -> String {
     history.truncated_lines.iter().map(note).collect()
 }
 
-/// Everything that failed.
-fn failed(nights: &[Night]) -> BTreeSet<&str> {
+/// The names of all failures in the history.
+fn failure_names(nights: &[Night]) -> BTreeSet<&str> {
     nights.iter().flat_map(Night::findings).map(|seen| seen.what.as_str()).collect()
 }
 
-/// What failed under this name, also while an injected bug was on.
-fn of_failures(nights: &[Night], name: &str) -> Result<String> {
+/// Describes the failures with this name, including those of runs with an injected bug.
+fn describe_failures(nights: &[Night], name: &str) -> Result<String> {
     let is_named = |what: &&str| what.split(" with ").next() == Some(name) || *what == name;
-    let one = |what| Some(told(what, &Trouble::find(nights, what)?, nights.len()));
-    let all: Vec<String> = failed(nights).into_iter().filter(is_named).filter_map(one).collect();
+    let one = |what| Some(describe_failure(what, &Trouble::find(nights, what)?, nights.len()));
+    let all: Vec<String> = failure_names(nights).into_iter().filter(is_named).filter_map(one).collect();
     if !all.is_empty() {
         return Ok(all.join("\n"));
     }
@@ -80,15 +80,15 @@ fn of_failures(nights: &[Night], name: &str) -> Result<String> {
 }
 
 fn item(label: &str, words: &str) -> String {
-    labelled(label, words, LABEL, text::width())
+    labelled(label, words, LABEL_WIDTH, text::width())
 }
 
-/// The night, in a few words.
+/// The date and commit of a nightly run.
 fn when(night: &Night) -> String {
     format!("{}, {}", night.day(), night.commit_words())
 }
 
-fn everything(nights: &[Night], last: &Night) -> String {
+fn overview(nights: &[Night], last: &Night) -> String {
     let sum = |of: fn(&OfScenario) -> u64| {
         nights.iter().flat_map(|night| night.scenarios.values()).map(of).fold(0, u64::saturating_add)
     };
@@ -106,38 +106,38 @@ fn everything(nights: &[Night], last: &Night) -> String {
         let trouble = Trouble::find(nights, what)?;
         Some(vec![what.to_owned(), trouble.last.day().to_owned(), trouble.since.commit_words().to_owned()])
     };
-    let rows: Vec<_> = failed(nights).into_iter().filter_map(row).collect();
+    let rows: Vec<_> = failure_names(nights).into_iter().filter_map(row).collect();
     if !rows.is_empty() {
         lines += &format!("\n{}", table(&["", "last seen", "first bad commit"], &rows, text::width()));
     }
     lines
 }
 
-/// When something was last seen, and since when.
-fn told(what: &str, Trouble { last, since, without }: &Trouble<'_>, nights: usize) -> String {
-    let seen = last.saw(what).expect("it was found there");
+/// Describes when a failure was last seen, and its first bad and last good commit.
+fn describe_failure(what: &str, Trouble { last, since, without }: &Trouble<'_>, nights: usize) -> String {
+    let seen = last.saw(what).expect("the failure was found in this run");
     let mut lines = format!("{what}\n") + &item("last", &when(last)) + &item("", &seen.saw);
     lines += &item("first bad commit", &when(since));
     let good = without.map_or_else(|| format!("none in {}", counted(nights as u64, "nightly run")), when);
     lines += &item("last good", &good);
     // Commands are not wrapped, so that they can be pasted.
-    let repeat = seen.repeat.iter().map(|repeat| format!("  {:<1$}{repeat}\n", "repeat", LABEL - 2));
+    let repeat = seen.repeat.iter().map(|repeat| format!("  {:<1$}{repeat}\n", "repeat", LABEL_WIDTH - 2));
     lines + &repeat.collect::<String>()
 }
 
-/// What was done of a scenario, and the figures of its last night.
-fn of_scenario(nights: &[Night], name: &str) -> String {
+/// A scenario's total seeds, and its metrics in the last nightly run that included it.
+fn describe_scenario(nights: &[Night], name: &str) -> String {
     let mut all = nights.iter().filter_map(|night| Some((night, night.scenarios.get(name)?)));
     let sum = |of: fn(&OfScenario) -> u64| count(all.clone().map(|(_, one)| of(one)).sum());
     let seeds = item("seeds run", &format!("{}, {} failed", sum(|one| one.seeds), sum(|one| one.failed)));
-    let (night, last) = all.next_back().expect("a night ran it");
+    let (night, last) = all.next_back().expect("some nightly run included the scenario");
     let row = |(figure, value): (&String, &u64)| vec![figure.clone(), figure_words(figure, *value)];
     let figures =
         table(&["metric", "last"], &last.figures.iter().map(row).collect::<Vec<_>>(), text::width());
     format!("{name}\n{seeds}{}\n{figures}", item("last", &when(night)))
 }
 
-/// A figure of a scenario, night by night.
+/// One metric of a scenario in each nightly run.
 fn trend(nights: &[Night], scenario: &str, figure: &str) -> Result<String> {
     let all = nights.iter().filter_map(|night| Some((night, night.scenarios.get(scenario)?)));
     let row = |(night, one): (&Night, &OfScenario)| {

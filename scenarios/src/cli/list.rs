@@ -22,7 +22,7 @@ pub struct Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut kinds = match arguments.kind {
         None => Kind::shown(),
-        // What is recorded and is no injected bug stands beside the injected bugs.
+        // Recorded behaviours are listed together with the injected bugs.
         Some(Kind::Bugs) => vec![Kind::Bugs, Kind::Behaviours],
         Some(kind) => vec![kind],
     };
@@ -38,7 +38,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     })
 }
 
-/// The scenarios by name, and how many of everything else there are.
+/// The names of the scenarios, and the number of entries in every other topic.
 fn overview(kinds: &[Kind], width: usize) -> String {
     let line = |kind: &Kind| {
         let (all, list) = (names::all(*kind), command(["list", &text::id(kind)]));
@@ -61,7 +61,7 @@ fn plural(kind: Kind) -> String {
 
 fn lines(kinds: &[Kind], width: usize) -> String {
     let of_kind = |kind: &Kind| {
-        let (note, shown) = read_together(*kind);
+        let (note, shown) = note_and_details(*kind);
         let note =
             if note.is_empty() { String::new() } else { format!("  {}\n", wrapped(note, width - 2, 2)) };
         let one = |Named { name, about, more, .. }: Named| {
@@ -76,7 +76,7 @@ fn lines(kinds: &[Kind], width: usize) -> String {
 }
 
 /// A topic's introductory note, and the details to show with each entry.
-const fn read_together(kind: Kind) -> (&'static str, &'static [&'static str]) {
+const fn note_and_details(kind: Kind) -> (&'static str, &'static [&'static str]) {
     match kind {
         Kind::Bugs => {
             ("(groundhog explain BUG prints the invariant, scenario and command that detect a bug)", &[])
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list_fits_80_columns_and_names_everything() {
+    fn lists_fit_80_columns_and_include_every_name() {
         let (listed, overview) = (lines(&Kind::shown(), 80), overview(&Kind::shown(), 80));
         assert!(overview.lines().count() <= 60, "{overview}");
         assert!((listed.lines().chain(overview.lines())).all(|line| line.chars().count() <= 80), "{listed}");

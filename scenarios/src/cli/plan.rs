@@ -1,4 +1,4 @@
-//! `groundhog plan`: the plan of one seed, as text.
+//! `groundhog plan`: prints the plan of one seed as JSON.
 
 use crate::runner::exit::answered;
 use crate::runner::options::Drawing;

@@ -2,10 +2,10 @@
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::print_with_statistics;
-use crate::runner::night::Shard;
 use crate::runner::options::{Jobs, enough_seeds};
 use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally};
 use crate::runner::results::Results;
+use crate::runner::seed_list::Shard;
 use crate::support::Result;
 use crate::support::durations::YEAR;
 use crate::support::external::with_program;

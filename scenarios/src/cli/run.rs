@@ -81,16 +81,16 @@ pub struct Arguments {
 }
 
 /// The options that a repeat command must include.
-const OF_A_SEED: &str = "set bug swarm invariants check no-shrink max-polls max-memory watchdog plant";
+const REPEATED_OPTIONS: &str = "set bug swarm invariants check no-shrink max-polls max-memory watchdog plant";
 
 impl Arguments {
-    /// Which seeds are run.
+    /// The seeds to run.
     pub fn series(&self) -> Seeds {
         let count = if self.for_time.is_some() { None } else { self.seeds.or(Some(1)) };
         Seeds { first: self.seed.or(self.from).unwrap_or(0), count }
     }
 
-    /// What is run: of several scenarios those whose protection has invariants that are to be checked.
+    /// The targets to run, omitting those whose protection has none of the selected invariants.
     fn targets(&self) -> Result<Vec<Target>> {
         let mut targets = self.drawing.targets(&self.target)?;
         let selection = self.invariants.selection();
@@ -107,11 +107,11 @@ impl Arguments {
             )
             .into());
         }
-        self.fit(&targets).map(|()| targets)
+        self.check_options(&targets).map(|()| targets)
     }
 
-    /// Refuses options that mean nothing for what is run.
-    fn fit(&self, targets: &[Target]) -> Result<()> {
+    /// Rejects options that do not apply to the targets.
+    fn check_options(&self, targets: &[Target]) -> Result<()> {
         for target in targets {
             target.draws("--seed", self.seed.is_some())?;
             target.draws("--seeds", self.seeds.is_some())?;
@@ -124,18 +124,18 @@ impl Arguments {
         enough_seeds(self.from.unwrap_or(0), self.seeds.unwrap_or(1))
     }
 
-    /// The command that runs one seed of one target again, with every option that changes what comes of it.
+    /// The command that repeats one seed of one target, with every option that affects the result.
     pub fn repeat(&self, target: &Target, seed: u64) -> String {
-        if self.drawing.bug.is_empty() && is_small(target) {
+        if self.drawing.bug.is_empty() && is_minimal_case(target) {
             return with_program(command(["replay", &target.spelled]));
         }
-        let options = given(&OF_A_SEED.split(' ').collect::<Vec<_>>());
+        let options = given(&REPEATED_OPTIONS.split(' ').collect::<Vec<_>>());
         with_program(command(["run", &target.spelled]) + &target.seed_option(seed) + &options)
     }
 }
 
-/// Whether a target is a plan that was cut down.
-fn is_small(target: &Target) -> bool {
+/// Whether a target is a shrunk plan.
+fn is_minimal_case(target: &Target) -> bool {
     matches!(&target.source, Source::Plan(plan) if plan.shows.is_some())
 }
 
@@ -177,7 +177,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         if let Some(corpus) = &corpus {
             // Regression cases ignore the other options.
             let manner = Manner::stopped_by(stop);
-            results.add_corpus(corpus::examine_all(corpus, campaign.jobs, &manner, || {}));
+            results.add_corpus(corpus::check_all(corpus, campaign.jobs, &manner, || {}));
         }
         let runs = seeds.runs(campaign.shares());
         let cut_short = campaign.run(runs, &results.tally, &monitor, || {
@@ -191,11 +191,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     results.runs_are_done();
     let met = results.check_requirements(&arguments.require);
     // Do not shrink a minimal case again.
-    let is_whole = arguments.plant.is_none() && !campaign.targets.iter().any(is_small);
-    if reason.is_none() && is_whole && !arguments.no_shrink {
+    let can_shrink = arguments.plant.is_none() && !campaign.targets.iter().any(is_minimal_case);
+    if reason.is_none() && can_shrink && !arguments.no_shrink {
         // The shrinker handles interrupts itself.
         let budget = Budget { max_polls, ..arguments.jobs.budget() };
-        results.cut_down(None, &budget, &give_up);
+        results.shrink_causes(None, &budget, &give_up);
     }
     // Failures are reported even after the time limit.
     let manner = Manner { stop: Arc::clone(&monitor.stop), ..campaign.manner.clone() };
@@ -210,7 +210,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     Ok(exit)
 }
 
-/// What kept one run of a written plan from passing. `describe` adds details to each violation.
+/// The failures of one run of a fixed plan. `describe` adds details to each violation.
 pub fn failures_of_one(
     plan: &Plan,
     outcome: &Outcome,

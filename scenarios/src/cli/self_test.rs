@@ -4,7 +4,7 @@ use crate::runner::campaign::monitor::watched;
 use crate::runner::campaign::{pool, signals};
 use crate::runner::exit::{interrupted, print_failures, taken};
 use crate::runner::options::{Jobs, enough_seeds};
-use crate::runner::self_test::{APART, Case, Controls, Terms, examine};
+use crate::runner::self_test::{Case, Controls, SEARCH_SPACING, SelfTestConfig, test_bug};
 use crate::support::catalogue::{SEEDS, scenario_of};
 use crate::support::invocation::{command, given};
 use crate::support::print::progress::Progress;
@@ -26,7 +26,7 @@ pub struct Arguments {
     #[arg(value_parser = target::bug)]
     bugs: Vec<Bug>,
     /// Number of seeds within which each search must detect the bug.
-    #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = clap::value_parser!(u64).range(1..=APART))]
+    #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = clap::value_parser!(u64).range(1..=SEARCH_SPACING))]
     seeds: u64,
     /// The first seed. Each further search starts a million seeds later.
     #[arg(long, value_name = "N", default_value_t = 0)]
@@ -65,18 +65,18 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let bugs = if arguments.bugs.is_empty() { &every } else { &arguments.bugs };
     let starts = if arguments.quick { 1 } else { arguments.starts };
     let shrinks = !arguments.quick && !arguments.no_shrink;
-    enough_seeds(from, (starts - 1) * APART + seeds)?;
+    enough_seeds(from, (starts - 1) * SEARCH_SPACING + seeds)?;
     signals::listen()?;
     let (began, width) = (Instant::now(), text::width());
     let give_up = || print_failures(&[interrupted("before completion")], json);
     let (jobs, stop) = (arguments.jobs.threads(), Arc::default());
     let folder = arguments.out.as_deref().map(|out| taken(out, None)).transpose()?;
     let out = folder.as_ref().map(|folder| folder.path());
-    let terms = Terms { seeds, from, starts, swarm, shrinks, out, jobs, stop, give_up: &give_up };
-    let cases = examine_all(bugs, &terms, |case| {
-        let is_wanted = arguments.verbose || !arguments.bugs.is_empty() || !case.is_well();
+    let config = SelfTestConfig { seeds, from, starts, swarm, shrinks, out, jobs, stop, give_up: &give_up };
+    let cases = check_all(bugs, &config, |case| {
+        let is_wanted = arguments.verbose || !arguments.bugs.is_empty() || !case.is_passed();
         if is_wanted && !json {
-            text::out(&told(case, width));
+            text::out(&describe_case(case, width));
         }
     })?;
     let options = given(&["seeds", "from", "starts", "quick", "no-shrink", "swarm"]);
@@ -98,7 +98,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         text::out(&format!(
             "{}   {} of {}{examined} injected bugs detected by their expected invariants, {:.0} s\n{}",
             exit.coloured(text::colour()),
-            cases.iter().filter(|case| case.is_well()).count(),
+            cases.iter().filter(|case| case.is_passed()).count(),
             cases.len(),
             began.elapsed().as_secs_f64(),
             summary(&cases, seeds),
@@ -107,25 +107,30 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     Ok(print_failures(&failures, json))
 }
 
-/// Tests bugs in parallel and passes each result to `tell` in order. Returns fewer cases if interrupted.
-pub fn examine_all(bugs: &[Bug], terms: &Terms<'_>, tell: impl Fn(&Case) + Sync) -> Result<Vec<Case>> {
+/// Tests bugs in parallel and passes each result to `on_result` in order. Returns fewer cases if interrupted.
+pub fn check_all(
+    bugs: &[Bug],
+    config: &SelfTestConfig<'_>,
+    on_result: impl Fn(&Case) + Sync,
+) -> Result<Vec<Case>> {
     // Fail early if a bug has no scenario.
     bugs.iter().try_for_each(|bug| scenario_of(*bug).map(drop))?;
     let progress = Progress::new(Some(bugs.len() as u64), "injected bugs");
-    let (mut cases, mut failed) = (Vec::new(), Ok(()));
-    let tells = || {
+    let mut cases = Vec::new();
+    let mut failed = Ok(());
+    let poll_stop = || {
         let is_interrupted = signals::is_interrupted();
-        terms.stop.fetch_or(is_interrupted, Ordering::Relaxed);
+        config.stop.fetch_or(is_interrupted, Ordering::Relaxed);
         is_interrupted
     };
-    watched(GRACE, tells, terms.give_up, || {
-        let left = bugs.iter().take_while(|_| !terms.is_stopped());
+    watched(GRACE, poll_stop, config.give_up, || {
+        let left = bugs.iter().take_while(|_| !config.is_stopped());
         let controls = Controls::default();
-        let examine = |_, bug: &&Bug| examine(**bug, terms, &controls);
-        pool::run(terms.jobs, left, examine, |_, case| match case {
+        let work = |_, bug: &&Bug| test_bug(**bug, config, &controls);
+        pool::run(config.jobs, left, work, |_, case| match case {
             Ok(None) => {}
             Ok(Some(case)) => {
-                progress.aside(|| tell(&case));
+                progress.aside(|| on_result(&case));
                 progress.step(|| 0);
                 cases.push(case);
             }
@@ -135,8 +140,8 @@ pub fn examine_all(bugs: &[Bug], terms: &Terms<'_>, tell: impl Fn(&Case) + Sync)
     failed.map(|()| cases)
 }
 
-fn told(case: &Case, width: usize) -> String {
-    let word = match (case.is_detected(), case.is_well(), case.also().is_empty()) {
+fn describe_case(case: &Case, width: usize) -> String {
+    let word = match (case.is_detected(), case.is_passed(), case.also().is_empty()) {
         (true, true, _) => "detected",
         (true, false, _) => "UNSOUND  ",
         (false, _, false) => "ANOTHER  ",
@@ -160,7 +165,7 @@ fn told(case: &Case, width: usize) -> String {
     format!("{word}  {}  ({}, {real:.1} s)\n{}", case.bug, case.scenario, lines.collect::<String>())
 }
 
-/// Which injected bug took longest, and how small the cases are.
+/// Reports the bug that needed the most seeds, and the sizes of the minimal cases.
 fn summary(cases: &[Case], allowed: u64) -> String {
     let mut text = String::new();
     let slowest =
@@ -176,15 +181,16 @@ fn summary(cases: &[Case], allowed: u64) -> String {
     text
 }
 
-/// Every injected bug with which something is wrong.
+/// One failure for each injected bug whose self-test did not pass.
 pub fn failures(cases: &[Case], repeat: &dyn Fn(&Case) -> String) -> Vec<Failure> {
     let failure = |case: &Case| {
-        Failure::new(Exit::Uncovered, format!("injected bug {}", case.bug), wrong(case)).repeat(repeat(case))
+        Failure::new(Exit::Uncovered, format!("injected bug {}", case.bug), failure_reason(case))
+            .repeat(repeat(case))
     };
-    cases.iter().filter(|case| !case.is_well()).map(failure).collect()
+    cases.iter().filter(|case| !case.is_passed()).map(failure).collect()
 }
 
-fn wrong(case: &Case) -> String {
+fn failure_reason(case: &Case) -> String {
     let missing = case.trials().filter(|trial| !trial.detects()).map(|trial| trial.invariant);
     let missing = missing.collect::<Vec<_>>().join(" and ");
     let (scenario, also) = (case.scenario, case.also().join(", "));

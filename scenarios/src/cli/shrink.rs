@@ -6,7 +6,7 @@ use crate::runner::exit::{Unwritten, print_failures, print_with_statistics};
 use crate::runner::explanation::Explanation;
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::results::failures::of_violation;
-use crate::runner::shrinking::{self, Budget, FirstRun, Small, folder_of};
+use crate::runner::shrinking::{self, Budget, FirstRun, ShrunkPlan, folder_of};
 use crate::support::durations::time;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
@@ -52,7 +52,7 @@ pub struct Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { plan: path, json, polls: Polls { max_polls }, .. } = arguments;
     let plan = target::plan(path)?;
-    let file = file(arguments)?;
+    let file = output_file(arguments)?;
     // Check the output path before spending time on shrinking.
     let folder = folder_of(&file);
     let held = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
@@ -80,7 +80,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         Ok(small) => small,
         Err(ShrinkError::Cut(cut)) => return stopped(&cut),
         Err(ShrinkError::Run(error)) => return Err(error.into()),
-        // The invariant was broken a moment ago.
+        // The first run, above, did violate the invariant.
         Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
             let failure = shrinking::flaky(&error).repeat(with_program(command(["run", path, "--check"])));
             return Ok(print_failures(&[failure], *json));
@@ -101,15 +101,15 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     unwritten.tell(&mut failures);
     Ok(print_with_statistics(&failures, *json, || {
         if *json {
-            tell_a_machine(&small, explanation.as_ref(), &file, written.is_some());
+            print_json(&small, explanation.as_ref(), &file, written.is_some());
         } else {
-            tell(&small, written.as_deref().unwrap_or("not written"));
+            print_result(&small, written.as_deref().unwrap_or("not written"));
         }
     }))
 }
 
 /// Chooses an output path that overwrites neither a plan nor a timeline.
-fn file(arguments: &Arguments) -> Result<PathBuf> {
+fn output_file(arguments: &Arguments) -> Result<PathBuf> {
     let is_free = |file: &Path| !file.exists() && !file.with_extension("txt").exists();
     let Some(file) = &arguments.out else {
         let plan = without_gz(Path::new(&arguments.plan));
@@ -129,7 +129,8 @@ fn file(arguments: &Arguments) -> Result<PathBuf> {
     Err(format!("--out {}: {what}", file.display()).into())
 }
 
-/// The invariant that was asked for, or that the plan was cut down or kept for, or the first that was broken.
+/// The invariant to shrink for: the one given with `--invariant`, else the one recorded in the plan, else the
+/// first one violated.
 fn invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Result<&'static str, String> {
     let broken = || outcome.violations.iter().map(|violation| violation.invariant);
     let named = |id: &String| broken().find(|invariant| invariant == id);
@@ -141,7 +142,7 @@ fn invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Result<&'
     shown.ok_or_else(|| format!("{path} violates no invariant in this build: there is nothing to shrink"))
 }
 
-fn tell(small: &Small, written: &str) {
+fn print_result(small: &ShrunkPlan, written: &str) {
     let (width, shrunk) = (text::width(), &small.shrunk);
     let minimal = if shrunk.one_minimal {
         "The plan is minimal: removing any one action, fault, node or link makes the invariant hold."
@@ -160,7 +161,7 @@ fn tell(small: &Small, written: &str) {
     text::out(&format!("\nplan      {written}\n"));
 }
 
-fn tell_a_machine(small: &Small, explanation: Option<&Explanation>, file: &Path, written: bool) {
+fn print_json(small: &ShrunkPlan, explanation: Option<&Explanation>, file: &Path, written: bool) {
     let (shrunk, violation) = (&small.shrunk, &small.shrunk.violation);
     text::json(&serde_json::json!({
         "invariant": violation.invariant,

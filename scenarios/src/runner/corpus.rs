@@ -21,13 +21,13 @@ use groundhog_sim::protection;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
-/// File and text of each regression case that comes with the command.
+/// The file name and text of each built-in regression case.
 const BUILT_IN: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/corpus.rs"));
 
-/// What they are called among the parts of a command.
+/// The name of this phase in reports.
 pub const PART: &str = "regression cases";
 
-/// The folder that they are built in from, seen from the root of the repository.
+/// The folder of the built-in cases, relative to the root of the repository.
 const FOLDER: &str = "scenarios/corpus";
 
 /// Every regression case that a command runs.
@@ -35,12 +35,12 @@ const FOLDER: &str = "scenarios/corpus";
 pub struct Corpus {
     /// In order of name.
     pub cases: Vec<RegressionCase>,
-    /// Folders that were named and hold none.
+    /// Folders given with `--corpus` that contain no case.
     pub empty: Vec<PathBuf>,
 }
 
 impl Corpus {
-    /// Whether there is nothing to examine, and no folder that should hold something.
+    /// Whether there is no case to run and no empty folder to report.
     pub fn is_empty(&self) -> bool {
         self.cases.is_empty() && self.empty.is_empty()
     }
@@ -51,45 +51,48 @@ impl Corpus {
 pub struct RegressionCase {
     pub name: String,
     pub plan: Plan,
-    /// The invariant that it shows.
+    /// The invariant that the bug violated.
     pub shows: String,
     /// When it was added, and why.
     pub regression: Regression,
-    /// The folder that it was read from; none where it came with the command.
+    /// The folder that it was read from, or `None` for a built-in case.
     pub folder: Option<PathBuf>,
 }
 
-/// The folder of Groundhog's own regression cases, for whoever may add to it.
-pub fn folder_here() -> Option<PathBuf> {
+/// The folder of the built-in cases, if the command runs at the root of Groundhog's repository.
+pub fn repository_folder() -> Option<PathBuf> {
     own_folder(FOLDER)
 }
 
-/// The name of a plan that shows `invariant`, unless whoever adds it gives another.
+/// The default name of a case whose plan violates `invariant`.
 pub fn name_of(plan: &Plan, invariant: &str) -> String {
     let bugs: String = plan.bugs.iter().map(|bug| format!("{bug}-")).collect();
     format!("{bugs}{}-{}-{}", invariant.replace('/', "-"), file_stem(&plan.scenario), plan.seed)
 }
 
-/// The regression cases that come with the command.
+/// The regression cases that are compiled into the command.
 fn built_in() -> Result<Vec<RegressionCase>> {
     let cases = BROUGHT.get().map_or(BUILT_IN, |own| own.corpus);
     cases.iter().map(|(file, text)| case(Path::new(file), text, None)).collect()
 }
 
-/// Every regression case: those that come with the command, and those of `folders`, each once.
+/// The built-in cases and those in `folders`, without duplicates.
 ///
 /// # Errors
-/// When a folder or a plan in it cannot be read, or is no regression case.
+/// If a folder or a plan cannot be read, or a plan is not a regression case.
 pub fn all(folders: &[PathBuf]) -> Result<Corpus> {
-    let (mut cases, mut empty) = (built_in()?, Vec::new());
+    let mut cases = built_in()?;
+    let mut empty = Vec::new();
     for folder in folders {
         let files = std::fs::read_dir(folder).map_err(unusable(folder))?.flatten().map(|file| file.path());
         let plans = files.filter(|path| has_extension(path, "json"));
         let plans: Vec<PathBuf> = plans.collect();
-        empty.extend(plans.is_empty().then(|| folder.clone()));
+        if plans.is_empty() {
+            empty.push(folder.clone());
+        }
         for path in plans {
             let case = case(&path, &read_text(&path).map_err(unusable(&path))?, Some(folder.clone()))?;
-            if cases.iter().all(|there| there.name != case.name || there.plan != case.plan) {
+            if cases.iter().all(|existing| existing.name != case.name || existing.plan != case.plan) {
                 cases.push(case);
             }
         }
@@ -115,18 +118,20 @@ fn case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<RegressionCa
     Ok(RegressionCase { regression: why.clone(), name, plan, shows, folder })
 }
 
-/// Adds a regression case to a folder, and gives its path. The same plan for the same reason may be added again.
+/// Adds a regression case to a folder, and returns its path. Adding the same plan with the same reason again
+/// is allowed.
 ///
 /// # Errors
-/// When it cannot be written, or another one has the name and `replace` does not say that it may go.
+/// If the file cannot be written, or a different case has this name and `replace` is false.
 pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<PathBuf> {
     let path = folder.join(format!("{name}.json"));
     if path.exists() && !replace {
-        let there = read_text(&path).ok().and_then(|text| parse_plan(&path, &text).ok());
+        let existing = read_text(&path).ok().and_then(|text| parse_plan(&path, &text).ok());
         let reason = |plan: &Plan| plan.regression.as_ref().map(|regression| regression.reason.clone());
-        let why = there.as_ref().and_then(reason);
-        let is_same = |there: &Plan| *there == Plan { regression: there.regression.clone(), ..plan.clone() };
-        if why != reason(plan) || !there.as_ref().is_some_and(is_same) {
+        let why = existing.as_ref().and_then(reason);
+        let is_same =
+            |existing: &Plan| *existing == Plan { regression: existing.regression.clone(), ..plan.clone() };
+        if why != reason(plan) || !existing.as_ref().is_some_and(is_same) {
             let why = why.as_deref().unwrap_or("none; the file is not a regression case");
             let next = "choose a different --name, or overwrite it with --replace";
             return Err(format!("{} already exists, with the reason: {why}\n{next}", path.display()).into());
@@ -138,50 +143,51 @@ pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<Path
 
 /// The results of the regression cases.
 #[derive(Debug, Default)]
-pub struct Account {
+pub struct CorpusResults {
     of: u64,
     failed: u64,
-    /// The names of those that were not examined, because the command had to stop.
+    /// The names of the cases that were skipped because the command had to stop.
     pub left: Vec<String>,
     pub runs: u64,
     pub failures: Vec<Failure>,
 }
 
-/// Examines every case; `progress` is told after each.
-pub fn examine_all(corpus: &Corpus, jobs: usize, manner: &Manner, progress: impl Fn() + Sync) -> Account {
-    let mut account = Account { of: corpus.cases.len() as u64, ..Account::default() };
-    let work = |_, case: &&RegressionCase| examine(case, manner);
-    pool::run(jobs, corpus.cases.iter(), work, |case, examined| {
-        match examined {
-            None => account.left.push(case.name.clone()),
+/// Runs every case, calling `progress` after each.
+pub fn check_all(corpus: &Corpus, jobs: usize, manner: &Manner, progress: impl Fn() + Sync) -> CorpusResults {
+    let mut results = CorpusResults { of: corpus.cases.len() as u64, ..CorpusResults::default() };
+    let work = |_, case: &&RegressionCase| check_case(case, manner);
+    pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
+        match checked {
+            None => results.left.push(case.name.clone()),
             Some((runs, failure)) => {
-                account.runs += runs;
-                account.failed += u64::from(failure.is_some());
-                account.failures.extend(failure);
+                results.runs += runs;
+                results.failed += u64::from(failure.is_some());
+                results.failures.extend(failure);
             }
         }
         progress();
     });
-    account.failures.extend(corpus.empty.iter().map(|folder| {
+    results.failures.extend(corpus.empty.iter().map(|folder| {
         let saw = format!("{} contains no plan (.json)", folder.display());
         Failure::new(Exit::NothingChecked, PART, saw)
     }));
     if corpus.is_empty() {
         let saw = format!("none found; add one with `{}`", command(["corpus", "add"]));
-        account.failures.push(Failure::new(Exit::NothingChecked, PART, saw));
+        results.failures.push(Failure::new(Exit::NothingChecked, PART, saw));
     }
-    account
+    results
 }
 
 /// Returns the number of runs and any failure, or `None` if stopped.
-fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failure>)> {
+fn check_case(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failure>)> {
     let RegressionCase { name, plan, shows, folder, .. } = case;
     let folder = folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
     let repeat = with_program(command(["corpus", "run", name].map(str::to_owned).into_iter().chain(folder)));
     let failed = |exit, what: &str, saw: String| Some(Failure::new(exit, what, saw).repeat(&repeat));
-    let (mut runs, is_stopped) = (0, || manner.stop.load(Ordering::Relaxed));
-    // Under one schedule seed after the other, until the invariant breaks.
-    let mut judge = |plan: &Plan, must_break: bool| {
+    let mut runs = 0;
+    let is_stopped = || manner.stop.load(Ordering::Relaxed);
+    // Tries one schedule seed after another, until an invariant is violated.
+    let mut judge = |plan: &Plan, must_violate: bool| {
         for schedule_seed in schedule_seeds(plan.schedule_seed).take(SCHEDULE_SEEDS) {
             if is_stopped() {
                 return None;
@@ -197,11 +203,11 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
                 }
             };
             let mut broken = outcome.violations.iter().find(|violation| violation.invariant == shows);
-            if !must_break {
+            if !must_violate {
                 broken = broken.or(outcome.violations.first());
             }
             match (broken, outcome.cut) {
-                (Some(broken), _) if !must_break => {
+                (Some(broken), _) if !must_violate => {
                     let failure = explained(
                         failed(Exit::Broken, broken.invariant, broken.saw.clone())?,
                         &scheduled,
@@ -213,7 +219,7 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
                         ..failure
                     });
                 }
-                // A run that was told to stop says nothing of its plan.
+                // An interrupted run proves nothing about its plan.
                 (_, Some(_)) if is_stopped() => return None,
                 (_, Some(cut)) => {
                     return failed(Exit::Incomplete, "regression case", format!("{run}: {cut:?}"));
@@ -224,7 +230,7 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
         }
         let (bugs, under) = (plan.bugs.join(", "), format!("under any of {SCHEDULE_SEEDS} schedule seeds"));
         let saw = format!("no longer detects {bugs} in regression case {name}, {under}");
-        if must_break && !is_stopped() { failed(Exit::Broken, shows, saw) } else { None }
+        if must_violate && !is_stopped() { failed(Exit::Broken, shows, saw) } else { None }
     };
     // With its injected bugs, one of these runs must violate the invariant; without them, none may violate any.
     let mut failure = if plan.bugs.is_empty() { None } else { judge(plan, true) };
@@ -232,7 +238,7 @@ fn examine(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failur
     (failure.is_some() || !is_stopped()).then_some((runs, failure))
 }
 
-impl Account {
+impl CorpusResults {
     pub fn part(&self) -> Part {
         let left = if self.left.is_empty() { Exit::Passed } else { Exit::Incomplete };
         let (passed, verdict) =
@@ -241,7 +247,7 @@ impl Account {
     }
 }
 
-/// What was not examined, and why: the command was told to stop, or its time was over.
+/// The failure for cases that were skipped. `why` distinguishes an interrupt from a timeout.
 pub fn left(cases: u64, why: &str) -> Failure {
     Failure::new(Exit::Incomplete, PART, format!("{why} {}", counted(cases, "case")))
 }
@@ -270,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_case_is_read_back_with_why_it_was_added_and_stands_beside_others_of_its_name() {
+    fn an_added_case_keeps_its_reason_and_may_share_a_built_in_name() {
         let folder = tempfile::tempdir().expect("a folder");
         let folder = folder.path().join("new");
         let missing = all(std::slice::from_ref(&folder)).expect_err("it is not there").to_string();
@@ -281,7 +287,7 @@ mod tests {
         for name in ["x", built_in[0].name.as_str()] {
             add(&folder, name, &plan, invariant, "a \"quoted\" reason", false).expect("it is added");
         }
-        let corpus = all(std::slice::from_ref(&folder)).expect("the folder is whole");
+        let corpus = all(std::slice::from_ref(&folder)).expect("the folder is valid");
         assert_eq!((corpus.cases.len(), corpus.empty.len()), (built_in.len() + 2, 0));
         let reason = |case: &&RegressionCase| {
             case.plan.regression.as_ref().map(|regression| regression.reason.clone())
@@ -297,15 +303,15 @@ mod tests {
     #[test]
     fn without_any_case_nothing_was_checked() {
         let none = Corpus { cases: Vec::new(), empty: Vec::new() };
-        let account = examine_all(&none, 1, &Manner::default(), || {});
+        let results = check_all(&none, 1, &Manner::default(), || {});
         assert_eq!(
-            (account.part().verdict, exit(&account.failures)),
+            (results.part().verdict, exit(&results.failures)),
             (Exit::NothingChecked, Exit::NothingChecked)
         );
     }
 
     #[test]
-    fn neither_another_plan_nor_another_reason_takes_the_place_of_a_case_unasked() {
+    fn a_different_plan_or_reason_overwrites_a_case_only_with_replace() {
         let folder = tempfile::tempdir().expect("a folder");
         let (folder, plan) = (folder.path(), plan());
         let other = Plan { seed: plan.seed + 1, ..plan.clone() };
@@ -319,11 +325,11 @@ mod tests {
             let refused = add(folder, "x", plan, invariant, reason, false).expect_err("the name is taken");
             assert!(refused.to_string().contains("reason: once"), "{refused}");
         }
-        add(folder, "x", &other, "commit/release", "again", true).expect("it is asked for");
+        add(folder, "x", &other, "commit/release", "again", true).expect("replace allows overwriting");
     }
 
     #[test]
-    fn a_plan_that_is_no_regression_case_is_named_with_what_it_lacks() {
+    fn an_invalid_case_is_reported_with_its_file_and_missing_field() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("x.json");
         let whole = Plan {

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The maximum number of write errors to list.
-const MOST: usize = 3;
+const MAX_LISTED: usize = 3;
 
 /// Prints the failure block, to standard error if the output is JSON, and returns the exit status.
 pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
@@ -87,13 +87,13 @@ pub fn at_once_within<T>(memory_bytes: u64, repeat: &str, work: impl FnOnce() ->
         std::mem::forget(std::io::stdout().lock());
         print_failures(&[failure.repeat(repeat)], !given(&["json"]).is_empty())
     };
-    Ok(watched(Duration::ZERO, || monitor.tells(), &give_up, work))
+    Ok(watched(Duration::ZERO, || monitor.poll_stop(), &give_up, work))
 }
 
-/// Whether what lies in `folder` would be moved when the folder `out` is taken.
+/// Whether `folder` is inside `out`, and so would be archived with it.
 pub fn is_within(folder: &Path, out: &Path) -> bool {
-    let whole = |path: &Path| std::fs::canonicalize(path).ok();
-    whole(folder).zip(whole(out)).is_some_and(|(folder, out)| folder.starts_with(out))
+    let canonical = |path: &Path| std::fs::canonicalize(path).ok();
+    canonical(folder).zip(canonical(out)).is_some_and(|(folder, out)| folder.starts_with(out))
 }
 
 /// Locks an output folder and archives its contents, unless it contains the file `kept`.
@@ -101,7 +101,7 @@ pub fn taken(folder: &Path, kept: Option<&str>) -> Result<RunFolder> {
     RunFolder::begin(folder, &now(), kept).map_err(|error| format!("--out: {error}").into())
 }
 
-/// The time as a name for a folder.
+/// The current time, in a form that is valid as a folder name.
 pub fn now() -> String {
     jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%SZ").to_string()
 }
@@ -118,11 +118,14 @@ impl Unwritten {
 
     /// Prints the errors, then calls [`Self::amend`].
     pub fn tell(&self, failures: &mut Vec<Failure>) {
-        for why in self.0.iter().take(MOST) {
+        for why in self.0.iter().take(MAX_LISTED) {
             text::err(format_args!("error: not written: {why}\n"));
         }
-        if self.0.len() > MOST {
-            text::err(format_args!("error: and {} more reports were not written\n", self.0.len() - MOST));
+        if self.0.len() > MAX_LISTED {
+            text::err(format_args!(
+                "error: and {} more reports were not written\n",
+                self.0.len() - MAX_LISTED
+            ));
         }
         self.amend(failures);
     }
@@ -141,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verdict_outweighs_what_was_not_written_and_nothing_else_does() {
+    fn write_errors_fail_only_a_command_that_would_pass() {
         let (mut unwritten, mut none) = (Unwritten::default(), Vec::new());
         unwritten.tell(&mut none);
         assert_eq!(exit(&none), Exit::Passed);

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// One incident. `incidents.toml` says what each field is.
+/// One incident. `incidents.toml` documents the fields.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Incident {
@@ -23,7 +23,7 @@ pub struct Incident {
     target: String,
     #[serde(default)]
     seed: u64,
-    /// By how much a simulated figure may differ from the published one.
+    /// The allowed difference between a simulated metric and the published one.
     pub tolerance_percent: u64,
     figures: Vec<Figure>,
 }
@@ -48,7 +48,7 @@ enum Unit {
     S = 1_000_000_000,
 }
 
-/// A published number beside the simulated one; times in nanoseconds.
+/// A published number and the simulated one. Times are in nanoseconds.
 #[derive(Clone, Copy, Debug)]
 pub struct Compared {
     published: Option<u64>,
@@ -57,7 +57,7 @@ pub struct Compared {
 }
 
 impl Compared {
-    /// What was published and what the run shows, in words.
+    /// Formats the published and the simulated number.
     pub fn words(&self) -> [String; 2] {
         [self.published, Some(self.simulated)].map(|number| match (number, self.is_time) {
             (None, _) => "-".to_owned(),
@@ -75,10 +75,10 @@ pub fn all() -> &'static [Incident] {
 }
 
 impl Incident {
-    /// The command that shows it.
+    /// The command that reproduces the incident.
     ///
     /// # Errors
-    /// When there is no such scenario or plan.
+    /// If its scenario or plan does not exist.
     pub fn command(&self) -> Result<String> {
         Ok(command(["run", &self.target, "--bug", &self.bug]) + &self.target()?.seed_option(self.seed))
     }
@@ -87,10 +87,10 @@ impl Incident {
         Ok(target::find(&self.target, &[])?.remove(0))
     }
 
-    /// Runs it. Gives what each figure is about, with the bug and without.
+    /// Simulates the incident. Returns each metric's description, and its values with and without the bug.
     ///
     /// # Errors
-    /// When it cannot be run.
+    /// If it cannot be run.
     pub fn compare(&self) -> Result<Vec<(&str, [Compared; 2])>> {
         let target = self.target()?;
         let bug = target::bug(&self.bug)?;
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_incident_shows_what_was_published_with_the_bug_and_without() {
+    fn each_incident_matches_its_published_metrics_with_and_without_the_bug() {
         for incident in all() {
             for (about, both) in incident.compare().expect("it can be run") {
                 assert!(both.iter().any(|one| one.published.is_some()), "{about}: nothing was published");

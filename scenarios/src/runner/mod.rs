@@ -12,11 +12,11 @@ mod external_shrinking;
 pub mod incidents;
 #[cfg(feature = "builtin")]
 pub mod judge;
-pub mod night;
 pub mod options;
 pub mod random_settings;
 pub mod results;
 pub mod scratch_directory;
+pub mod seed_list;
 pub mod self_test;
 pub mod shrinking;
 pub mod sim_test;

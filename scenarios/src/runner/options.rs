@@ -73,17 +73,17 @@ impl Drawing {
     /// Resolves `name` and applies the settings. Keeps only scenarios whose protection has the requested bugs.
     pub fn targets(&self, name: &str) -> Result<Vec<Target>> {
         let mut targets = target::swarmed(target::find(name, &self.settings())?, self.swarm)?;
-        let strange = |target: &Target| {
+        let unsupported_bug = |target: &Target| {
             self.bug.iter().find(|bug| !target.protection().vocabulary().bugs.contains(bug)).copied()
         };
-        let first = targets.first().and_then(strange);
-        targets.retain(|target| strange(target).is_none());
+        let first = targets.first().and_then(unsupported_bug);
+        targets.retain(|target| unsupported_bug(target).is_none());
         let Some(bug) = first.filter(|_| targets.is_empty()) else { return Ok(targets) };
         let (id, scenario) = (bug.id(), scenario_of(bug)?);
         Err(format!("--bug {id}: the protection of {name} does not have this bug; try {scenario}").into())
     }
 
-    /// The one target that `name` stands for, whose plan of this seed can be run.
+    /// Resolves `name` to exactly one target, and checks its plan for `seed`.
     pub fn target(&self, name: &str, seed: u64) -> Result<Target> {
         let mut targets = self.targets(name)?;
         let several = || format!("expected one scenario or plan, but `{name}` selects several");
@@ -99,23 +99,23 @@ impl Drawing {
         }
         let Err(why) = target.plan(seed, &self.bug).check() else { return Ok(()) };
         let settings = self.settings();
-        let is_guilty = |place: &usize| {
-            let fewer = [&settings[..*place], &settings[place + 1..]].concat();
+        let is_culprit = |index: &usize| {
+            let fewer = [&settings[..*index], &settings[index + 1..]].concat();
             let found = target::find(&target.spelled, &fewer).ok().and_then(|mut found| found.pop());
             let found = found.map(|found| Target { swarm: target.swarm, ..found });
             found.is_some_and(|found| found.plan(seed, &self.bug).check().is_ok())
         };
         // Blame a --set before the profile that it conflicts with.
         let first_set = settings.len() - self.set.len();
-        let guilty = (first_set..settings.len())
+        let culprits = (first_set..settings.len())
             .chain(0..first_set)
-            .find(is_guilty)
-            .map(|place| &settings[place..=place]);
+            .find(is_culprit)
+            .map(|index| &settings[index..=index]);
         let spelled = |setting: &Setting| match setting.key.as_str() {
             profile::KEY => format!("--profile {}", setting.value),
             key => format!("--set {key}={}", setting.value),
         };
-        let culprit = match guilty.unwrap_or(&settings) {
+        let culprit = match culprits.unwrap_or(&settings) {
             [] => target.spelled.clone(),
             settings => settings.iter().map(spelled).collect::<Vec<_>>().join(" "),
         };
@@ -123,7 +123,7 @@ impl Drawing {
     }
 }
 
-/// Refuses a series that goes on beyond the last seed that there is.
+/// Rejects a series that would pass the largest seed.
 pub fn enough_seeds(from: u64, count: u64) -> Result<()> {
     let (left, last) = (u64::MAX - from, u64::MAX);
     if count.saturating_sub(1) <= left {

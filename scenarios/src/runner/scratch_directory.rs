@@ -5,20 +5,20 @@ use crate::support::print::text;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
-/// Threads that remove files: a file system may let each removal of a flushed file wait.
+/// The number of threads that remove files. On some file systems, each removal of a flushed file blocks.
 const REMOVERS: usize = 16;
 
-/// A fresh directory inside `given`, or inside the system's for temporary files.
+/// Creates a directory inside `given`, or else inside the system's temporary directory.
 pub fn fresh(given: Option<&Path>) -> std::io::Result<TempDir> {
     let path = given.map_or_else(std::env::temp_dir, Path::to_path_buf);
     let fresh = tempfile::Builder::new().prefix("groundhog-bench-").tempdir_in(&path);
     fresh.map_err(|why| std::io::Error::other(format!("--dir: cannot write to {}: {why}", path.display())))
 }
 
-/// Removes it, and says so where it cannot.
+/// Removes the directory, and prints a warning if that fails.
 pub fn remove(directory: TempDir) {
     let path = directory.path().to_owned();
-    // What stays is removed, or told, with the directory.
+    // Ignore errors here: closing the directory removes or reports any remaining file.
     pool::run(REMOVERS, files_below(&path).into_iter(), |_, file| std::fs::remove_file(file), |_, _| ());
     if let Err(error) = directory.close() {
         text::err(format_args!("warning: cannot remove {}: {error}\n", path.display()));
@@ -30,7 +30,7 @@ fn files_below(directory: &Path) -> Vec<PathBuf> {
     entries.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
 }
 
-/// The directory that it is in, and its kind of file system where the system says it: `/tmp (ext4)`.
+/// The parent directory and its file system type, if known, such as `/tmp (ext4)`.
 pub fn described(directory: &TempDir) -> String {
     let inside = directory.path().parent().unwrap_or(directory.path());
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
@@ -42,7 +42,8 @@ pub fn described(directory: &TempDir) -> String {
     format!("{}{}", inside.display(), kind.as_deref().unwrap_or(" (file system unknown)"))
 }
 
-/// Among lines of `device mount-point kind ...`, the kind of the deepest mount above `path`; of two at one point the later.
+/// The file system type of the deepest mount that contains `path`. Each line of `mounts` is `device
+/// mount-point type ...`. Of two mounts at one point, the later wins.
 fn kind_at(mounts: &str, path: &Path) -> Option<String> {
     let mounts = mounts.lines().filter_map(|line| {
         let mut words = line.split(' ').skip(1);
@@ -57,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_deepest_and_latest_mount_above_a_path_holds_it() {
+    fn the_deepest_and_latest_mount_determines_the_file_system() {
         let mounts = "a / ext4 rw 0 0\nb /tmp tmpfs rw 0 0\nc /tmp/disk xfs rw 0 0\nd /tmp btrfs rw 0 0\n";
         for (path, kind) in
             [("/home/x", "ext4"), ("/tmp/y", "btrfs"), ("/tmp/disk/z", "xfs"), ("/tmpfile", "ext4")]
@@ -68,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fresh_directory_goes_and_one_that_cannot_be_is_named() {
+    fn a_directory_is_removed_and_a_creation_error_names_the_path() {
         let outer = tempfile::tempdir().expect("a directory");
         let directory = fresh(Some(outer.path())).expect("it can be written");
         std::fs::create_dir(directory.path().join("store")).expect("it can be written");

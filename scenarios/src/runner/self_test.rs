@@ -25,12 +25,13 @@ use std::time::Instant;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Trial {
     pub invariant: &'static str,
-    /// For each start: seeds until the invariant broke, the breaking one included; `null` when it never did.
+    /// For each search, the number of seeds up to and including the first violation, or `None` if there was
+    /// none.
     pub seeds: Vec<Option<u64>>,
 }
 
 impl Trial {
-    /// Whether the invariant broke from every start.
+    /// Whether every search violated the invariant.
     pub fn detects(&self) -> bool {
         !self.seeds.is_empty() && self.seeds.iter().all(Option::is_some)
     }
@@ -43,9 +44,9 @@ pub struct Shrunk {
     pub seed: u64,
     #[serde(flatten)]
     pub size: Size,
-    /// Whether nothing more can be left out.
+    /// Whether nothing more can be removed.
     pub one_minimal: bool,
-    /// All of that in words, and how long it took.
+    /// A description of the size and the time that shrinking took.
     pub words: String,
 }
 
@@ -58,15 +59,15 @@ pub struct Case {
     pub scenario: &'static str,
     pub outcome: Trial,
     pub mechanism: Option<Trial>,
-    /// Every invariant that its first failing seeds break, the named ones included.
+    /// Every invariant that the searches violated, including the expected ones.
     pub broken: BTreeSet<&'static str>,
     /// The first seed that fails without the injected bug.
     pub broken_without: Option<u64>,
-    /// The smallest case, where one was asked for.
+    /// The minimal case, if shrinking was requested.
     pub shrunk: Option<Shrunk>,
-    /// Why there is none although one was asked for.
+    /// Why shrinking failed.
     pub not_shrunk: Option<String>,
-    /// Real time of all of it, in milliseconds of the machine that ran it.
+    /// The real time of this bug's whole test.
     pub real_time_ms: u64,
 }
 
@@ -85,11 +86,11 @@ impl Case {
     }
 
     /// Whether the self-test of this bug passed.
-    pub fn is_well(&self) -> bool {
+    pub fn is_passed(&self) -> bool {
         self.is_detected() && self.broken_without.is_none() && self.not_shrunk.is_none()
     }
 
-    /// Invariants that break and are not named for it.
+    /// The violated invariants other than the expected ones.
     pub fn also(&self) -> Vec<&'static str> {
         let is_other = |invariant: &&str| self.trials().all(|trial| trial.invariant != *invariant);
         self.broken.iter().copied().filter(is_other).collect()
@@ -97,32 +98,32 @@ impl Case {
 }
 
 /// The distance between the first seeds of two searches.
-pub const APART: u64 = 1_000_000;
+pub const SEARCH_SPACING: u64 = 1_000_000;
 
-/// How injected bugs are examined.
-pub struct Terms<'a> {
-    /// Seeds that an injected bug may survive from each start.
+/// The options of the self-test.
+pub struct SelfTestConfig<'a> {
+    /// The number of seeds within which each search must detect the bug.
     pub seeds: u64,
-    /// The first seed of the first start; the others begin [`APART`] further on each.
+    /// The first seed of the first search. Each further search starts [`SEARCH_SPACING`] seeds later.
     pub from: u64,
     /// The number of searches.
     pub starts: u64,
-    /// Whether the first failing plan of each is cut down.
+    /// Whether to shrink the first failing plan of each bug.
     pub shrinks: bool,
     /// The folder to write minimal cases to, if any.
     pub out: Option<&'a Path>,
     /// Whether seeds are generated with swarm testing.
     pub swarm: bool,
-    /// Injected bugs that are examined at the same time.
+    /// The number of bugs to test in parallel.
     pub jobs: usize,
     /// Set to stop.
     pub stop: Arc<AtomicBool>,
-    /// What is done when a run does not stop.
+    /// Ends the command if a run does not stop.
     pub give_up: GiveUp<'a>,
 }
 
-impl Terms<'_> {
-    /// Whether it was told to stop.
+impl SelfTestConfig<'_> {
+    /// Whether a stop has been requested.
     pub fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
@@ -144,43 +145,44 @@ impl Controls {
     }
 }
 
-/// Examines one injected bug; `None` when it was told to stop before it was done.
+/// Tests one injected bug. Returns `None` if it was stopped early.
 ///
 /// # Errors
-/// When a run cannot be made.
-pub fn examine(bug: Bug, terms: &Terms<'_>, controls: &Controls) -> Result<Option<Case>> {
-    let (begun, scenario) = (Instant::now(), scenario_of(bug)?);
-    let target = target::swarmed(target::find(scenario, &[])?, terms.swarm)?.remove(0);
+/// If a plan cannot be run.
+pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> Result<Option<Case>> {
+    let begun = Instant::now();
+    let scenario = scenario_of(bug)?;
+    let target = target::swarmed(target::find(scenario, &[])?, config.swarm)?.remove(0);
     let run = |seed, bugs: &[Bug], needs_fingerprint: bool| -> Result<(Plan, Outcome), RunError> {
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, bugs) };
         let ledger = LedgerOptions { unhashed: !needs_fingerprint, ..LedgerOptions::default() };
         let outcome =
-            run(&plan, RunOptions { ledger, stop: Arc::clone(&terms.stop), ..RunOptions::default() })?;
+            run(&plan, RunOptions { ledger, stop: Arc::clone(&config.stop), ..RunOptions::default() })?;
         Ok((plan, outcome))
     };
     let trial = |invariant| Trial { invariant, seeds: Vec::new() };
     let (outcome, mechanism) = detected_by(bug);
     let (outcome, mechanism) = (trial(outcome), mechanism.map(trial));
     let mut case = Case { bug: bug.id(), scenario, outcome, mechanism, ..Case::default() };
-    // The first plan that broke the outcome invariant, and its fingerprint.
+    // The first plan that violated the outcome invariant, and its fingerprint.
     let mut failing = None;
-    for first in (0..terms.starts).map(|start| terms.from.saturating_add(start * APART)) {
+    for first in (0..config.starts).map(|start| config.from.saturating_add(start * SEARCH_SPACING)) {
         case.trials_mut().for_each(|trial| trial.seeds.push(None));
         let mut last = first;
         // Run seeds until every expected invariant is violated, then repeat them without the bug.
-        for seed in first..first.saturating_add(terms.seeds) {
-            if terms.is_stopped() {
+        for seed in first..first.saturating_add(config.seeds) {
+            if config.is_stopped() {
                 return Ok(None);
             }
             last = seed;
-            let (plan, outcome) = run(seed, &[bug], terms.shrinks && failing.is_none())?;
+            let (plan, outcome) = run(seed, &[bug], config.shrinks && failing.is_none())?;
             let broken: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
             case.broken.extend(&broken);
             if broken.contains(&case.outcome.invariant) {
                 failing.get_or_insert((plan, outcome.fingerprint));
             }
             for trial in case.trials_mut() {
-                let seeds = trial.seeds.last_mut().expect("this start has a place");
+                let seeds = trial.seeds.last_mut().expect("this search has an entry");
                 *seeds = seeds.or(broken.contains(&trial.invariant).then_some(seed - first + 1));
             }
             if case.trials().all(|trial| trial.seeds.last().is_some_and(Option::is_some)) {
@@ -194,11 +196,13 @@ pub fn examine(bug: Bug, terms: &Terms<'_>, controls: &Controls) -> Result<Optio
             }
         }
     }
-    if let Some((plan, fingerprint)) = failing.as_ref().filter(|_| terms.shrinks) {
+    if config.shrinks
+        && let Some((plan, fingerprint)) = &failing
+    {
         let budget = Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shown: false };
-        match shrinking::shrink(plan, case.outcome.invariant, Some(*fingerprint), &budget, terms.give_up) {
+        match shrinking::shrink(plan, case.outcome.invariant, Some(*fingerprint), &budget, config.give_up) {
             Ok(small) => {
-                if let Some(folder) = terms.out {
+                if let Some(folder) = config.out {
                     let file = folder.join(format!("{}.json", groundhog_reports::file_stem(bug.id())));
                     small.write(&file, small.explain().as_ref())?;
                 }
@@ -210,7 +214,7 @@ pub fn examine(bug: Bug, terms: &Terms<'_>, controls: &Controls) -> Result<Optio
         }
     }
     case.real_time_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
-    Ok((!terms.is_stopped()).then_some(case))
+    Ok((!config.is_stopped()).then_some(case))
 }
 
 #[cfg(test)]
@@ -226,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bug_is_detected_by_the_invariants_named_for_it_alone() {
+    fn only_the_expected_invariants_count_as_detecting_a_bug() {
         let broke = || trial("outcome", &[Some(1), Some(2)]);
         let partly = || trial("outcome", &[Some(1), None]);
         let never = || trial("mechanism", &[None, None]);
@@ -239,12 +243,12 @@ mod tests {
             (case(never(), None, &[]), false, true),
             (case(trial("outcome", &[]), None, &[]), false, true),
         ] {
-            assert_eq!((case.is_detected(), case.is_well()), (is_detected, is_detected), "{case:?}");
+            assert_eq!((case.is_detected(), case.is_passed()), (is_detected, is_detected), "{case:?}");
             assert_eq!(case.also().is_empty(), is_alone, "{case:?}");
         }
         let mut unsound = case(broke(), None, &["outcome"]);
         unsound.broken_without = Some(3);
-        assert!(!unsound.is_well(), "an invariant that breaks without the injected bug proves nothing");
+        assert!(!unsound.is_passed(), "an invariant that breaks without the injected bug proves nothing");
         assert_eq!(case(broke(), None, &["other", "outcome"]).also(), ["other"]);
     }
 }

@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-/// How long one failure is shrunk unless something else is asked for.
+/// The default time limit for shrinking one failure.
 const DEFAULT_TIME: Duration = Duration::from_secs(60);
 
 static TIME_OVERRIDE: OnceLock<Duration> = OnceLock::new();
@@ -46,7 +46,7 @@ const GRACE: Duration = Duration::from_secs(300);
 pub struct Budget {
     /// Real time for one failure.
     pub time: Duration,
-    /// Runs at the same time.
+    /// The number of parallel runs.
     pub jobs: usize,
     /// Polls that one run may use.
     pub max_polls: u64,
@@ -56,11 +56,11 @@ pub struct Budget {
 
 /// A shrunk plan.
 #[derive(Clone, Debug)]
-pub struct Small {
+pub struct ShrunkPlan {
     pub shrunk: Shrunk,
-    /// The seed that the original was drawn with.
+    /// The seed of the original plan.
     seed: u64,
-    /// Real time that it took.
+    /// The real time that shrinking took.
     pub took: Duration,
     /// An internal error in a candidate run. It does not end the search.
     defect: Option<String>,
@@ -76,7 +76,7 @@ pub fn shrink(
     fingerprint: Option<[u8; 32]>,
     budget: &Budget,
     give_up: GiveUp<'_>,
-) -> Result<Small, ShrinkError> {
+) -> Result<ShrunkPlan, ShrinkError> {
     shrink_from(plan, invariant, FirstRun { fingerprint, seen: None }, budget, give_up)
 }
 
@@ -94,16 +94,18 @@ pub fn shrink_from(
     first: FirstRun,
     budget: &Budget,
     give_up: GiveUp<'_>,
-) -> Result<Small, ShrinkError> {
-    let (begun, from) = (Instant::now(), Size::of(plan));
+) -> Result<ShrunkPlan, ShrinkError> {
+    let begun = Instant::now();
+    let from = Size::of(plan);
     let bar = budget.shown.then(|| Progress::new(None, "runs"));
     let progress = |now: Size, runs: u64| {
         if let Some(bar) = &bar {
             bar.at(runs, &format!("shrinking {invariant}: {}", sizes(from, now)));
         }
     };
-    let (deadline, stop) = (begun + budget.time, Arc::new(AtomicBool::new(false)));
-    let tells = || {
+    let deadline = begun + budget.time;
+    let stop = Arc::new(AtomicBool::new(false));
+    let poll_stop = || {
         if signals::is_interrupted() {
             text::err("stopping after the current runs; interrupt again to exit immediately\n");
         }
@@ -111,7 +113,7 @@ pub fn shrink_from(
         stop.store(is_over, Ordering::Relaxed);
         is_over
     };
-    let mut cores = Cores {
+    let mut runner = CandidateRunner {
         jobs: budget.jobs,
         deadline,
         stop: Arc::clone(&stop),
@@ -120,27 +122,27 @@ pub fn shrink_from(
         progress: &progress,
         defect: None,
     };
-    let (shrunk, reproduction) = watched(GRACE, tells, give_up, || {
+    let (shrunk, reproduction) = watched(GRACE, poll_stop, give_up, || {
         if plan.protection.is_external() {
             let manner = Manner { max_polls: budget.max_polls, ..Manner::default() };
-            let shrunk = external_shrinking::shrink(plan, invariant, first.seen, &mut cores, &manner);
+            let shrunk = external_shrinking::shrink(plan, invariant, first.seen, &mut runner, &manner);
             shrunk.map(|(shrunk, reproduction)| (shrunk, Some(reproduction)))
         } else {
-            shrink::shrink(plan, invariant, &mut cores, first.fingerprint).map(|shrunk| (shrunk, None))
+            shrink::shrink(plan, invariant, &mut runner, first.fingerprint).map(|shrunk| (shrunk, None))
         }
     })?;
     let reproduction = reproduction.filter(|reproduction| !reproduction.is_exact());
-    Ok(Small { shrunk, seed: plan.seed, took: begun.elapsed(), defect: cores.defect, reproduction })
+    Ok(ShrunkPlan { shrunk, seed: plan.seed, took: begun.elapsed(), defect: runner.defect, reproduction })
 }
 
 pub fn flaky(error: &ShrinkError) -> Failure {
-    check::with_usual_causes(check::not_the_same(match error {
+    check::with_usual_causes(check::nondeterminism_failure(match error {
         ShrinkError::Flaky(runs) => runs.to_string(),
         error => error.to_string(),
     }))
 }
 
-/// `1 action, 2 faults, 2 nodes (from 214 actions)`.
+/// Describes a shrunk plan's size, such as `1 action, 2 faults, 2 nodes (from 214 actions)`.
 pub fn sizes(from: Size, to: Size) -> String {
     let parts = [(to.actions, "action"), (to.faults, "fault"), (to.nodes, "node")];
     let to_words = parts.map(|(number, one)| counted(number as u64, one)).join(", ");
@@ -148,8 +150,8 @@ pub fn sizes(from: Size, to: Size) -> String {
     if from.actions == to.actions { to_words } else { to_words + &from_words }
 }
 
-impl Small {
-    /// How small it is, in a line.
+impl ShrunkPlan {
+    /// A one-line summary of the size and the time taken.
     pub fn line(&self) -> String {
         let stopped = if self.shrunk.one_minimal { "" } else { ", stopped early" };
         let sizes = sizes(self.shrunk.from, self.shrunk.to);
@@ -229,31 +231,31 @@ pub fn folder_of(file: &Path) -> &Path {
     file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Polls that a candidate may use for each event of the original's run; some orders beyond what any run needs.
-const POLLS_AN_EVENT: u64 = 100;
+/// A candidate's poll budget per event of the original run. It is orders of magnitude more than a run needs.
+const POLLS_PER_EVENT: u64 = 100;
 
-/// Polls that any candidate may use.
-const LEAST_POLLS: u64 = 1_000_000;
+/// The poll budget that every candidate gets in addition.
+const BASE_POLLS: u64 = 1_000_000;
 
-/// Runs candidates.
-pub struct Cores<'a> {
+/// Runs shrink candidates in parallel.
+pub struct CandidateRunner<'a> {
     pub jobs: usize,
     /// No candidate is run after this.
     pub deadline: Instant,
-    /// Set to stop those that run.
+    /// Set to stop the candidates in progress.
     pub stop: Arc<AtomicBool>,
     /// Polls that a whole run may use.
     pub max_polls: u64,
     /// Polls that a candidate may use; known once the original has run.
     pub candidate_polls: u64,
-    /// Told where the shrinker stands.
+    /// Receives the current size and the number of runs.
     pub progress: &'a (dyn Fn(Size, u64) + Sync),
     /// An internal error in a candidate run. It does not end the search.
     pub defect: Option<String>,
 }
 
-impl Cores<'_> {
-    /// One candidate, of which only the invariant's verdict counts; `None` when there was no time for it.
+impl CandidateRunner<'_> {
+    /// Runs one candidate, checking only `invariant`. Returns `None` if time ran out.
     fn candidate(&self, invariant: &str, plan: &Plan) -> Option<Result<Seen, RunError>> {
         if self.stop.load(Ordering::Relaxed) || Instant::now() >= self.deadline {
             return None;
@@ -270,10 +272,13 @@ fn only(invariant: &str) -> InvariantSelection {
     InvariantSelection::Ids([invariant.to_owned()].into())
 }
 
-impl Runner for Cores<'_> {
+impl Runner for CandidateRunner<'_> {
     fn first_broken(&mut self, invariant: &str, runs: &mut Plans<'_>) -> Result<Option<(usize, Seen)>, Over> {
-        // The first candidate in their order that breaks the invariant, or that there was no time for, decides.
-        let (mut decision, decided, mut number) = (Ok(None), AtomicBool::new(false), 0);
+        // The result is decided by the first candidate, in order, that violates the invariant or runs out of
+        // time.
+        let mut decision = Ok(None);
+        let decided = AtomicBool::new(false);
+        let mut number = 0;
         let mut defect = None;
         pool::run(
             self.jobs,
@@ -298,7 +303,7 @@ impl Runner for Cores<'_> {
     fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError> {
         let ledger = LedgerOptions { invariants: only(invariant), ..LedgerOptions::default() };
         let outcome = run(plan, RunOptions { ledger, poll_budget: self.max_polls, ..RunOptions::default() })?;
-        let polls = outcome.events.saturating_mul(POLLS_AN_EVENT).saturating_add(LEAST_POLLS);
+        let polls = outcome.events.saturating_mul(POLLS_PER_EVENT).saturating_add(BASE_POLLS);
         self.candidate_polls = polls.min(self.max_polls);
         Ok(Seen::of(&outcome, invariant))
     }
@@ -317,7 +322,7 @@ mod tests {
 
     const INVARIANT: &str = "commit/release";
 
-    fn shrunk(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<Small, ShrinkError> {
+    fn shrunk(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<ShrunkPlan, ShrinkError> {
         let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
         plan.actions.truncate(6);
         plan.bugs.push("early-release".to_owned());
@@ -326,16 +331,16 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_is_cut_down_to_what_the_invariant_needs_and_a_deadline_leaves_it_whole() {
+    fn a_plan_shrinks_to_a_minimal_case_unless_time_has_run_out() {
         let small = shrunk(None, Duration::from_secs(600)).expect("it shrinks");
         assert!(small.shrunk.one_minimal && small.defect.is_none());
         assert_eq!((small.shrunk.to.actions, small.shrunk.to.nodes), (1, 2), "{:?}", small.shrunk.plan);
-        let whole = shrunk(None, Duration::ZERO).expect("it breaks the invariant");
+        let whole = shrunk(None, Duration::ZERO).expect("the plan violates the invariant");
         assert_eq!((whole.shrunk.to, whole.shrunk.one_minimal), (whole.shrunk.from, false));
     }
 
     #[test]
-    fn another_fingerprint_than_before_is_a_defect_of_determinism() {
+    fn a_changed_fingerprint_is_reported_as_nondeterminism() {
         let error = shrunk(Some([9; 32]), Duration::from_secs(600)).expect_err("no run has it");
         let ShrinkError::Flaky(flaky) = &error else { panic!("{error}") };
         assert!(flaky.broke_again && flaky.first == [9; 32], "{error}");
@@ -350,10 +355,10 @@ mod tests {
         buggy.bugs.push("early-release".to_owned());
         let plans = [sound, buggy];
         let runs = [(0, 1), (0, 2), (1, 3), (0, 4), (1, 5), (1, 6)];
-        let plan = |(place, schedule_seed): (usize, u64)| Plan { schedule_seed, ..plans[place].clone() };
+        let plan = |(index, schedule_seed): (usize, u64)| Plan { schedule_seed, ..plans[index].clone() };
         let batch = || runs.into_iter().map(plan);
         for jobs in [1, 2, 5] {
-            let runner = |time| Cores {
+            let runner = |time| CandidateRunner {
                 jobs,
                 deadline: Instant::now() + time,
                 stop: Arc::default(),

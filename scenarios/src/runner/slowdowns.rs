@@ -18,7 +18,7 @@ use std::sync::Mutex;
 pub const PART: &str = "baselines";
 
 /// The most slowdowns or scenarios that one failure names.
-const MOST_NAMED: usize = 3;
+const MAX_LISTED: usize = 3;
 
 /// The index of a target, and the seeds to run.
 pub type FixedSeeds = (usize, Vec<u64>);
@@ -95,7 +95,7 @@ pub fn work(
         }
     }
     if !without_costs.is_empty() {
-        let names = first_of(&without_costs, MOST_NAMED);
+        let names = first_of(&without_costs, MAX_LISTED);
         text::err(format_args!(
             "note: no default threshold applies to {names}, whose baseline lacks flushes, writes and bytes; update it\n"
         ));
@@ -108,7 +108,7 @@ pub fn work(
         return (work, None);
     }
     let names: Vec<&str> = missing.iter().map(|target| target.scenario()).collect();
-    let saw = format!("no baseline for {}", first_of(&names, MOST_NAMED));
+    let saw = format!("no baseline for {}", first_of(&names, MAX_LISTED));
     if !baselines.is_named() {
         text::err(format_args!("note: {saw}, so slowdowns there go unnoticed; see --baselines\n"));
         return (work, None);
@@ -152,7 +152,7 @@ pub fn judge(before: &[Measured], after: &[Measured], targets: &[Target]) -> (u6
 
 /// The targets that a command must name. Many catalogue scenarios are covered by naming none.
 fn named<'t>(targets: &'t [&'t Target]) -> impl Iterator<Item = &'t Target> {
-    let is_all = targets.len() > MOST_NAMED && targets.iter().all(|target| target.pristine);
+    let is_all = targets.len() > MAX_LISTED && targets.iter().all(|target| target.pristine);
     let named = if is_all { &[] } else { targets };
     named.iter().copied()
 }

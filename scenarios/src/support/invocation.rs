@@ -8,8 +8,8 @@ use std::sync::OnceLock;
 /// How cargo runs the command in the repository: the alias in .cargo/config.toml.
 const ALIAS: &str = "cargo groundhog";
 
-/// How cargo runs somebody's own command, in its folder.
-const OWN: &str = "cargo run --";
+/// The cargo command that runs a third-party binary from its own folder.
+const CARGO_RUN: &str = "cargo run --";
 
 static INVOCATION: OnceLock<(Command, ArgMatches)> = OnceLock::new();
 
@@ -28,7 +28,7 @@ pub fn subcommands() -> impl Iterator<Item = &'static Command> {
 pub fn program() -> String {
     // `cargo run` sets this variable.
     if let Some(package) = std::env::var_os("CARGO_PKG_NAME") {
-        return if package == env!("CARGO_PKG_NAME") { ALIAS } else { OWN }.to_owned();
+        return if package == env!("CARGO_PKG_NAME") { ALIAS } else { CARGO_RUN }.to_owned();
     }
     let called = std::env::args().next().filter(|called| called.contains('/'));
     let Some(called) = called else { return "groundhog".to_owned() };
@@ -37,12 +37,12 @@ pub fn program() -> String {
     quote(&below.filter(|below| below.contains('/')).unwrap_or(called))
 }
 
-/// The command with these words.
+/// A shell command that runs this program with these arguments.
 pub fn command<W: AsRef<str>>(words: impl IntoIterator<Item = W>) -> String {
     words.into_iter().fold(program(), |command, word| command + " " + &quote(word.as_ref()))
 }
 
-/// The command that was called.
+/// The command line of this process.
 pub fn this_call() -> String {
     command(std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()))
 }
@@ -72,7 +72,7 @@ pub fn given(options: &[&str]) -> String {
     words
 }
 
-/// `word`, quoted where a shell would not read it back as it is.
+/// Quotes `word` if a shell would otherwise change it.
 pub fn quote(word: &str) -> String {
     let plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./=:,+@%".contains(letter);
     if !word.is_empty() && word.chars().all(plain) {

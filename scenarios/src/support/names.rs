@@ -79,7 +79,7 @@ static GLOSSARY: LazyLock<BTreeMap<String, BTreeMap<String, String>>> =
     LazyLock::new(|| toml::from_str(include_str!("glossary.toml")).expect("a test reads it"));
 
 /// Glossary categories that apply only to the built-in protections.
-const OF_OUR_PROTECTIONS: [&str; 8] = [
+const BUILT_IN_CATEGORIES: [&str; 8] = [
     "replay protection",
     "reason of a guard",
     "event of a registry",
@@ -93,11 +93,11 @@ const OF_OUR_PROTECTIONS: [&str; 8] = [
 /// Everything that `groundhog explain` knows.
 pub fn everything() -> Vec<Named> {
     let listed = Kind::value_variants().iter().copied().flat_map(all);
-    let is_printed = |sense: &str| BROUGHT.get().is_none() || !OF_OUR_PROTECTIONS.contains(&sense);
+    let is_printed = |sense: &str| BROUGHT.get().is_none() || !BUILT_IN_CATEGORIES.contains(&sense);
     let words = GLOSSARY.iter().filter(|(sense, _)| is_printed(sense)).flat_map(|(sense, words)| {
         words.iter().map(|(name, about)| Named { sense, name, about: about.clone(), more: Vec::new() })
     });
-    let brought = BROUGHT.get().into_iter().flat_map(|own| &own.protections).map(|protection| {
+    let registered = BROUGHT.get().into_iter().flat_map(|own| &own.protections).map(|protection| {
         let invariants = protection.vocabulary().invariants.iter().map(|one| one.id).collect::<Vec<_>>();
         let about = "A third-party protection that is registered with this command.".to_owned();
         let more = vec![("invariants", invariants.join(", "))];
@@ -111,7 +111,7 @@ pub fn everything() -> Vec<Named> {
     listed
         .chain(unlisted_invariants())
         .chain(words)
-        .chain(brought)
+        .chain(registered)
         .chain(LADDER.iter().map(percentile))
         .chain(commands)
         .collect()
@@ -125,7 +125,7 @@ fn unlisted_invariants() -> Vec<Named> {
         sense: Kind::Invariants.one(),
         name: about.id,
         about: about.states.to_owned(),
-        more: invariant_more(&about),
+        more: invariant_details(&about),
     };
     all.filter(|about| !listed.contains(about)).map(named).collect()
 }
@@ -155,7 +155,7 @@ pub fn all(kind: Kind) -> Vec<Named> {
         }
         Kind::Invariants => {
             let invariants = protection::invariants();
-            invariants.iter().map(|one| named(one.id, one.states, invariant_more(one))).collect()
+            invariants.iter().map(|one| named(one.id, one.states, invariant_details(one))).collect()
         }
         Kind::Bugs => {
             protection::bugs().iter().map(|bug| named(bug.id(), bug.summary, detected(*bug))).collect()
@@ -185,13 +185,13 @@ pub fn all(kind: Kind) -> Vec<Named> {
             // Protections can share a kind of fault, with the same key or with different ones.
             for key in all.iter().flat_map(|protection| protection.vocabulary().keys()) {
                 let Some(kind) = key.kind.as_ref() else { continue };
-                let told = ("key", key.path.to_owned());
+                let key_detail = ("key", key.path.to_owned());
                 match kinds.iter_mut().find(|named| named.name == kind.id) {
-                    Some(named) if named.more.contains(&told) => {}
-                    Some(named) => named.more.insert(0, told),
+                    Some(named) if named.more.contains(&key_detail) => {}
+                    Some(named) => named.more.insert(0, key_detail),
                     None => {
                         let heavy = format!("{} times the scenario's amount", kind.heavy);
-                        kinds.push(named(kind.id, kind.about, vec![told, ("heavy", heavy)]));
+                        kinds.push(named(kind.id, kind.about, vec![key_detail, ("heavy", heavy)]));
                     }
                 }
             }
@@ -253,7 +253,7 @@ fn detected(bug: Bug) -> Vec<(&'static str, String)> {
 }
 
 /// The events that an invariant reads, and the injected bugs that it must detect.
-fn invariant_more(invariant: &About) -> Vec<(&'static str, String)> {
+fn invariant_details(invariant: &About) -> Vec<(&'static str, String)> {
     let reads = match invariant.kind {
         InvariantKind::Outcome => "only events that the simulator observes",
         InvariantKind::Mechanism => "also events that the engine reports",
@@ -298,8 +298,8 @@ mod tests {
     #[test]
     fn names_are_unique_and_described() {
         let names: Vec<Named> = Kind::value_variants().iter().copied().flat_map(all).collect();
-        for (place, named) in names.iter().enumerate() {
-            assert!(names[..place].iter().all(|other| other.name != named.name), "{} twice", named.name);
+        for (index, named) in names.iter().enumerate() {
+            assert!(names[..index].iter().all(|other| other.name != named.name), "{} twice", named.name);
             assert!(named.about.len() > 10, "{}", named.name);
         }
     }

@@ -31,7 +31,7 @@ impl Invariants {
     }
 }
 
-/// How a plan is run.
+/// The options of one run.
 #[derive(Clone, Debug)]
 pub struct Manner {
     /// Which invariants are checked.
@@ -54,7 +54,7 @@ impl Default for Manner {
 }
 
 impl Manner {
-    /// All invariants, the usual budget of polls, and nothing planted.
+    /// The default options, with this stop flag.
     pub fn stopped_by(stop: &Arc<AtomicBool>) -> Self {
         Self { stop: Arc::clone(stop), ..Self::default() }
     }

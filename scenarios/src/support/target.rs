@@ -15,12 +15,12 @@ use std::path::Path;
 /// A scenario or a fixed plan.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// As the command line names it.
+    /// The name or path, as given on the command line.
     pub spelled: String,
     pub source: Source,
     /// Whether this is an unmodified catalogue scenario.
     pub pristine: bool,
-    /// Whether each seed has kinds of fault off, light or heavy.
+    /// Whether swarm testing is on: each seed sets each fault kind to off, light or heavy.
     pub swarm: bool,
 }
 
@@ -32,7 +32,7 @@ pub enum Source {
 }
 
 impl Target {
-    /// The plan of one seed; a written plan has its own.
+    /// The plan of one seed, with the injected bugs. A fixed plan ignores `seed`.
     pub fn plan(&self, seed: u64, bugs: &[Bug]) -> Plan {
         let mut plan = match &self.source {
             Source::Scenario(scenario) if self.swarm => generate_swarm(scenario, seed),
@@ -81,7 +81,7 @@ impl Target {
         }
     }
 
-    /// The option that picks a seed, where there is one to pick.
+    /// The `--seed` option with a leading space, or nothing for a fixed plan.
     pub fn seed_option(&self, seed: u64) -> String {
         self.drawn().map_or_else(String::new, |_| format!(" --seed {seed}"))
     }
@@ -137,10 +137,10 @@ pub fn setting(text: &str) -> Result<Setting, String> {
     setting.ok_or_else(|| "expected key=value".to_owned())
 }
 
-/// The plan that a file holds, or that is in the catalogue.
+/// Reads a plan from a file or from the catalogue.
 ///
 /// # Errors
-/// When it is none.
+/// If `name` is not a valid plan.
 pub fn plan(name: &str) -> Result<Plan, String> {
     match find(name, &[])?.pop().map(|target| target.source) {
         Some(Source::Plan(plan)) => Ok(*plan),
@@ -187,7 +187,7 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     Ok(vec![found])
 }
 
-/// The same targets under swarm, if it is asked for.
+/// Sets swarm testing on every target. Enabling it for a fixed plan is an error.
 pub fn swarmed(mut targets: Vec<Target>, swarm: bool) -> Result<Vec<Target>, String> {
     for target in &mut targets {
         target.draws("--swarm", swarm)?;

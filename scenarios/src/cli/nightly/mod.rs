@@ -14,13 +14,13 @@ use crate::runner::campaign::executable;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus;
 use crate::runner::exit::taken;
-use crate::runner::night::{self, Night, SEEDS_A_DAY, Shard};
 use crate::runner::options::{Jobs, enough_seeds};
 use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::history_file::History;
 use crate::runner::results::run_identity::Share;
 use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, Shown};
+use crate::runner::seed_list::{self, Night, SEEDS_PER_DAY, Shard};
 use crate::support::Result;
 use crate::support::catalogue::{CATALOGUE, scenario_of};
 use crate::support::durations::{YEAR, time};
@@ -49,10 +49,10 @@ pub struct Arguments {
     #[arg(long = "for", value_name = "TIME", value_parser = time)]
     time: Option<Duration>,
     /// Number of seeds to run, with no time limit. If no scenario is named, expensive ones run a fraction of them.
-    #[arg(long, value_name = "N", conflicts_with = "time", value_parser = clap::value_parser!(u64).range(1..=SEEDS_A_DAY))]
+    #[arg(long, value_name = "N", conflicts_with = "time", value_parser = clap::value_parser!(u64).range(1..=SEEDS_PER_DAY))]
     seeds: Option<u64>,
     /// Number of runs with random settings [default: up to 10,000 in a fifth of the time left; none with --seeds]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(0..=SEEDS_A_DAY))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(0..=SEEDS_PER_DAY))]
     random_runs: Option<u64>,
     /// Run shard K of N; combine the results with `groundhog merge`. `auto` reads K and N from Slurm or GitLab, and
     /// `auto/N` also reads K from Kubernetes.
@@ -104,10 +104,10 @@ struct List {
 }
 
 fn shard(text: &str) -> Result<Shard, String> {
-    night::shard(text, |name| std::env::var(name).ok())
+    seed_list::shard(text, |name| std::env::var(name).ok())
 }
 
-/// The command that runs one seed of a night again.
+/// The command that repeats one seed of a nightly run.
 pub fn repeat(target: &Target, seed: u64, bugs: &[Bug]) -> String {
     let bugs: Vec<&str> = bugs.iter().flat_map(|bug| ["--bug", bug.id()]).collect();
     with_program(
@@ -117,7 +117,7 @@ pub fn repeat(target: &Target, seed: u64, bugs: &[Bug]) -> String {
 }
 
 /// Rejects an injected bug that none of the scenarios can have.
-fn can_find(bugs: &[Bug], targets: &[Target]) -> Result<()> {
+fn check_bugs_apply(bugs: &[Bug], targets: &[Target]) -> Result<()> {
     let has = |bug: &Bug| targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug));
     let Some(bug) = bugs.iter().find(|bug| !has(bug)) else { return Ok(()) };
     let (id, scenario) = (bug.id(), scenario_of(*bug)?);
@@ -127,12 +127,12 @@ fn can_find(bugs: &[Bug], targets: &[Target]) -> Result<()> {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let now_s = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
     if let Some(file) = &arguments.write_list {
-        let list = text::as_json(&listed(arguments, now_s)?);
+        let list = text::as_json(&load_list(arguments, now_s)?);
         std::fs::write(file, list).map_err(unusable(file))?;
         return Ok(Exit::Passed);
     }
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
-    let list = listed(arguments, now_s);
+    let list = load_list(arguments, now_s);
     let time = time_limit(arguments, list.as_ref().ok());
     let share = list.map(|list| requested_share(arguments, list.night, time, now_s));
     let previous_backlog = Saved::read(&arguments.out).map(|saved| saved.backlog).unwrap_or_default();
@@ -150,7 +150,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let night = share.night.clone();
     let targets = night.targets()?;
     let bugs = night.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
-    can_find(&bugs, &targets)?;
+    check_bugs_apply(&bugs, &targets)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     let mut backlog = night.backlog.clone();
     backlog.merge(previous_backlog);
@@ -187,7 +187,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
 /// The work that this call does if it starts from the beginning.
 fn requested_share(arguments: &Arguments, night: Night, time: Duration, now_s: u64) -> Share {
-    let whole = whole(arguments, &night, time);
+    let whole = whole_run_command(arguments, &night, time);
     let Shard { number, of } = arguments.shard;
     let warn = |error: &_| text::err(format_args!("warning: cannot identify this build: {error}\n"));
     let build = executable::build_id().inspect_err(warn).ok();
@@ -212,14 +212,16 @@ fn resumes(arguments: &Arguments, time: Duration, requested: &Share, saved: &Sha
         }
     }
     let is_same_shard = requested.shards == saved.shards && requested.of == saved.of;
-    let difference =
-        if !is_same_shard || night != saved.night || whole(arguments, &night, time) != saved.whole {
-            "different options, seeds or commit"
-        } else if requested.build_differs(saved) {
-            "a different build"
-        } else {
-            return true;
-        };
+    let difference = if !is_same_shard
+        || night != saved.night
+        || whole_run_command(arguments, &night, time) != saved.whole
+    {
+        "different options, seeds or commit"
+    } else if requested.build_differs(saved) {
+        "a different build"
+    } else {
+        return true;
+    };
     text::err(format_args!(
         "note: not resuming the unfinished run in {}: it used {difference}\n",
         arguments.out.display()
@@ -228,7 +230,7 @@ fn resumes(arguments: &Arguments, time: Duration, requested: &Share, saved: &Sha
 }
 
 /// Reads the seed list from `--list`, or derives it from the date and the history.
-fn listed(arguments: &Arguments, now_s: u64) -> Result<List> {
+fn load_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     if let Some(file) = &arguments.list {
         let list = read_text(file).map_err(unusable(file))?;
         let list: List =
@@ -245,7 +247,7 @@ fn listed(arguments: &Arguments, now_s: u64) -> Result<List> {
     let backlog = if arguments.seeds.is_some() { Backlog::default() } else { history.backlog() };
     let nights = history.into_nights();
     if !runs_every_seed(arguments) {
-        shares = night::weighed(shares, &nights);
+        shares = seed_list::weighted_by_history(shares, &nights);
     }
     let reduced: Vec<&str> =
         shares.iter().filter(|(_, share)| *share < 1_000).map(|(name, _)| &**name).collect();
@@ -256,17 +258,17 @@ fn listed(arguments: &Arguments, now_s: u64) -> Result<List> {
         ));
     }
     // Every machine derives the same first seed from the date.
-    let day = night::first_seed_of_day(now_s);
+    let day = seed_list::first_seed_of_day(now_s);
     let today =
-        nights.iter().map(|night| night.next_seed).filter(|next| (day..day + SEEDS_A_DAY).contains(next));
+        nights.iter().map(|night| night.next_seed).filter(|next| (day..day + SEEDS_PER_DAY).contains(next));
     let first_seed = arguments.from.unwrap_or_else(|| today.max().unwrap_or(day));
-    enough_seeds(first_seed, arguments.seeds.unwrap_or(SEEDS_A_DAY))?;
+    enough_seeds(first_seed, arguments.seeds.unwrap_or(SEEDS_PER_DAY))?;
     let night = Night {
         first_seed,
         seeds: arguments.seeds,
         shares,
         bugs: arguments.bug.iter().map(|bug| bug.id().to_owned()).collect(),
-        commit: arguments.commit.clone().or_else(commit_here),
+        commit: arguments.commit.clone().or_else(current_commit),
         backlog,
     };
     let time = time_limit(arguments, None);
@@ -280,7 +282,7 @@ const fn runs_every_seed(arguments: &Arguments) -> bool {
 
 /// Each scenario's seeds per thousand, before the history adjusts them.
 fn unweighted_shares(arguments: &Arguments) -> Result<Vec<(String, u64)>> {
-    let targets = night::select(&arguments.scenarios)?;
+    let targets = seed_list::select(&arguments.scenarios)?;
     let share =
         |target: &Target| if runs_every_seed(arguments) { 1_000 } else { target.seeds_per_thousand() };
     let shares = targets.iter().map(|target| (target.spelled.clone(), share(target))).collect();
@@ -289,17 +291,17 @@ fn unweighted_shares(arguments: &Arguments) -> Result<Vec<(String, u64)>> {
     }
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     let events: Vec<_> = targets.iter().map(|target| baselines.events_per_seed(target)).collect();
-    Ok(night::by_cost(shares, &events))
+    Ok(seed_list::by_cost(shares, &events))
 }
 
-/// The commit that is checked out where the command is called.
-fn commit_here() -> Option<String> {
+/// The git commit that is checked out in the working directory.
+fn current_commit() -> Option<String> {
     let git = std::process::Command::new("git").args(["rev-parse", "HEAD"]).output().ok()?;
     git.status.success().then(|| String::from_utf8_lossy(&git.stdout).trim().to_owned())
 }
 
-/// The command that does all of this night again.
-fn whole(arguments: &Arguments, night: &Night, time: Duration) -> String {
+/// The command that repeats this whole nightly run.
+fn whole_run_command(arguments: &Arguments, night: &Night, time: Duration) -> String {
     let ms = time.as_millis();
     let time = if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") };
     if arguments.list.is_some() {
@@ -312,7 +314,7 @@ fn whole(arguments: &Arguments, night: &Night, time: Duration) -> String {
     let scenarios = arguments.scenarios.iter().map(String::as_str);
     let whole = command(["nightly"].into_iter().chain(scenarios).chain([option, &value, "--from", &from]));
     // An empty history does not affect the weights.
-    let is_weighed = unweighted_shares(arguments).is_ok_and(|shares| shares != night.shares);
-    let options: &[&str] = if is_weighed { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
+    let is_weighted = unweighted_shares(arguments).is_ok_and(|shares| shares != night.shares);
+    let options: &[&str] = if is_weighted { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
     with_program(whole + &given(options) + &given(&["baselines", "random-runs"]))
 }

@@ -9,9 +9,9 @@ use crate::runner::backlog::Backlog;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::corpus::{self, Corpus};
-use crate::runner::night::Night;
 use crate::runner::results::Results;
-use crate::runner::self_test::Terms;
+use crate::runner::seed_list::Night;
+use crate::runner::self_test::SelfTestConfig;
 use crate::runner::slowdowns::{self, FixedSeeds};
 use crate::support::durations::YEAR;
 use crate::support::invocation::command;
@@ -34,23 +34,23 @@ const SEEDS_END: u32 = 970;
 /// seeds, so the 200 of `self-test` would often miss it by chance.
 const SELF_TEST_SEEDS: u64 = 2_000;
 
-/// What the self-test is called among the parts of a night.
-const DETECTED: &str = "injected bugs detected";
+/// The name of the self-test among the parts of a nightly report.
+const SELF_TEST_PART: &str = "injected bugs detected";
 
-/// What it is called in failures and in the backlog.
+/// The name of the self-test in failures and in the backlog.
 const SELF_TEST: &str = "self-test";
 
 /// Runs one shard.
 pub struct Worker<'a> {
     pub arguments: &'a Arguments,
     pub night: Night,
-    /// The time limit, unless the night has a number of seeds.
+    /// The time limit. It is ignored if the run has a fixed number of seeds.
     pub time: Duration,
     pub baselines: Baselines,
     /// What earlier runs had no time for.
     pub backlog: Backlog,
     pub results: &'a Results<'a>,
-    /// Limits of time and memory, and requests to end.
+    /// Enforces the time and memory limits, and watches for signals.
     pub monitor: &'a Monitor,
 }
 
@@ -77,21 +77,21 @@ impl Worker<'_> {
         self.results.began + time * per_mille / 1_000
     }
 
-    /// Does `work`, and sets `stop` when the time is over or the whole run must stop.
+    /// Runs `work`, and sets `stop` at `time` or when the whole run must stop.
     pub fn until<T>(&self, time: Instant, stop: &AtomicBool, work: impl FnOnce() -> T) -> T {
         self.monitor.until(time, stop, &|| self.results.give_up(self.monitor), work)
     }
 
     fn regression_cases(&self, mut corpus: Corpus) {
-        // Few scenarios, or one of many shards, may have none.
+        // A selection of scenarios, or a single shard, may have no case.
         if corpus.is_empty() || self.results.has_part(corpus::PART) {
             return;
         }
         self.backlog.prioritise(corpus::PART, &mut corpus.cases, |case| case.name.clone());
         let manner = Manner::default();
         let progress = Progress::new(Some(corpus.cases.len() as u64), "regression cases");
-        let examine = || corpus::examine_all(&corpus, self.jobs(), &manner, || progress.step(|| 0));
-        self.results.add_corpus(self.until(self.deadline(CORPUS_END), &manner.stop, examine));
+        let check = || corpus::check_all(&corpus, self.jobs(), &manner, || progress.step(|| 0));
+        self.results.add_corpus(self.until(self.deadline(CORPUS_END), &manner.stop, check));
         progress.finish();
     }
 
@@ -135,13 +135,13 @@ impl Worker<'_> {
 
     /// Searches once for each injected bug, without shrinking.
     fn self_test(&self, mut bugs: Vec<Bug>) {
-        if bugs.is_empty() || self.results.has_part(DETECTED) {
+        if bugs.is_empty() || self.results.has_part(SELF_TEST_PART) {
             return;
         }
         self.backlog.prioritise(SELF_TEST, &mut bugs, |bug| bug.id().to_owned());
         let (from, stop) = (self.night.first_seed, Arc::default());
         let give_up = || self.results.give_up(self.monitor);
-        let terms = Terms {
+        let config = SelfTestConfig {
             seeds: SELF_TEST_SEEDS,
             from,
             starts: 1,
@@ -152,10 +152,10 @@ impl Worker<'_> {
             stop,
             give_up: &give_up,
         };
-        let examine = || self_test::examine_all(&bugs, &terms, |_| {});
-        let examined = self.until(self.deadline(SELF_TEST_END), &terms.stop, examine);
-        let error = examined.as_ref().err().map(ToString::to_string);
-        let (cases, from) = (examined.unwrap_or_default(), from.to_string());
+        let check = || self_test::check_all(&bugs, &config, |_| {});
+        let checked = self.until(self.deadline(SELF_TEST_END), &config.stop, check);
+        let error = checked.as_ref().err().map(ToString::to_string);
+        let (cases, from) = (checked.unwrap_or_default(), from.to_string());
         let seeds = SELF_TEST_SEEDS.to_string();
         let mut failures = self_test::failures(&cases, &|case| {
             command(["self-test", case.bug, "--quick", "--from", &from, "--seeds", &seeds])
@@ -171,9 +171,9 @@ impl Worker<'_> {
                 self.results.add_detection(case.bug, seeds);
             }
         }
-        let passed = cases.iter().filter(|case| case.is_well()).count() as u64;
+        let passed = cases.iter().filter(|case| case.is_passed()).count() as u64;
         let (of, verdict) = (bugs.len() as u64, exit(&failures));
-        self.results.add_part(Part { what: DETECTED, passed, of, verdict }, failures);
+        self.results.add_part(Part { what: SELF_TEST_PART, passed, of, verdict }, failures);
     }
 
     /// Leaves the `skipped` items of a phase for the next run, and returns the failure that reports them.

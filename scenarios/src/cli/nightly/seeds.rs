@@ -9,20 +9,20 @@ use crate::support::simulate::Manner;
 use crate::support::target::Target;
 use std::time::{Duration, Instant};
 
-/// What the first seeds are called in the backlog.
+/// The name of the first-seeds phase in the backlog.
 const PHASE: &str = "seeds";
 
 /// One seed in this many is checked for determinism.
 const CHECKED_EVERY: u64 = 20;
 
 /// The maximum time between shrinking passes.
-const LOOK_AFTER: Duration = Duration::from_secs(20);
+const MAX_STRETCH: Duration = Duration::from_secs(20);
 
 /// By default, random settings take the first fifth of each round and fresh seeds the rest, so that an interrupted run has both.
 const ROUND: Duration = Duration::from_secs(300);
 
 /// The minimum length of a stretch of fresh seeds, while there is time.
-const LEAST_STRETCH: Duration = Duration::from_secs(1);
+const MIN_STRETCH: Duration = Duration::from_secs(1);
 
 impl Worker<'_> {
     /// The scenarios whose first seed belongs to this shard, in the order in which they are due.
@@ -125,7 +125,7 @@ impl Worker<'_> {
         let mut runs = first_runs.chain(later_runs).filter(|run| self.is_pending(run)).peekable();
         let shrink = || {
             if !self.monitor.is_stopped() {
-                results.cut_down(Some(end), &budget, &|| results.give_up(self.monitor));
+                results.shrink_causes(Some(end), &budget, &|| results.give_up(self.monitor));
             }
         };
         // The first seeds may have been the only ones, or the run was interrupted while shrinking.
@@ -148,9 +148,9 @@ impl Worker<'_> {
             // Leave time to shrink early failures. With `--seeds`, run all seeds first, so that the choice of what to
             // shrink does not depend on speed.
             let is_counted = self.night.seeds.is_some();
-            let time = if is_counted { left } else { (left / 4).clamp(LEAST_STRETCH.min(left), LOOK_AFTER) };
-            let look = Instant::now() + time;
-            let stretch = std::iter::from_fn(|| runs.next_if(|_| Instant::now() < look));
+            let time = if is_counted { left } else { (left / 4).clamp(MIN_STRETCH.min(left), MAX_STRETCH) };
+            let stretch_end = Instant::now() + time;
+            let stretch = std::iter::from_fn(|| runs.next_if(|_| Instant::now() < stretch_end));
             self.run_seeds(stretch, end, &progress);
             shrink();
         }

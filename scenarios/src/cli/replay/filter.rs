@@ -14,86 +14,89 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 
-/// Streams of a plan that an error names, at most.
-const MOST_NAMED: usize = 8;
+/// The maximum number of streams that an error lists.
+const MAX_LISTED: usize = 8;
 
 /// The streams that occur in a run.
 #[derive(Default)]
 pub struct Traffic {
-    /// Each with its lane's name.
+    /// Each stream with the name of its lane.
     subjects: BTreeMap<Subject, &'static str>,
-    /// What the protection calls its lanes.
+    /// The names of the protection's lanes.
     lanes: &'static [&'static str],
 }
 
 impl Traffic {
-    /// Takes the next event.
+    /// Records the streams of the next event.
     pub fn take(&mut self, line: &Line<'_>) {
         self.subjects.extend(line.subjects.iter().map(|subject| (*subject, line.lane(subject))));
         self.lanes = line.lanes;
     }
 
-    /// All of it that some streams hold.
-    fn of(&self, streams: &Streams) -> impl Iterator<Item = Subject> {
+    /// The streams that match a pattern.
+    fn of(&self, streams: &StreamPattern) -> impl Iterator<Item = Subject> {
         self.subjects
             .iter()
-            .filter(|(subject, lane)| streams.hold(subject, lane))
+            .filter(|(subject, lane)| streams.matches(subject, lane))
             .map(|(subject, _)| *subject)
     }
 }
 
-/// How a stream is written: `n3->n1/control`.
+/// The name of a stream, such as `n3->n1/control`.
 pub fn name(of: &Subject, lane: &str) -> String {
     format!("n{}->n{}/{lane}", of.origin.0, of.destination.0)
 }
 
+/// Selects the events that `replay` shows.
 pub struct Filter {
-    /// The nodes that were asked for.
+    /// The nodes given with `--node`.
     nodes: BTreeSet<NodeId>,
-    /// The streams that were asked for, spelled in full.
-    pub streams: Vec<Streams>,
-    /// The traffic that is wanted.
+    /// The patterns given with `--stream`, with class prefixes expanded.
+    pub streams: Vec<StreamPattern>,
+    /// The streams that match those patterns.
     subjects: BTreeSet<Subject>,
-    /// A stretch of simulated time, in microseconds.
+    /// The window of simulated time, in microseconds.
     around_us: Option<RangeInclusive<u64>>,
-    /// The ends of every stream that is wanted.
+    /// The endpoints of the matching streams.
     ends: BTreeSet<NodeId>,
+    /// The nodes that each fault affects.
     faults: BTreeMap<FaultId, Vec<NodeId>>,
 }
 
 impl Filter {
-    /// Of the events of a plan, whose streams are found in its `traffic`.
+    /// Creates a filter for `plan`, matching stream patterns against its `traffic`.
     ///
     /// # Errors
-    /// When the plan has no such node or stream.
+    /// If the plan has no such node or stream.
     pub fn new(plan: &Plan, arguments: &Arguments, traffic: &Traffic) -> Result<Self> {
         let Arguments { node, stream, around, within, .. } = arguments;
         let nodes = node.iter().map(|node| plan_node(plan, *node)).collect::<Result<_>>()?;
-        let streams: Vec<Streams> = stream.iter().map(|some| some.spelled(traffic.lanes)).collect();
-        if let Some(strange) = streams.iter().find(|some| traffic.of(some).next().is_none()) {
+        let streams: Vec<StreamPattern> =
+            stream.iter().map(|pattern| pattern.expanded(traffic.lanes)).collect();
+        if let Some(unknown) = streams.iter().find(|pattern| traffic.of(pattern).next().is_none()) {
             let known: Vec<String> = traffic.subjects.iter().map(|(of, lane)| name(of, lane)).collect();
-            let has = if known.is_empty() { "none".to_owned() } else { first_of(&known, MOST_NAMED) };
+            let has = if known.is_empty() { "none".to_owned() } else { first_of(&known, MAX_LISTED) };
             let (what, classes) = ("the plan has no such stream", traffic.lanes.join(", "));
-            return Err(format!("--stream {strange}: {what}; it has {has}; the classes are {classes}").into());
+            return Err(format!("--stream {unknown}: {what}; it has {has}; the classes are {classes}").into());
         }
-        let subjects: BTreeSet<Subject> = streams.iter().flat_map(|some| traffic.of(some)).collect();
+        let subjects: BTreeSet<Subject> = streams.iter().flat_map(|pattern| traffic.of(pattern)).collect();
         let ends = subjects.iter().flat_map(|stream| [stream.origin, stream.destination]).collect();
         let faults = plan.faults.iter().map(|fault| (fault.id, fault.kind.nodes())).collect();
         let around_us = around.map(|us| us.saturating_sub(*within)..=us.saturating_add(*within));
         Ok(Self { nodes, streams, subjects, around_us, ends, faults })
     }
 
-    /// The nodes that may have columns; none if all may.
+    /// The nodes that may have a column in the diagram. Empty if any node may.
     pub fn columns(&self) -> &BTreeSet<NodeId> {
         if self.nodes.is_empty() { &self.ends } else { &self.nodes }
     }
 
-    /// Whether every event is wanted.
-    pub fn is_open(&self) -> bool {
+    /// Whether the filter passes every event.
+    pub fn passes_all(&self) -> bool {
         self.nodes.is_empty() && self.streams.is_empty() && self.around_us.is_none()
     }
 
-    /// What is asked for, in words: `at n1, of n3/control`.
+    /// Describes the filter, such as ` at n1 of n3/control`.
     pub fn words(&self) -> String {
         let nodes: Vec<String> = self.nodes.iter().map(|node| format!("n{}", node.0)).collect();
         let streams: Vec<String> = self.streams.iter().map(ToString::to_string).collect();
@@ -101,7 +104,7 @@ impl Filter {
         words.map(|(word, names)| format!("{word}{}", names.join(" and "))).collect()
     }
 
-    /// Whether a time is wanted.
+    /// Whether `at` is within the time window, if there is one.
     pub fn is_near(&self, at: SimTime) -> bool {
         self.around_us.as_ref().is_none_or(|around| around.contains(&at.as_us()))
     }
@@ -126,38 +129,41 @@ impl Filter {
 
     fn of_streams(&self, line: &Line<'_>) -> bool {
         match line.event {
-            _ if !line.subjects.is_empty() => line.subjects.iter().any(|some| self.subjects.contains(some)),
+            _ if !line.subjects.is_empty() => {
+                line.subjects.iter().any(|subject| self.subjects.contains(subject))
+            }
             Event::Engine { .. } | Event::Commit { .. } | Event::DiskAnswered { .. } => false,
             _ => self.at(line, &self.ends),
         }
     }
 }
 
-/// A node of the plan, by its number.
+/// Checks that the plan has a node with this number.
 pub fn plan_node(plan: &Plan, node: u16) -> Result<NodeId> {
     let count = plan.nodes.len();
-    let strange = || format!("--node {node}: the plan has nodes 0 to {}", count - 1).into();
-    (usize::from(node) < count).then_some(NodeId(node)).ok_or_else(strange)
+    let unknown = || format!("--node {node}: the plan has nodes 0 to {}", count - 1).into();
+    (usize::from(node) < count).then_some(NodeId(node)).ok_or_else(unknown)
 }
 
-/// Some streams: by origin, by destination, by class, or by several of these. A class is a lane of the plan's protection.
+/// A pattern that matches streams by any of origin, destination and class. A class is a lane of the plan's
+/// protection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Streams {
+pub struct StreamPattern {
     origin: Option<NodeId>,
     destination: Option<NodeId>,
     class: Option<String>,
 }
 
-impl Streams {
-    /// Whether a stream is one of them.
-    fn hold(&self, stream: &Subject, lane: &str) -> bool {
+impl StreamPattern {
+    /// Whether a stream matches the pattern.
+    fn matches(&self, stream: &Subject, lane: &str) -> bool {
         self.origin.is_none_or(|origin| stream.origin == origin)
             && self.destination.is_none_or(|destination| stream.destination == destination)
             && self.class.as_ref().is_none_or(|class| class == lane)
     }
 
     /// Expands an unambiguous class prefix.
-    fn spelled(&self, lanes: &[&str]) -> Self {
+    fn expanded(&self, lanes: &[&str]) -> Self {
         let full = |word: &String| {
             let mut named = lanes.iter().filter(|lane| lane.starts_with(&**word));
             let only = named.next().filter(|_| named.next().is_none());
@@ -167,7 +173,7 @@ impl Streams {
     }
 }
 
-impl fmt::Display for Streams {
+impl fmt::Display for StreamPattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let end = |end: Option<NodeId>| end.map_or("*".to_owned(), |node| format!("n{}", node.0));
         f.write_str(&end(self.origin))?;
@@ -178,9 +184,10 @@ impl fmt::Display for Streams {
     }
 }
 
-/// Reads `ORIGIN/CLASS`, `ORIGIN->DESTINATION/CLASS` or a part of it. An end is `3`, `n3` or `node 3`; a class is its name
-/// or the beginning of it. A sequence behind it, as invariants write, names the same stream.
-pub fn streams(text: &str) -> Result<Streams, String> {
+/// Parses `ORIGIN/CLASS`, `ORIGIN->DESTINATION/CLASS` or a part of either. An endpoint is `3`, `n3` or `node
+/// 3`, and a class is a name or a prefix of one. A trailing `#SEQUENCE`, as in violation messages, is
+/// ignored.
+pub fn streams(text: &str) -> Result<StreamPattern, String> {
     let expected = || {
         let form = "expected ORIGIN/CLASS or ORIGIN->DESTINATION/CLASS, such as n3->n1/control";
         format!("{form}; ORIGIN and DESTINATION are nodes")
@@ -195,11 +202,11 @@ pub fn streams(text: &str) -> Result<Streams, String> {
         "" | "*" => Ok(None),
         word => node(word).map(|node| Some(NodeId(node))).map_err(|_| expected()),
     };
-    let streams = Streams { origin: end(origin)?, destination: end(destination)?, class };
-    if streams == Streams::default() { Err(expected()) } else { Ok(streams) }
+    let streams = StreamPattern { origin: end(origin)?, destination: end(destination)?, class };
+    if streams == StreamPattern::default() { Err(expected()) } else { Ok(streams) }
 }
 
-/// A node as `3`, `n3`, `node3` or `node 3`.
+/// Parses a node: `3`, `n3`, `node3` or `node 3`.
 pub fn node(text: &str) -> Result<u16, String> {
     let text = text.trim().to_ascii_lowercase();
     let digits = text.trim_start_matches("node").trim_start_matches('n').trim_start_matches(['-', ' ']);
@@ -214,8 +221,8 @@ mod tests {
     const LANES: [&str; 4] = ["control", "storage", "e2e", "application"];
 
     #[test]
-    fn a_stream_is_read_however_it_is_written() {
-        let text = |text: &str| streams(text).map(|streams| streams.spelled(&LANES).to_string());
+    fn all_spellings_of_a_stream_are_parsed() {
+        let text = |text: &str| streams(text).map(|streams| streams.expanded(&LANES).to_string());
         for (written, read) in [
             ("n3->n1/control", "n3->n1/control"),
             ("3->1/control", "n3->n1/control"),
@@ -238,17 +245,17 @@ mod tests {
     }
 
     #[test]
-    fn a_beginning_that_several_classes_have_names_none_of_them() {
+    fn an_ambiguous_class_prefix_is_not_expanded() {
         let lanes = ["mailbox", "mail", "news"];
         for (written, read) in
             [("/mai", "*/mai"), ("/mail", "*/mail"), ("/mailb", "*/mailbox"), ("/n", "*/news")]
         {
-            assert_eq!(streams(written).expect(written).spelled(&lanes).to_string(), read);
+            assert_eq!(streams(written).expect(written).expanded(&lanes).to_string(), read);
         }
     }
 
     #[test]
-    fn some_streams_hold_those_that_agree_in_all_that_they_say() {
+    fn a_pattern_matches_only_if_all_its_parts_do() {
         let stream = Subject { origin: NodeId(3), destination: NodeId(1), lane: Lane(2) };
         for (written, holds) in [
             ("3/e2e", true),
@@ -261,8 +268,8 @@ mod tests {
             ("3/x", false),
             ("3->1/e2es", false),
         ] {
-            let some = streams(written).expect(written).spelled(&LANES);
-            assert_eq!(some.hold(&stream, "e2e"), holds, "{written}");
+            let pattern = streams(written).expect(written).expanded(&LANES);
+            assert_eq!(pattern.matches(&stream, "e2e"), holds, "{written}");
         }
     }
 

@@ -21,7 +21,7 @@ use crate::support::quantity::Unit;
 use crate::support::simulate::{self, Manner};
 use crate::support::{Result, target};
 use clap::Args;
-use filter::{Filter, Streams, Traffic};
+use filter::{Filter, StreamPattern, Traffic};
 use groundhog_reports::timeline::{Diagram, MessageNames, Until, picture};
 use groundhog_reports::{Exit, count, counted, hex};
 use groundhog_sim::ledger::observer::Line;
@@ -42,7 +42,7 @@ pub struct Arguments {
     /// Show only this stream and the crashes and faults of its endpoints, such as n3/control or 'n3->n1/control' (quote
     /// the >); repeatable
     #[arg(long, value_name = "STREAM", value_parser = filter::streams)]
-    pub stream: Vec<Streams>,
+    pub stream: Vec<StreamPattern>,
     /// Show only events around this simulated time.
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub around: Option<u64>,
@@ -83,7 +83,7 @@ fn events(text: &str) -> Result<usize, String> {
 
 impl Arguments {
     /// Runs the plan once to find its streams, the names of its messages and the verdict's invariant.
-    fn asked(&self, plan: &Plan, manner: &Manner) -> Result<(Filter, Until, MessageNames)> {
+    fn prepare(&self, plan: &Plan, manner: &Manner) -> Result<(Filter, Until, MessageNames)> {
         let take = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
             traffic.take(line);
             names.take(line);
@@ -113,21 +113,10 @@ impl Arguments {
         self.last.unwrap_or(if self.list && plan.shows.is_some() { usize::MAX } else { LAST })
     }
 
-    /// The command that replays again what this one does, with these streams.
-    fn again(&self, streams: &[Streams]) -> String {
-        const OTHERS: [&str; 11] = [
-            "node",
-            "around",
-            "within",
-            "last",
-            "all",
-            "invariant",
-            "columns",
-            "list",
-            "json",
-            "max-polls",
-            "max-memory",
-        ];
+    /// The command that repeats this replay, with these stream patterns.
+    fn repeat_command(&self, streams: &[StreamPattern]) -> String {
+        const OTHERS: [&str; 11] =
+            ["node", "around", "within", "last", "all", "invariant", "columns", "list", "json", "max-polls", "max-memory"];
         let streams = streams.iter().map(|stream| format!(" --stream '{stream}'"));
         with_program(command(["replay", &self.plan]) + &given(&OTHERS) + &streams.collect::<String>())
     }
@@ -136,9 +125,9 @@ impl Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::plan(&arguments.plan)?;
     let manner = Manner { max_polls: arguments.polls.max_polls, ..Manner::default() };
-    let shown = at_once_within(arguments.memory_bytes, &arguments.again(&arguments.stream), || {
-        let (filter, until, names) = arguments.asked(&plan, &manner)?;
-        let again = arguments.again(&filter.streams);
+    let shown = at_once_within(arguments.memory_bytes, &arguments.repeat_command(&arguments.stream), || {
+        let (filter, until, names) = arguments.prepare(&plan, &manner)?;
+        let repeat = arguments.repeat_command(&filter.streams);
         let outcome = if arguments.draws_diagram(&plan) {
             print_diagram(&plan, &manner, filter, until)?
         } else {
@@ -149,7 +138,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
                 Printer::new(filter, names, until, arguments.last(&plan), arguments.json),
             )?
         };
-        let failures = failures_of_one(&plan, &outcome, &again, |mut failure, cause| {
+        let failures = failures_of_one(&plan, &outcome, &repeat, |mut failure, cause| {
             let explanation = Explanation::attempt(&plan, cause.invariant, &manner);
             failure.details.extend(diagnosis::details(
                 &plan,
@@ -181,15 +170,15 @@ fn print_diagram(plan: &Plan, manner: &Manner, filter: Filter, until: Until) -> 
     };
     let (outcome, (columns, filter)) = simulate::gather_with_logs(plan, manner, (columns, filter), take)?;
     let width = text::width();
-    let mut told = outcome.clone();
-    told.violations.retain(|violation| filter.is_near(violation.at));
-    let picture = picture(&columns.story(&told, width), width);
+    let mut visible = outcome.clone();
+    visible.violations.retain(|violation| filter.is_near(violation.at));
+    let picture = picture(&columns.story(&visible, width), width);
     let hint = wrapped(
         "Use --list for one line per event, or --columns --all for a diagram of the whole run.",
         width,
         0,
     );
-    text::out(&format!("{picture}{hint}\n\n{}", ending(&outcome)));
+    text::out(&format!("{picture}{hint}\n\n{}", footer(&outcome)));
     Ok(outcome)
 }
 
@@ -197,16 +186,16 @@ fn print_listing(arguments: &Arguments, plan: &Plan, manner: &Manner, printer: P
     let (outcome, mut printer) = simulate::gather_with_logs(plan, manner, printer, Printer::take)?;
     printer.finish(outcome.events, &outcome.violations);
     if arguments.json {
-        text::out(&last_object(&outcome));
+        text::out(&final_json_line(&outcome));
     } else {
-        let said = said(&outcome, printer.counts, &printer.filter.words(), &printer.until);
-        text::out(&format!("\n{}\n{}", wrapped(&said, text::width(), 0), ending(&outcome)));
+        let summary = listing_summary(&outcome, printer.counts, &printer.filter.words(), &printer.until);
+        text::out(&format!("\n{}\n{}", wrapped(&summary, text::width(), 0), footer(&outcome)));
     }
     Ok(outcome)
 }
 
-/// What was shown, and how to see the rest.
-fn said(outcome: &Outcome, (wanted, shown): (u64, u64), words: &str, until: &Until) -> String {
+/// Summarises which events were shown, and how to see the others.
+fn listing_summary(outcome: &Outcome, (wanted, shown): (u64, u64), words: &str, until: &Until) -> String {
     if *until == Until::End {
         return format!("{} of {} events{words}.", count(shown), count(outcome.events));
     }
@@ -223,7 +212,7 @@ fn said(outcome: &Outcome, (wanted, shown): (u64, u64), words: &str, until: &Unt
     )
 }
 
-fn ending(outcome: &Outcome) -> String {
+fn footer(outcome: &Outcome) -> String {
     let mut lines = vec![counted(outcome.events, "event")];
     for (deviation, times) in outcome.deviations.iter().filter(|(_, times)| **times > 0) {
         lines.push(format!("excused {} as {deviation}", counted(*times, "violation")));
@@ -231,7 +220,7 @@ fn ending(outcome: &Outcome) -> String {
     format!("{}\nfingerprint {}\n", lines.join("\n"), hex(&outcome.fingerprint))
 }
 
-fn last_object(outcome: &Outcome) -> String {
+fn final_json_line(outcome: &Outcome) -> String {
     let violation = |violation: &Violation| {
         serde_json::json!({
             "invariant": violation.invariant,

@@ -10,24 +10,26 @@ use std::collections::VecDeque;
 use std::io::{BufWriter, Stdout, Write};
 
 /// Shorter runs of filtered events are not mentioned.
-const LEAST_GAP: u64 = 10;
+const MIN_GAP: u64 = 10;
 
-/// Takes every event of a run and prints those that are wanted.
+/// Receives every event of a run, and prints those that pass the filter.
 pub struct Printer {
     pub filter: Filter,
     pub until: Until,
     names: MessageNames,
-    /// How many are shown, where it ends before the run does.
+    /// The number of events to show, unless the listing runs to the end.
     last: usize,
     json: bool,
     width: usize,
     colour: bool,
     output: BufWriter<Stdout>,
-    /// Places and texts of the last events that were wanted.
-    kept: VecDeque<(u64, String)>,
+    /// The index and text of the most recent matching events.
+    buffered: VecDeque<(u64, String)>,
     /// Log lines since the last wanted event. They are printed with the next one, so that they do not count as events.
     logs: String,
-    over: bool,
+    /// Whether the violation that ends the listing has occurred.
+    is_finished: bool,
+    /// The violations that events have reported so far.
     seen: Vec<Violation>,
     /// The numbers of matching and of printed events.
     pub counts: (u64, u64),
@@ -38,7 +40,7 @@ pub struct Printer {
 impl Printer {
     pub fn new(filter: Filter, names: MessageNames, until: Until, last: usize, json: bool) -> Self {
         let (width, colour, output) = (text::width(), text::colour(), BufWriter::new(std::io::stdout()));
-        let (kept, over, seen, counts, next) = Default::default();
+        let (buffered, is_finished, seen, counts, next) = Default::default();
         Self {
             filter,
             until,
@@ -48,9 +50,9 @@ impl Printer {
             width,
             colour,
             output,
-            kept,
+            buffered,
             logs: String::new(),
-            over,
+            is_finished,
             seen,
             counts,
             next,
@@ -60,7 +62,7 @@ impl Printer {
     /// Takes the next event.
     pub fn take(&mut self, line: &Line<'_>) {
         self.seen.extend(line.broken.iter().cloned());
-        if self.over || line.alias().is_some() {
+        if self.is_finished || line.alias().is_some() {
             return;
         }
         let is_wanted = self.filter.wants(line);
@@ -72,25 +74,25 @@ impl Printer {
             if self.until == Until::End {
                 self.print(line.index, &text);
             } else {
-                self.kept.push_back((line.index, text));
-                self.kept.drain(..self.kept.len().saturating_sub(self.last));
+                self.buffered.push_back((line.index, text));
+                self.buffered.drain(..self.buffered.len().saturating_sub(self.last));
             }
         }
-        self.over = line.broken.iter().any(|violation| self.until.is(violation));
+        self.is_finished = line.broken.iter().any(|violation| self.until.is(violation));
     }
 
     /// Prints the buffered events and the violations of end-of-run checks.
     pub fn finish(&mut self, events: u64, violations: &[Violation]) {
-        for (index, text) in std::mem::take(&mut self.kept) {
+        for (index, text) in std::mem::take(&mut self.buffered) {
             self.print(index, &text);
         }
         let logs = std::mem::take(&mut self.logs);
         self.write(&logs);
         self.gap(events);
-        if !self.json && !self.over {
+        if !self.json && !self.is_finished {
             let is_new =
                 |violation: &&Violation| self.filter.is_near(violation.at) && !self.seen.contains(violation);
-            self.write(&self.broken(violations.iter().filter(is_new)));
+            self.write(&self.format_violations(violations.iter().filter(is_new)));
         }
         // A closed pipe must not change the verdict.
         let _ = self.output.flush();
@@ -103,10 +105,10 @@ impl Printer {
         self.write(text);
     }
 
-    /// Says what lies between the last event that was shown and the one at `index`.
+    /// Reports the number of events omitted between the last printed event and the one at `index`.
     fn gap(&mut self, index: u64) {
         let events = index.saturating_sub(self.next);
-        let least = if self.filter.is_open() { 1 } else { LEAST_GAP };
+        let least = if self.filter.passes_all() { 1 } else { MIN_GAP };
         if !self.json && events >= least {
             self.write(&format!("... {} not shown\n", groundhog_reports::counted(events, "event")));
         }
@@ -117,7 +119,7 @@ impl Printer {
         let _ = self.output.write_all(escape(text, self.colour).as_bytes());
     }
 
-    /// One event, and the invariants that it broke.
+    /// Formats one event and its violations.
     fn event(&self, line: &Line<'_>) -> String {
         if self.json {
             let streams: Vec<String> = line.subjects.iter().map(|of| name(of, line.lane(of))).collect();
@@ -136,11 +138,11 @@ impl Printer {
         format!(
             "{}\n{}",
             event_line(&line.head(), &self.names.description(line), self.width),
-            self.broken(line.broken.iter())
+            self.format_violations(line.broken.iter())
         )
     }
 
-    fn broken<'v>(&self, violations: impl Iterator<Item = &'v Violation>) -> String {
+    fn format_violations<'v>(&self, violations: impl Iterator<Item = &'v Violation>) -> String {
         violations
             .map(|violation| violation_lines(&self.names.violation(violation), self.width, self.colour))
             .collect()

@@ -33,11 +33,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-/// Real time that one run may take, and memory that the process may hold.
+/// The real-time limit of one run, and the memory limit of the process.
 const LIMITS: Limits = Limits { run_time: Duration::from_secs(300), memory_bytes: 4 << 30 };
 
 /// Crash points per thread in one journal entry.
-const POINTS_A_THREAD: u64 = 4;
+const POINTS_PER_THREAD: u64 = 4;
 
 #[derive(Args)]
 pub struct Arguments {
@@ -100,26 +100,26 @@ struct Sweep<'a> {
     began: Instant,
     monitor: Monitor,
     progress: Progress,
-    known: Mutex<Known>,
+    state: Mutex<SweepState>,
 }
 
 /// The progress of a sweep.
 #[derive(Clone, Debug, Default)]
-struct Known {
+struct SweepState {
     survey: Survey,
     tally: Tally,
-    /// Points done, and of these done by an earlier command.
+    /// The number of finished crash points, and how many of them were read from the journal.
     points: u64,
     resumed: u64,
-    /// Runs of this command, and those of them that broke an invariant.
+    /// The number of runs in this process, and how many of them violated an invariant.
     runs: u64,
     broken: u64,
     stopped: Option<Stopped>,
-    /// What the runs of the finished parts tried.
+    /// The attacks and faults that the runs of the finished parts exercised.
     tested: Tested,
-    /// What the runs of the current part tried.
+    /// The same for the current part.
     tested_in_part: Tested,
-    /// Why the journal could not be written, which ends a sweep.
+    /// The error from writing the journal, which ends the sweep.
     unwritten: Option<String>,
 }
 
@@ -129,12 +129,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         sweep.progress.finish();
         sweep.finish(Some(&sweep.monitor.reason().unwrap_or(Reason::Stuck)), None)
     };
-    let is_whole = sweep.monitor.during(&give_up, || sweep.all())?;
+    let is_complete = sweep.monitor.during(&give_up, || sweep.run_all_parts())?;
     sweep.progress.finish();
     let reason = sweep.monitor.reason();
     let shrinks = reason.is_none() && !arguments.no_shrink;
     let exit = sweep.finish(reason.as_ref(), shrinks.then_some(&give_up));
-    if is_whole {
+    if is_complete {
         // All findings are saved now. A leftover journal is harmless.
         let _ = fs::remove_file(&sweep.journal);
     }
@@ -157,17 +157,19 @@ impl<'a> Sweep<'a> {
             within: at(arguments.from, 0)..at(arguments.until, u64::MAX),
             most_images: arguments.most_images as usize,
         };
-        // An interrupted sweep goes on in its folder.
-        let usual = || PathBuf::from("out").join(format!("sweep-{}-{}", plan.scenario, plan.seed));
+        // An interrupted sweep resumes in its existing folder.
+        let default_folder = || PathBuf::from("out").join(format!("sweep-{}-{}", plan.scenario, plan.seed));
         let name = journal_name(&plan, &settings, arguments);
-        let folder = taken(&arguments.out.clone().unwrap_or_else(usual), Some(&name))?;
+        let folder = taken(&arguments.out.clone().unwrap_or_else(default_folder), Some(&name))?;
         let journal = folder.path().join(name);
         if let (false, Some(earlier)) = (journal.exists(), moved(&journal)) {
             std::fs::rename(earlier, &journal).map_err(unusable(&journal))?;
         }
-        let (began, monitor) = (Instant::now(), Monitor::listen(LIMITS)?);
-        let (progress, known) = (Progress::new(None, "runs"), Mutex::default());
-        Ok(Self { arguments, target, plan, settings, folder, journal, began, monitor, progress, known })
+        let began = Instant::now();
+        let monitor = Monitor::listen(LIMITS)?;
+        let progress = Progress::new(None, "runs");
+        let state = Mutex::default();
+        Ok(Self { arguments, target, plan, settings, folder, journal, began, monitor, progress, state })
     }
 
     /// Applies `--down-us` to the crashes that the sweep added to `struck`. They have the highest fault ids.
@@ -181,42 +183,42 @@ impl<'a> Sweep<'a> {
         struck
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().expect("nobody panics while holding it")
+    fn state(&self) -> MutexGuard<'_, SweepState> {
+        self.state.lock().expect("the lock's holders do not panic")
     }
 
     /// Sweeps and journals all parts. Returns whether the sweep is complete.
-    fn all(&self) -> Result<bool> {
+    fn run_all_parts(&self) -> Result<bool> {
         let survey = match Survey::of(&self.plan, &self.settings, &mut &*self) {
             Ok(survey) => survey,
             Err(stopped) => {
-                self.known().stopped = Some(stopped);
+                self.state().stopped = Some(stopped);
                 return Ok(false);
             }
         };
-        self.known().survey.clone_from(&survey);
+        self.state().survey.clone_from(&survey);
         if self.arguments.first && !survey.broken.is_empty() {
             return Ok(false);
         }
         if survey.points() == 0 {
             return Err(self.nothing_to_sweep().into());
         }
-        let (journal, done) = opened(&self.journal).map_err(unusable(&self.journal))?;
+        let (journal, done) = open_journal(&self.journal).map_err(unusable(&self.journal))?;
         // Parts are done in order.
         let mut done_until = BTreeMap::new();
         for part in done {
             done_until.insert(part.node, part.points.end);
-            self.known().add(part);
+            self.state().add(part);
         }
-        let resumed = self.known().points;
-        self.known().resumed = resumed;
-        let points_a_part = POINTS_A_THREAD * self.arguments.jobs.threads() as u64;
+        let resumed = self.state().points;
+        self.state().resumed = resumed;
+        let points_per_part = POINTS_PER_THREAD * self.arguments.jobs.threads() as u64;
         for node in &survey.nodes {
             let mut from = done_until.get(&node.node).copied().unwrap_or(node.points.start);
             while from < node.points.end {
-                let points = from..node.points.end.min(from + points_a_part);
+                let points = from..node.points.end.min(from + points_per_part);
                 from = points.end;
-                if !self.part(&survey, node.node, points, &journal) {
+                if !self.run_part(&survey, node.node, points, &journal) {
                     return Ok(false);
                 }
             }
@@ -225,28 +227,28 @@ impl<'a> Sweep<'a> {
     }
 
     /// Sweeps and journals one part. Returns whether to continue.
-    fn part(&self, survey: &Survey, node: NodeId, points: Range<u64>, journal: &File) -> bool {
+    fn run_part(&self, survey: &Survey, node: NodeId, points: Range<u64>, journal: &File) -> bool {
         let (tally, stopped) =
             sweep::explore(&self.plan, survey, &self.settings, node, points.clone(), &mut &*self);
         if stopped.is_some() {
             // Keep the findings but not the counts, which a resumed sweep would repeat.
-            self.known().tally.add(Tally { levels: Vec::new(), ..tally });
-            self.known().stopped = stopped;
+            self.state().tally.add(Tally { levels: Vec::new(), ..tally });
+            self.state().stopped = stopped;
             return false;
         }
-        let tested = std::mem::take(&mut self.known().tested_in_part);
+        let tested = std::mem::take(&mut self.state().tested_in_part);
         let part = Part { node, points, tally, tested };
-        let written = write_down(journal, &part);
-        let mut known = self.known();
-        known.add(part);
-        known.unwritten = written.err().map(|error| error.to_string());
-        let broken = match known.broken {
+        let written = append_part(journal, &part);
+        let mut state = self.state();
+        state.add(part);
+        state.unwritten = written.err().map(|error| error.to_string());
+        let broken = match state.broken {
             0 => String::new(),
             broken => format!(", {broken} runs violated an invariant"),
         };
-        let points = format!("{} of {} points{broken}", count(known.points), count(survey.points()));
-        self.progress.at(known.runs, &points);
-        known.unwritten.is_none()
+        let points = format!("{} of {} points{broken}", count(state.points), count(survey.points()));
+        self.progress.at(state.runs, &points);
+        state.unwritten.is_none()
     }
 
     /// An empty sweep is an error, because it would always pass.
@@ -261,7 +263,7 @@ impl<'a> Sweep<'a> {
     }
 }
 
-impl Known {
+impl SweepState {
     fn add(&mut self, part: Part) {
         self.points += part.points.end - part.points.start;
         self.tally.add(part.tally);
@@ -269,10 +271,10 @@ impl Known {
     }
 }
 
-/// Runs of a sweep on all cores.
+/// Executes the runs of a sweep in parallel.
 impl Runner for &Sweep<'_> {
     fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<Done, RunError>>> {
-        if self.arguments.first && self.known().broken > 0 {
+        if self.arguments.first && self.state().broken > 0 {
             return None;
         }
         let work = |worker, job: &Job| {
@@ -290,23 +292,23 @@ impl Runner for &Sweep<'_> {
         if self.monitor.is_stopped() {
             return None;
         }
-        let mut known = self.known();
+        let mut state = self.state();
         for (_, tested) in all.iter().flatten() {
-            known.tested_in_part.add(tested);
+            state.tested_in_part.add(tested);
         }
         let all: Vec<_> = all.into_iter().map(|result| result.map(|(done, _)| done)).collect();
-        known.runs += all.len() as u64;
+        state.runs += all.len() as u64;
         let broken = all.iter().flatten().filter(|done| !done.violations.is_empty());
-        known.broken += broken.count() as u64;
+        state.broken += broken.count() as u64;
         Some(all)
     }
 }
 
-/// One part that is done.
+/// A finished range of one node's crash points. Each is one line of the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
     pub node: NodeId,
-    /// Its points, by number.
+    /// The numbers of the crash points.
     pub points: Range<u64>,
     pub tally: Tally,
     #[serde(default)]
@@ -330,10 +332,12 @@ fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> Stri
     format!("sweep-{}.journal", groundhog_reports::hex(&hash.finalize()[..8]))
 }
 
-/// Opens a journal, or begins one. Gives what was done already.
-fn opened(path: &Path) -> io::Result<(File, Vec<Part>)> {
+/// Opens or creates a journal, and returns the finished parts. A torn last line is removed.
+fn open_journal(path: &Path) -> io::Result<(File, Vec<Part>)> {
     let file = OpenOptions::new().create(true).append(true).open(path)?;
-    let (text, mut parts, mut length) = (fs::read(path)?, Vec::new(), 0);
+    let text = fs::read(path)?;
+    let mut parts = Vec::new();
+    let mut length = 0;
     for line in text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
         let Ok(part) = serde_json::from_slice(line) else { break };
         parts.push(part);
@@ -343,7 +347,7 @@ fn opened(path: &Path) -> io::Result<(File, Vec<Part>)> {
     Ok((file, parts))
 }
 
-fn write_down(mut journal: &File, part: &Part) -> io::Result<()> {
+fn append_part(mut journal: &File, part: &Part) -> io::Result<()> {
     journal.write_all((serde_json::to_string(part)? + "\n").as_bytes())
 }
 
@@ -356,21 +360,21 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_back_and_gone_on_with_and_a_torn_line_is_written_over() {
+    fn a_reopened_journal_keeps_complete_lines_and_drops_a_torn_one() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("a.journal");
-        let (first, none) = opened(&path).expect("a journal");
+        let (first, none) = open_journal(&path).expect("a journal");
         assert!(none.is_empty());
         for from in [0, 4, 8] {
-            write_down(&first, &part(from)).expect("written");
+            append_part(&first, &part(from)).expect("written");
         }
         drop(first);
         let text = fs::read_to_string(&path).expect("text");
         for torn in [&text[..text.len() - 3], &text[..text.len() - 1]] {
             fs::write(&path, torn).expect("written");
-            let (again, parts) = opened(&path).expect("a journal");
+            let (again, parts) = open_journal(&path).expect("a journal");
             assert_eq!(parts, [part(0), part(4)]);
-            write_down(&again, &part(8)).expect("written");
+            append_part(&again, &part(8)).expect("written");
             assert_eq!(fs::read_to_string(&path).expect("text"), text);
         }
     }

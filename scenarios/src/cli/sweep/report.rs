@@ -1,6 +1,6 @@
 //! Reports the results of a sweep.
 
-use super::{Known, Sweep};
+use super::{Sweep, SweepState};
 use crate::runner::campaign::monitor::{GiveUp, Reason};
 use crate::runner::diagnosis;
 use crate::runner::exit::{Unwritten, print_with_statistics};
@@ -20,18 +20,18 @@ use groundhog_sim::protection;
 use groundhog_sim::tested::Caller;
 use std::path::PathBuf;
 
-/// Failing points that are cut down after one sweep, at most.
-const MOST_CUT_DOWN: usize = 5;
+/// The maximum number of findings that one sweep shrinks.
+const MAX_SHRUNK: usize = 5;
 
 /// One way to fail: the most severe invariant, its first failing point, and the other invariants.
 struct Finding<'k> {
     invariant: &'static str,
     also: Vec<&'static str>,
-    place: Place<'k>,
+    location: Location<'k>,
 }
 
 #[derive(Clone, Copy)]
-enum Place<'k> {
+enum Location<'k> {
     /// The swept plan fails without an added crash.
     Plan(&'k Violation),
     Point(&'k Broken),
@@ -40,26 +40,27 @@ enum Place<'k> {
 impl Sweep<'_> {
     /// Writes and reports failing plans. They are shrunk only if `give_up` is set.
     pub fn finish(&self, reason: Option<&Reason>, give_up: Option<GiveUp<'_>>) -> Exit {
-        let (known, mut unwritten) = (self.known().clone(), Unwritten::default());
-        // The worst comes last.
-        let findings = self.findings(&known);
+        let state = self.state().clone();
+        let mut unwritten = Unwritten::default();
+        // The most severe finding comes last.
+        let findings = self.findings(&state);
         let findings = findings.iter().enumerate().rev();
         let points = findings
             .flat_map(|(index, finding)| self.of_finding(index + 1, finding, give_up, &mut unwritten))
             .collect();
-        let mut failures = self.failures(&known, reason, points);
+        let mut failures = self.failures(&state, reason, points);
         if failures.is_empty() && self.plan.actions.is_empty() {
             let saw = "the plan has no action, so no message is sent";
             failures.push(Failure::new(Exit::NothingChecked, self.target.scenario(), saw));
         }
         unwritten.tell(&mut failures);
         let exit = exit(&failures);
-        let untested = if exit == Exit::Passed { known.tested.untested(Caller::Sweep) } else { Vec::new() };
+        let untested = if exit == Exit::Passed { state.tested.untested(Caller::Sweep) } else { Vec::new() };
         print_with_statistics(&failures, self.arguments.json, || {
             if self.arguments.json {
-                let ran_every_image = known.tally.levels.iter().all(|level| level.beyond == 0);
+                let ran_every_image = state.tally.levels.iter().all(|level| level.beyond == 0);
                 let is_complete =
-                    ran_every_image && known.stopped.is_none() && known.points == known.survey.points();
+                    ran_every_image && state.stopped.is_none() && state.points == state.survey.points();
                 let mut summary = serde_json::json!({
                     "scenario": self.target.scenario(),
                     "seed": self.plan.seed,
@@ -69,10 +70,10 @@ impl Sweep<'_> {
                     "verdict": exit,
                     "exit_code": exit.code(),
                     "failures": failures,
-                    "points": { "done": known.points, "of": known.survey.points(), "resumed": known.resumed },
-                    "nodes": known.survey.nodes,
-                    "depths": known.tally.levels,
-                    "runs": known.tally.runs(),
+                    "points": { "done": state.points, "of": state.survey.points(), "resumed": state.resumed },
+                    "nodes": state.survey.nodes,
+                    "depths": state.tally.levels,
+                    "runs": state.tally.runs(),
                     "real_time_ms": u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX),
                 });
                 if !untested.is_empty() {
@@ -80,39 +81,40 @@ impl Sweep<'_> {
                 }
                 text::json(&summary);
             } else {
-                text::out(&self.lines(&known, &exit.coloured(text::colour())));
+                text::out(&self.lines(&state, &exit.coloured(text::colour())));
                 text::not_tested(&untested);
             }
         })
     }
 
     /// The findings, most severe first. Points whose runs violate a common invariant are one finding.
-    fn findings<'k>(&self, known: &'k Known) -> Vec<Finding<'k>> {
-        let mut places = Vec::new();
+    fn findings<'k>(&self, state: &'k SweepState) -> Vec<Finding<'k>> {
+        let mut locations = Vec::new();
         for invariant in protection::invariants().iter().map(|invariant| invariant.id) {
-            let without_crash = known.survey.broken.iter().find(|violation| violation.invariant == invariant);
-            places.extend(without_crash.map(|violation| (invariant, Place::Plan(violation))));
-            places.extend(known.tally.broken.get(invariant).map(|broken| (invariant, Place::Point(broken))));
+            let without_crash = state.survey.broken.iter().find(|violation| violation.invariant == invariant);
+            locations.extend(without_crash.map(|violation| (invariant, Location::Plan(violation))));
+            locations
+                .extend(state.tally.broken.get(invariant).map(|broken| (invariant, Location::Point(broken))));
         }
-        let violated = |(invariant, place): &(&'static str, Place<'_>)| {
-            let violations = match place {
-                Place::Plan(_) => known.survey.broken.clone(),
-                Place::Point(_) if self.monitor.is_stopped() => Vec::new(),
-                Place::Point(broken) => {
+        let violated = |(invariant, location): &(&'static str, Location<'_>)| {
+            let violations = match location {
+                Location::Plan(_) => state.survey.broken.clone(),
+                Location::Point(_) if self.monitor.is_stopped() => Vec::new(),
+                Location::Point(broken) => {
                     let outcome = simulate(&self.plan_of(broken), &self.manner());
                     outcome.map(|outcome| outcome.violations).unwrap_or_default()
                 }
             };
             violations.iter().map(|violation| violation.invariant).chain([*invariant]).collect()
         };
-        let finding = |group: Vec<(&'static str, Place<'k>)>| {
-            let (invariant, place) = group[0];
+        let finding = |group: Vec<(&'static str, Location<'k>)>| {
+            let (invariant, location) = group[0];
             let mut also: Vec<_> =
                 group.iter().map(|(other, _)| *other).filter(|other| *other != invariant).collect();
             also.dedup();
-            Finding { invariant, also, place }
+            Finding { invariant, also, location }
         };
-        overlap::groups(places, violated).into_iter().map(finding).collect()
+        overlap::groups(locations, violated).into_iter().map(finding).collect()
     }
 
     /// The swept plan with the crashes of a failing point.
@@ -133,9 +135,9 @@ impl Sweep<'_> {
         )
     }
 
-    /// Everything that failed, the failing `points` among it.
-    fn failures(&self, known: &Known, reason: Option<&Reason>, points: Vec<Failure>) -> Vec<Failure> {
-        let Known { survey, tally, .. } = known;
+    /// All failures of the sweep: the failing `points`, and anything that left it incomplete.
+    fn failures(&self, state: &SweepState, reason: Option<&Reason>, points: Vec<Failure>) -> Vec<Failure> {
+        let SweepState { survey, tally, .. } = state;
         let run = self.run_command();
         let mut failures = points;
         let mut incomplete = |what: &str, saw: String, repeat: &str| {
@@ -143,7 +145,7 @@ impl Sweep<'_> {
         };
         let again = this_call();
         for (what, broken) in [(diagnosis::abort_subject(), &tally.failed), ("polls", &tally.cut)] {
-            broken.iter().for_each(|broken| incomplete(what, first_of(broken), &again));
+            broken.iter().for_each(|broken| incomplete(what, describe_first(broken), &again));
         }
         let beyond: u64 = tally.levels.iter().map(|level| level.beyond).sum();
         if beyond > 0 && !self.arguments.allow_sampling {
@@ -153,7 +155,7 @@ impl Sweep<'_> {
                 format!("{} crashes have more than {most} possible disk images; {advice}", count(beyond));
             incomplete("images", saw, &again);
         }
-        match (&known.stopped, reason) {
+        match (&state.stopped, reason) {
             (Some(Stopped::Cut(cut)), _) => {
                 incomplete("the plan itself", format!("the run was stopped early: {cut:?}"), &run);
             }
@@ -161,13 +163,13 @@ impl Sweep<'_> {
                 incomplete(diagnosis::abort_subject(), stopped.to_string(), &run);
             }
             (Some(Stopped::Interrupted) | None, Some(reason)) => {
-                let done = format!("{} of {} points", count(known.points), count(survey.points()));
+                let done = format!("{} of {} points", count(state.points), count(survey.points()));
                 let (what, saw) = reason.words(&done, |_| self.target.scenario());
                 incomplete(what, format!("{saw}; repeat the command to resume"), &again);
             }
             (Some(Stopped::Interrupted) | None, None) => {}
         }
-        failures.extend(known.unwritten.as_ref().map(|why| {
+        failures.extend(state.unwritten.as_ref().map(|why| {
             let saw = format!("not written, so the sweep ended early: {why}");
             Failure::new(Exit::Wrong, "journal", saw).repeat(again)
         }));
@@ -182,26 +184,26 @@ impl Sweep<'_> {
         give_up: Option<GiveUp<'_>>,
         unwritten: &mut Unwritten,
     ) -> Vec<Failure> {
-        let Finding { invariant, also, place } = finding;
+        let Finding { invariant, also, location } = finding;
         let folder = self.folder.path();
-        let (plan, saw, found, repeat) = match place {
-            Place::Plan(violation) => {
+        let (plan, saw, found, repeat) = match location {
+            Location::Plan(violation) => {
                 (self.plan.clone(), saw(violation), "without an added crash".to_owned(), self.run_command())
             }
-            Place::Point(broken) => {
+            Location::Point(broken) => {
                 let plan = Plan { shows: Some((*invariant).to_owned()), ..self.plan_of(broken) };
                 let written =
                     unwritten.take(write_files(folder, &[(format!("sweep-{number}.json"), plan.to_json())]));
                 let replay = |written: Vec<PathBuf>| {
                     with_program(command(["replay", &written[0].display().to_string()]))
                 };
-                let found = format!("{}; {}", deaths(broken), counted(broken.runs, "run"));
+                let found = format!("{}; {}", describe_crashes(broken), counted(broken.runs, "run"));
                 (plan, broken.saw.clone(), found, written.map_or_else(this_call, replay))
             }
         };
         let mut failure = Failure::new(Exit::Broken, *invariant, saw).repeat(&repeat);
         let budget = self.arguments.jobs.budget();
-        let give_up = give_up.filter(|_| number <= MOST_CUT_DOWN);
+        let give_up = give_up.filter(|_| number <= MAX_SHRUNK);
         let smallest =
             give_up.map(|give_up| Smallest::of(shrink(&plan, invariant, None, &budget, give_up), folder));
         let mut unshrunk = None;
@@ -210,14 +212,14 @@ impl Sweep<'_> {
                 unshrunk = Explanation::attempt(&plan, invariant, &self.manner());
             }
             let explanation = unshrunk.as_ref().or_else(|| smallest.as_ref()?.explanation());
-            let known = explanation.and_then(Explanation::diagnosis);
-            failure.details = diagnosis::details(&plan, invariant, known, Some(folder));
+            let known_diagnosis = explanation.and_then(Explanation::diagnosis);
+            failure.details = diagnosis::details(&plan, invariant, known_diagnosis, Some(folder));
         }
         if let Some(explanation) = &unshrunk {
             failure = explanation.add_to(failure);
         }
         if let Some(smallest) = &smallest {
-            failure = smallest.told(failure, self.plan.bugs.is_empty());
+            failure = smallest.add_to(failure, self.plan.bugs.is_empty());
         }
         let explanation = unshrunk.as_ref().or_else(|| smallest.as_ref()?.explanation());
         let failure = also_broke(failure.detail("first found", found), also, explanation);
@@ -226,12 +228,12 @@ impl Sweep<'_> {
         flaky.into_iter().chain([failure]).collect()
     }
 
-    fn lines(&self, known: &Known, verdict: &str) -> String {
-        let Known { survey, tally, .. } = known;
+    fn lines(&self, state: &SweepState, verdict: &str) -> String {
+        let SweepState { survey, tally, .. } = state;
         let nodes: Vec<String> = self.settings.nodes.iter().map(|node| node.0.to_string()).collect();
         let of_nodes =
             if nodes.is_empty() { String::new() } else { format!(" of node {}", nodes.join(" and ")) };
-        let (done, of) = (count(known.points), count(survey.points()));
+        let (done, of) = (count(state.points), count(survey.points()));
         let seed = self.target.drawn().map_or_else(String::new, |_| format!("   seed {}", self.plan.seed));
         let scenario = self.target.scenario();
         let is_sampled = tally.levels.iter().any(|level| level.beyond > 0);
@@ -263,7 +265,7 @@ impl Sweep<'_> {
             item(["images", "recovery"][depth.min(1)], text);
         }
         let real = real(self.began.elapsed());
-        let resumed = match known.resumed {
+        let resumed = match state.resumed {
             0 => String::new(),
             resumed => format!(", {} points resumed from the journal", count(resumed)),
         };
@@ -272,13 +274,13 @@ impl Sweep<'_> {
     }
 }
 
-/// The deaths that lead to what was found first.
-fn deaths(broken: &Broken) -> String {
+/// Describes the crashes of the first failing point.
+fn describe_crashes(broken: &Broken) -> String {
     let deaths: Vec<String> = broken.deaths.iter().map(ToString::to_string).collect();
     deaths.join(", then ")
 }
 
-/// What was found first, where, and how often in all.
-fn first_of(broken: &Broken) -> String {
-    format!("{} ({}; {})", broken.saw, deaths(broken), counted(broken.runs, "run"))
+/// Describes the first failure, its crashes and the number of failing runs.
+fn describe_first(broken: &Broken) -> String {
+    format!("{} ({}; {})", broken.saw, describe_crashes(broken), counted(broken.runs, "run"))
 }

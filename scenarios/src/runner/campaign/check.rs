@@ -3,7 +3,7 @@
 //! Nondeterministic runs may diverge at a different point each time, so the first differing event is found with a new
 //! pair of runs in lockstep. The child exits with its parent.
 
-use super::monitor::LOOK_EVERY;
+use super::monitor::POLL_INTERVAL;
 use crate::support::external;
 use crate::support::print::text::id;
 use crate::support::simulate::{self, Invariants, Manner};
@@ -26,8 +26,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 
-/// Pairs of runs that are compared event by event, at most, until one pair differs.
-const MOST_PAIRS: u32 = 5;
+/// The maximum number of lockstep pairs to run in search of a differing event.
+const MAX_PAIRS: u32 = 5;
 
 /// The arguments of the child process. It reads the plan from standard input.
 #[derive(Args)]
@@ -46,51 +46,53 @@ pub struct Arguments {
 /// The child's result.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Said {
+enum ChildResult {
     Outcome { fingerprint: String, checkpoints: Vec<[u8; 8]>, figures: BTreeMap<String, String> },
     Failed(String),
 }
 
 /// Reruns `plan` in a child process and returns any difference from `outcome`.
-pub fn again(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Option<Failure>> {
+pub fn rerun_and_compare(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Option<Failure>> {
     let program = super::executable::path()?;
-    let (process, input) = started(&program, plan, manner, false)?;
-    let output = heard(process, input, &manner.stop)?;
-    let whose = whose(plan);
+    let (process, input) = start_child(&program, plan, manner, false)?;
+    let output = wait_for_output(process, input, &manner.stop)?;
+    let run_name = run_name(plan);
     let (fingerprint, checkpoints, figures) = match records(&output.stdout[..]).last() {
-        Some(Said::Outcome { fingerprint, checkpoints, figures }) => (fingerprint, checkpoints, figures),
-        Some(Said::Failed(there)) => return Ok(Some(of_outcome(&whose, there))),
-        None => return Err(answered(&output.status, String::from_utf8_lossy(&output.stderr).trim())),
+        Some(ChildResult::Outcome { fingerprint, checkpoints, figures }) => {
+            (fingerprint, checkpoints, figures)
+        }
+        Some(ChildResult::Failed(there)) => return Ok(Some(of_outcome(&run_name, there))),
+        None => return Err(child_error(&output.status, String::from_utf8_lossy(&output.stderr).trim())),
     };
     if fingerprint == hex(&outcome.fingerprint) {
-        return Ok(first_unlike(&outcome.values(), &figures).map(|unlike| of_figure(&whose, unlike)));
+        return Ok(first_unlike(&outcome.values(), &figures).map(|unlike| of_figure(&run_name, unlike)));
     }
-    for _ in 0..MOST_PAIRS {
+    for _ in 0..MAX_PAIRS {
         let difference = event_by_event(&program, plan, manner)?;
         if difference.is_some() || manner.stop.load(Ordering::Relaxed) {
             return Ok(difference);
         }
     }
-    // Equal checkpoints and unlike fingerprints cannot be: the last checkpoint covers every event.
+    // Different fingerprints imply a different checkpoint, because the last checkpoint covers every event.
     let among = first_unlike_interval(&outcome.checkpoints, &checkpoints).unwrap_or(0..outcome.events);
     let among = format!("events {} to {}", count(among.start), count(among.end.saturating_sub(1)));
-    let failure = not_the_same(format!("{whose}, intermittently"))
+    let failure = nondeterminism_failure(format!("{run_name}, intermittently"))
         .detail("first", format!("two runs diverged within {among}"))
-        .detail("then", format!("{MOST_PAIRS} further pairs of runs were identical, event by event"));
+        .detail("then", format!("{MAX_PAIRS} further pairs of runs were identical, event by event"));
     Ok(Some(with_usual_causes(failure)))
 }
 
 /// Waits for the child's output. Setting `stop` closes its input, which ends it.
-fn heard(process: Child, input: ChildStdin, stop: &AtomicBool) -> io::Result<Output> {
+fn wait_for_output(process: Child, input: ChildStdin, stop: &AtomicBool) -> io::Result<Output> {
     std::thread::scope(|scope| {
-        let (hearing, is_over) = mpsc::channel::<()>();
+        let (waiting, is_over) = mpsc::channel::<()>();
         scope.spawn(move || {
             let _open = input;
             while !stop.load(Ordering::Relaxed)
-                && is_over.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout)
+                && is_over.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout)
             {}
         });
-        let _hearing = hearing;
+        let _waiting = waiting;
         process.wait_with_output()
     })
 }
@@ -111,49 +113,54 @@ fn write_record(output: &mut impl Write, record: &impl Serialize) -> io::Result<
     output.write_all(&line)
 }
 
-fn whose(plan: &Plan) -> String {
+fn run_name(plan: &Plan) -> String {
     format!("{} seed {}", plan.scenario, plan.seed)
 }
 
-fn answered(status: &std::process::ExitStatus, said: &str) -> io::Error {
-    io::Error::other(format!("the second process ended with {status}: {said}"))
+fn child_error(status: &std::process::ExitStatus, message: &str) -> io::Error {
+    io::Error::other(format!("the second process ended with {status}: {message}"))
 }
 
 /// Runs the plan in lockstep here and in `program`. Returns `None` if the runs are identical or were interrupted.
 pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Result<Option<Failure>> {
-    let (mut process, input) = started(program, plan, manner, true)?;
+    let (mut process, input) = start_child(program, plan, manner, true)?;
     let events =
         records::<RecordedEvent>(BufReader::new(process.stdout.take().expect("its output is piped")));
-    let (asked, enough) = (Arc::clone(&manner.stop), Arc::new(AtomicBool::new(false)));
-    let here = Manner { stop: Arc::clone(&enough), ..manner.clone() };
+    let (stop_requested, stop_here) = (Arc::clone(&manner.stop), Arc::new(AtomicBool::new(false)));
+    let here = Manner { stop: Arc::clone(&stop_here), ..manner.clone() };
     let run = simulate::gather(plan, &here, Lockstep::beside(events), move |lockstep, line| {
-        if !lockstep.event(line) || asked.load(Ordering::Relaxed) {
-            enough.store(true, Ordering::Relaxed);
+        if !lockstep.event(line) || stop_requested.load(Ordering::Relaxed) {
+            stop_here.store(true, Ordering::Relaxed);
         }
     });
     // Whether the child's output ended first, because its run finished or it crashed.
-    let mut said_all = false;
+    let mut child_ended_first = false;
     let difference = match run {
         _ if manner.stop.load(Ordering::Relaxed) => None,
         Ok((_, lockstep)) => lockstep.end().map(|divergence| {
-            said_all = divergence.right.is_none();
-            with_usual_causes(of_event(&whose(plan), &divergence))
+            child_ended_first = divergence.right.is_none();
+            with_usual_causes(of_event(&run_name(plan), &divergence))
         }),
-        Err(error) => Some(of_outcome(&whose(plan), error.to_string())),
+        Err(error) => Some(of_outcome(&run_name(plan), error.to_string())),
     };
-    if !said_all {
+    if !child_ended_first {
         // Closing its input ends the process. Unlike a kill, this lets it clean up after an external program.
         drop(input);
     }
     let status = process.wait()?;
-    if said_all && !status.success() {
-        return Err(answered(&status, "it may not support this plan"));
+    if child_ended_first && !status.success() {
+        return Err(child_error(&status, "it may not support this plan"));
     }
     Ok(difference)
 }
 
-/// The process, and the input that ends it when it is closed.
-fn started(program: &Path, plan: &Plan, manner: &Manner, events: bool) -> io::Result<(Child, ChildStdin)> {
+/// Starts the child and sends it the plan. Closing the returned input ends the child.
+fn start_child(
+    program: &Path,
+    plan: &Plan,
+    manner: &Manner,
+    events: bool,
+) -> io::Result<(Child, ChildStdin)> {
     let mut command = Command::new(program);
     let polls = manner.max_polls.to_string();
     command.args(["say-checkpoints", "--max-polls", &polls, "--invariants", &id(&manner.invariants)]);
@@ -201,19 +208,19 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         });
         return Ok(Exit::Passed);
     }
-    let said = simulate::simulate(&plan, &manner).map_or_else(
-        |error| Said::Failed(error.to_string()),
-        |outcome| Said::Outcome {
+    let reply = simulate::simulate(&plan, &manner).map_or_else(
+        |error| ChildResult::Failed(error.to_string()),
+        |outcome| ChildResult::Outcome {
             fingerprint: hex(&outcome.fingerprint),
             figures: outcome.values(),
             checkpoints: outcome.checkpoints,
         },
     );
-    write_record(&mut output, &said)?;
+    write_record(&mut output, &reply)?;
     Ok(Exit::Passed)
 }
 
-pub fn not_the_same(saw: String) -> Failure {
+pub fn nondeterminism_failure(saw: String) -> Failure {
     Failure::new(Exit::NotDeterministic, "not deterministic", saw)
 }
 
@@ -231,25 +238,25 @@ pub fn with_usual_causes(failure: Failure) -> Failure {
 }
 
 /// Reports that only one of the runs produced an outcome.
-fn of_outcome(whose: &str, there: String) -> Failure {
-    let failure = not_the_same(format!("{whose}, only one run has an outcome"));
+fn of_outcome(run_name: &str, there: String) -> Failure {
+    let failure = nondeterminism_failure(format!("{run_name}, only one run has an outcome"));
     with_usual_causes(failure.detail("here", "an outcome").detail("there", there))
 }
 
 /// Reports identical events with different metrics, which is a bug in the ledger.
-fn of_figure(whose: &str, Unlike { name, left, right }: Unlike) -> Failure {
+fn of_figure(run_name: &str, Unlike { name, left, right }: Unlike) -> Failure {
     let value = |value: Option<String>| value.unwrap_or_else(|| "nothing".to_owned());
-    let saw = format!("{whose}: identical events, but different metrics");
+    let saw = format!("{run_name}: identical events, but different metrics");
     let failure = Failure::new(Exit::NotDeterministic, "defect of the ledger", saw);
     failure.detail("figure", name).detail("here", value(left)).detail("there", value(right))
 }
 
-type Place<'p> = &'p dyn Fn(&RecordedEvent) -> String;
+type DescribeEvent<'p> = &'p dyn Fn(&RecordedEvent) -> String;
 
 /// Reports the first differing event.
-pub fn of_event(whose: &str, Divergence { index, left, right }: &Divergence) -> Failure {
-    let mut failure = not_the_same(format!("{whose}, at event {}", count(*index)));
-    // To the nanosecond: less would hide where two runs part.
+pub fn of_event(run_name: &str, Divergence { index, left, right }: &Divergence) -> Failure {
+    let mut failure = nondeterminism_failure(format!("{run_name}, at event {}", count(*index)));
+    // Print nanoseconds, because a coarser time could hide the divergence.
     let time =
         |event: &RecordedEvent| format!("{}.{:09} s", event.at.0 / 1_000_000_000, event.at.0 % 1_000_000_000);
     let node = |event: &RecordedEvent| match (event.node, event.life) {
@@ -258,10 +265,10 @@ pub fn of_event(whose: &str, Divergence { index, left, right }: &Divergence) -> 
         (None, _) => "none".to_owned(),
     };
     let task = |event: &RecordedEvent| event.task.clone();
-    let places: [(_, _, Place<'_>); 3] =
+    let fields: [(_, _, DescribeEvent<'_>); 3] =
         [("time", "time there", &time), ("node", "node there", &node), ("task", "task there", &task)];
-    for (label, label_there, place) in places {
-        failure = match (left.as_ref().map(place), right.as_ref().map(place)) {
+    for (label, label_there, describe) in fields {
+        failure = match (left.as_ref().map(describe), right.as_ref().map(describe)) {
             (Some(here), Some(there)) if here != there => {
                 failure.detail(label, here).detail(label_there, there)
             }
@@ -303,7 +310,7 @@ mod tests {
         }
     }
 
-    fn told(left: Option<RecordedEvent>, right: Option<RecordedEvent>) -> Vec<(&'static str, String)> {
+    fn details_of(left: Option<RecordedEvent>, right: Option<RecordedEvent>) -> Vec<(&'static str, String)> {
         let failure = of_event("crash-mid-batch seed 7", &Divergence { index: 2_314, left, right });
         assert_eq!((failure.exit, failure.what.as_str()), (Exit::NotDeterministic, "not deterministic"));
         assert_eq!(failure.saw, "crash-mid-batch seed 7, at event 2,314");
@@ -315,19 +322,19 @@ mod tests {
     }
 
     #[test]
-    fn an_event_is_told_with_what_both_sides_share_said_once() {
+    fn a_divergence_reports_shared_details_once() {
         let one = recorded(412_345_678, "send  one", &[1, 2]);
         let same =
             [("time", "0.412345678 s"), ("node", "3, incarnation 1"), ("task", "sender of application")];
         let other = recorded(412_345_678, "send  other", &[1, 3]);
         let sides = [("here", "send  one"), ("there", "send  other")];
-        assert_eq!(told(Some(one.clone()), Some(other)), expected(&[&same[..], &sides].concat()));
+        assert_eq!(details_of(Some(one.clone()), Some(other)), expected(&[&same[..], &sides].concat()));
         let over = [("here", "send  one"), ("there", "no event: the run had ended")];
-        assert_eq!(told(Some(one.clone()), None), expected(&[&same[..], &over].concat()));
+        assert_eq!(details_of(Some(one.clone()), None), expected(&[&same[..], &over].concat()));
         let mut later = recorded(500_000_000, "send  one", &[1, 3]);
         later.task = "reader of control from node 2".to_owned();
         assert_eq!(
-            told(Some(one), Some(later)),
+            details_of(Some(one), Some(later)),
             expected(&[
                 ("time", "0.412345678 s"),
                 ("time there", "0.500000000 s"),
@@ -342,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn a_figure_is_named_with_both_values_and_is_a_defect_of_the_ledger() {
+    fn a_differing_metric_is_reported_with_both_values_as_a_ledger_defect() {
         let unlike = Unlike { name: "messages intended".to_owned(), left: Some("3".to_owned()), right: None };
         let failure = of_figure("a seed 1", unlike);
         assert_eq!(failure.what, "defect of the ledger");

@@ -30,10 +30,10 @@ pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }
 
-/// What is run, and how.
+/// The targets to run and the options of their runs.
 pub struct Campaign {
     pub targets: Vec<Target>,
-    /// Injected bugs switched on.
+    /// The injected bugs to enable.
     pub bugs: Vec<Bug>,
     pub jobs: usize,
     /// How each plan is run.
@@ -43,10 +43,10 @@ pub struct Campaign {
 }
 
 /// An outcome with any determinism failure, or the reason why the plan could not run.
-pub type Ended = Result<(Outcome, Option<Failure>), Box<Failure>>;
+pub type RunResult = Result<(Outcome, Option<Failure>), Box<Failure>>;
 
-/// Why a run was cut short that was told to stop: the monitor knows it.
-fn told_by(monitor: &Monitor) -> Cut {
+/// The cause of a stopped run, according to the monitor.
+fn stop_cause(monitor: &Monitor) -> Cut {
     match monitor.reason() {
         Some(Reason::Memory { limit_bytes, .. }) => Cut::Memory { limit_bytes },
         Some(Reason::RunTime { limit, .. }) => {
@@ -104,7 +104,7 @@ impl Campaign {
                 return None;
             }
             let plan = self.targets[target].plan(seed, &self.bugs);
-            let mut ended = monitor.run(worker, target, plan.seed, || self.one(target, &plan));
+            let mut ended = monitor.run(worker, target, plan.seed, || self.run_one(target, &plan));
             if let Ok((outcome, _)) = &mut ended
                 && outcome.cut == Some(Cut::Interrupted)
             {
@@ -112,7 +112,7 @@ impl Campaign {
                 if !monitor.is_stopped() {
                     return None;
                 }
-                outcome.cut = Some(told_by(monitor));
+                outcome.cut = Some(stop_cause(monitor));
             }
             Some((plan.seed, RunSummary::new(plan, ended, keep_run)))
         };
@@ -148,7 +148,7 @@ impl Campaign {
         self.targets.iter().map(share).collect()
     }
 
-    fn one(&self, target: usize, plan: &Plan) -> Ended {
+    fn run_one(&self, target: usize, plan: &Plan) -> RunResult {
         let failed = |exit, what: &str, saw: String| Box::new(Failure::new(exit, what, saw));
         let outcome = simulate::simulate(plan, &self.manner).map_err(|error| match error {
             RunError::Plan(why) if !self.targets[target].pristine => {
@@ -166,7 +166,7 @@ impl Campaign {
         if !is_checked || !is_repeatable {
             return Ok((outcome, None));
         }
-        match check::again(plan, &outcome, &self.manner) {
+        match check::rerun_and_compare(plan, &outcome, &self.manner) {
             Ok(difference) => Ok((outcome, difference)),
             // The interrupt may have killed the child too.
             Err(_) if self.manner.stop.load(Ordering::Relaxed) => Ok((outcome, None)),
@@ -181,7 +181,7 @@ mod tests {
     use crate::runner::campaign::monitor::Limits;
     use crate::support::target;
 
-    /// Runs two small seeds under a monitor that tells everything to stop at this moment: before all of it, or after.
+    /// Runs two small seeds, with a stop request either before the first or after the last.
     fn runs_stopped(before: bool) -> (bool, u64) {
         let settings = ["nodes=2", "load.bursts=2", "crypto=keyed-hash"];
         let settings = settings.map(|setting| target::setting(setting).expect("it is a setting"));
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_told_to_stop_once_all_runs_are_done_was_not_cut_short() {
+    fn a_stop_after_the_last_run_does_not_cut_the_campaign_short() {
         assert_eq!(runs_stopped(false), (false, 2));
         assert_eq!(runs_stopped(true), (true, 0));
     }

@@ -15,8 +15,8 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// How often somebody looks.
-pub(super) const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// The interval at which stop conditions are polled.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(2);
@@ -31,21 +31,22 @@ const ADDRESS_SPACE_FACTOR: u64 = 4;
 /// Reports partial results before a forced exit, and returns the exit status.
 pub type GiveUp<'a> = &'a (dyn Fn() -> Exit + Sync);
 
-/// Runs `work` while polling `tells`, which returns true once it has requested a stop. After `grace` or a second
+/// Runs `work` while polling `poll_stop`, which returns true once it has requested a stop. After `grace` or a
+/// second
 /// interrupt, calls `give_up` and exits.
 pub fn watched<T>(
     grace: Duration,
-    tells: impl Fn() -> bool + Sync,
+    poll_stop: impl Fn() -> bool + Sync,
     give_up: GiveUp<'_>,
     work: impl FnOnce() -> T,
 ) -> T {
     /// Ensures that only one of several nested watchers reports.
-    static LAST_WORD: Mutex<()> = Mutex::new(());
+    static REPORTER: Mutex<()> = Mutex::new(());
     std::thread::scope(|scope| {
         let (working, is_over) = mpsc::channel();
         scope.spawn(|| {
-            if is_stuck(is_over, grace, &tells, signals::requests) {
-                let _last = LAST_WORD.lock();
+            if is_stuck(is_over, grace, &poll_stop, signals::requests) {
+                let _reporter = REPORTER.lock();
                 let exit = give_up();
                 groundhog_sim::external::shut_down();
                 std::process::exit(exit.code().into());
@@ -57,13 +58,19 @@ pub fn watched<T>(
     })
 }
 
-/// Looks until the work is over, or goes on though it was told to stop.
-fn is_stuck(work: Receiver<()>, grace: Duration, tells: &dyn Fn() -> bool, asked: impl Fn() -> u8) -> bool {
-    let mut told: Option<Instant> = None;
-    while work.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
-        match told {
-            None => told = tells().then(Instant::now),
-            Some(since) if since.elapsed() >= grace || asked() > 1 => return true,
+/// Polls until the work ends. Returns true if it outlasts a stop request by `grace`, or on a second
+/// interrupt.
+fn is_stuck(
+    work: Receiver<()>,
+    grace: Duration,
+    poll_stop: &dyn Fn() -> bool,
+    interrupts: impl Fn() -> u8,
+) -> bool {
+    let mut requested_at: Option<Instant> = None;
+    while work.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+        match requested_at {
+            None => requested_at = poll_stop().then(Instant::now),
+            Some(since) if since.elapsed() >= grace || interrupts() > 1 => return true,
             Some(_) => {}
         }
     }
@@ -114,16 +121,16 @@ impl Limits {
     }
 }
 
-/// Why everything is to stop.
+/// Why all runs must stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {
     /// Ctrl-C, or another of the signals in [`super::signals`].
     Interrupted,
-    /// A run takes longer than its limit.
+    /// A run exceeded its real-time limit.
     RunTime { target: usize, seed: u64, limit: Duration },
-    /// The process holds more memory than its limit.
+    /// The process exceeded its memory limit.
     Memory { bytes: u64, limit_bytes: u64 },
-    /// A run was told to stop, and does not.
+    /// A run ignored a stop request.
     Stuck,
 }
 
@@ -145,12 +152,12 @@ impl Reason {
     }
 }
 
-/// The monitor of many runs.
+/// Tracks the runs in progress, and stops them on a signal or an exceeded limit.
 pub struct Monitor {
     limits: Limits,
     /// Set to stop every run.
     pub stop: Arc<AtomicBool>,
-    /// By worker: which target and seed it runs, and since when.
+    /// The target, seed and start time of each worker's current run.
     runs: Mutex<BTreeMap<usize, (usize, u64, Instant)>>,
     reason: Mutex<Option<Reason>>,
 }
@@ -161,16 +168,16 @@ impl Monitor {
         Self { limits, stop: Arc::default(), runs: Mutex::default(), reason: Mutex::default() }
     }
 
-    /// Listens for requests to end from now on.
+    /// Creates a monitor and installs the signal handlers.
     ///
     /// # Errors
-    /// When the system gives no thread or no signal handler, or cannot enforce the memory limit.
+    /// If the system refuses a thread or a signal handler, or cannot enforce the memory limit.
     pub fn listen(limits: Limits) -> std::io::Result<Self> {
         limits.check_enforceable(resident_bytes().is_some())?;
         signals::listen().map(|()| Self::new(limits.within_address_space()))
     }
 
-    /// Makes one run of a worker under its limit of time.
+    /// Executes one run of a worker under the real-time limit.
     pub fn run<T>(&self, worker: usize, target: usize, seed: u64, run: impl FnOnce() -> T) -> T {
         let runs = || self.runs.lock().expect("watching does not panic");
         runs().insert(worker, (target, seed, Instant::now()));
@@ -180,19 +187,19 @@ impl Monitor {
         done.unwrap_or_else(|panic| resume_unwind(panic))
     }
 
-    /// Why everything was told to stop, if it was.
+    /// The reason for the stop request, if there was one.
     pub fn reason(&self) -> Option<Reason> {
         self.reason.lock().expect("watching does not panic").clone()
     }
 
-    /// Whether everything was told to stop.
+    /// Whether a stop has been requested.
     pub fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
 
     /// Runs `work` under the limits.
     pub fn during<T>(&self, give_up: GiveUp<'_>, work: impl FnOnce() -> T) -> T {
-        watched(GRACE, || self.tells(), give_up, work)
+        watched(GRACE, || self.poll_stop(), give_up, work)
     }
 
     /// Runs `work` and sets `stop` at `end` or on a global stop. An enclosing [`Self::during`] handles hangs.
@@ -203,24 +210,24 @@ impl Monitor {
         give_up: GiveUp<'_>,
         work: impl FnOnce() -> T,
     ) -> T {
-        let tells = || {
+        let poll_stop = || {
             let is_over = Instant::now() >= end || self.is_stopped();
             stop.fetch_or(is_over, Ordering::Relaxed) || is_over
         };
         // Work whose time is already over must not get a head start on the first poll.
-        tells();
-        watched(Duration::MAX, tells, give_up, work)
+        poll_stop();
+        watched(Duration::MAX, poll_stop, give_up, work)
     }
 
-    /// Tells the runs to stop when there is a reason for it.
-    pub fn tells(&self) -> bool {
-        let Some(reason) = self.trouble(signals::is_interrupted()) else { return false };
+    /// Requests a stop if there is a reason to, and returns whether it did.
+    pub fn poll_stop(&self) -> bool {
+        let Some(reason) = self.stop_reason(signals::is_interrupted()) else { return false };
         *self.reason.lock().expect("watching does not panic") = Some(reason);
         self.stop.store(true, Ordering::Relaxed);
         true
     }
 
-    fn trouble(&self, is_interrupted: bool) -> Option<Reason> {
+    fn stop_reason(&self, is_interrupted: bool) -> Option<Reason> {
         if is_interrupted {
             return Some(Reason::Interrupted);
         }
@@ -234,7 +241,7 @@ impl Monitor {
     }
 }
 
-/// What the process holds in memory, where the system says so.
+/// The resident memory of this process, if the system reports it.
 fn resident_bytes() -> Option<u64> {
     memory_stats::memory_stats().map(|stats| stats.physical_mem as u64)
 }
@@ -244,18 +251,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_beyond_its_time_is_named_and_told_to_stop() {
+    fn a_run_over_its_time_limit_is_identified_and_stopped() {
         let monitor = Monitor::new(Limits { run_time: Duration::ZERO, ..Limits::NONE });
-        monitor.run(0, 1, 42, || assert!(monitor.tells() && monitor.is_stopped()));
+        monitor.run(0, 1, 42, || assert!(monitor.poll_stop() && monitor.is_stopped()));
         assert_eq!(monitor.reason(), Some(Reason::RunTime { target: 1, seed: 42, limit: Duration::ZERO }));
     }
 
     #[test]
-    fn nothing_is_told_to_stop_while_all_is_well() {
+    fn no_stop_is_requested_within_the_limits() {
         let monitor = Monitor::new(Limits::NONE);
         monitor.run(0, 0, 1, || ());
-        monitor.during(&|| unreachable!("all is well"), || ());
-        assert!(!monitor.tells() && !monitor.is_stopped());
+        monitor.during(&|| unreachable!("no stop was requested"), || ());
+        assert!(!monitor.poll_stop() && !monitor.is_stopped());
     }
 
     #[test]
@@ -268,14 +275,14 @@ mod tests {
     }
 
     #[test]
-    fn memory_and_interrupts_are_seen() {
+    fn excess_memory_and_interrupts_are_reasons_to_stop() {
         let monitor = Monitor::new(Limits { memory_bytes: 1, ..Limits::NONE });
-        assert!(matches!(monitor.trouble(false), Some(Reason::Memory { limit_bytes: 1, .. })));
-        assert_eq!(monitor.trouble(true), Some(Reason::Interrupted));
+        assert!(matches!(monitor.stop_reason(false), Some(Reason::Memory { limit_bytes: 1, .. })));
+        assert_eq!(monitor.stop_reason(true), Some(Reason::Interrupted));
     }
 
     #[test]
-    fn what_was_told_to_stop_and_does_not_is_given_up_after_its_grace_or_a_second_interrupt() {
+    fn work_that_ignores_a_stop_is_stuck_after_the_grace_period_or_a_second_interrupt() {
         const LONG: Duration = Duration::from_secs(3_600);
         for (grace, interrupts) in [(LONG, 2), (Duration::ZERO, 0)] {
             let (_working, is_over) = mpsc::channel();
@@ -283,15 +290,15 @@ mod tests {
         }
         let (working, is_over) = mpsc::channel::<()>();
         std::thread::scope(|scope| {
-            let looking = scope.spawn(|| is_stuck(is_over, LONG, &|| true, || 1));
-            std::thread::sleep(3 * LOOK_EVERY);
+            let watcher = scope.spawn(|| is_stuck(is_over, LONG, &|| true, || 1));
+            std::thread::sleep(3 * POLL_INTERVAL);
             drop(working);
-            assert!(!looking.join().expect("looking does not panic"), "it stopped in time");
+            assert!(!watcher.join().expect("polling does not panic"), "the work stopped in time");
         });
     }
 
     #[test]
-    fn work_that_is_done_in_time_is_left_alone() {
-        assert_eq!(watched(Duration::ZERO, || false, &|| unreachable!("all is well"), || 7), 7);
+    fn work_that_finishes_in_time_returns_its_result() {
+        assert_eq!(watched(Duration::ZERO, || false, &|| unreachable!("no stop was requested"), || 7), 7);
     }
 }

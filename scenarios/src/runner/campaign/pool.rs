@@ -11,15 +11,16 @@ const AHEAD: usize = 256;
 struct Queue<I, J, T, S> {
     jobs: I,
     delivered: usize,
-    /// Results that are held back.
+    /// Results that wait for those of earlier jobs.
     waiting: BTreeMap<usize, (J, T)>,
     sink: S,
     /// The first panic of a worker. Its result will never arrive, so the other workers must not wait for it.
     panic: Option<Box<dyn Any + Send>>,
 }
 
-/// Does `work` for each of `jobs` on `workers` threads, and hands the results to `sink` in the order of the jobs. `work` is told
-/// its worker's number. `jobs` and `sink` run under the pool's lock, so expensive steps belong in `work`.
+/// Runs `work` for each of `jobs` on `workers` threads, and passes the results to `sink` in job order. `work`
+/// receives its worker's index. `jobs` and `sink` run under the pool's lock, so expensive steps belong in
+/// `work`.
 ///
 /// # Panics
 /// If `jobs`, `work` or `sink` panics, no further job starts, and the panic continues in the caller once running jobs have ended.
@@ -127,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn no_job_is_no_result() {
+    fn an_empty_job_list_produces_no_results() {
         run(
             3,
             std::iter::empty::<()>(),

@@ -3,10 +3,10 @@
 //! The assignment depends only on the seed, so a series can be split. A target that would get no seed also runs the
 //! first one, as does every target in a time-limited series.
 
-/// Seeds of which shares are stated.
-const WHOLE: u128 = 1_000;
+/// The denominator of a share.
+const PER_THOUSAND: u128 = 1_000;
 
-/// Which seeds are run.
+/// A range of seeds to run.
 #[derive(Clone, Copy, Debug)]
 pub struct Seeds {
     pub first: u64,
@@ -15,33 +15,36 @@ pub struct Seeds {
 }
 
 impl Seeds {
-    /// Each run's seed and target, of targets with these shares in thousandths, none of them 0.
+    /// The seed and target index of each run. `shares` are in thousandths, and none is 0.
     pub fn runs(self, shares: Vec<u64>) -> impl Iterator<Item = (u64, usize)> {
         let first = self.first;
         let last = self.count.map_or(u64::MAX, |count| first.saturating_add(count.saturating_sub(1)));
-        let has_none = |target: &usize| taken(shares[*target], first, self.count.unwrap_or(1)) == 0;
+        let has_none = |target: &usize| selected_count(shares[*target], first, self.count.unwrap_or(1)) == 0;
         let left_out: Vec<usize> = (0..shares.len()).filter(has_none).collect();
-        let first_runs =
-            takers(&shares, first).into_iter().chain(left_out.into_iter().map(move |target| (first, target)));
-        first_runs.chain((first..=last).skip(1).flat_map(move |seed| takers(&shares, seed)))
+        let first_runs = runs_of_seed(&shares, first)
+            .into_iter()
+            .chain(left_out.into_iter().map(move |target| (first, target)));
+        first_runs.chain((first..=last).skip(1).flat_map(move |seed| runs_of_seed(&shares, seed)))
     }
 
-    /// How many runs that are, where it is known.
+    /// The number of runs, unless only time limits them.
     pub fn run_count(self, shares: &[u64]) -> Option<u64> {
         let count = self.count?;
-        Some(shares.iter().map(|share| taken(*share, self.first, count).max(1)).sum())
+        Some(shares.iter().map(|share| selected_count(*share, self.first, count).max(1)).sum())
     }
 }
 
-/// The runs that one seed has.
-pub fn takers(shares: &[u64], seed: u64) -> Vec<(u64, usize)> {
-    let takes = |target: &usize| taken(shares[*target], seed, 1) > 0;
+/// The runs of one seed: one for each target whose share selects it.
+pub fn runs_of_seed(shares: &[u64], seed: u64) -> Vec<(u64, usize)> {
+    let takes = |target: &usize| selected_count(shares[*target], seed, 1) > 0;
     (0..shares.len()).filter(takes).map(|target| (seed, target)).collect()
 }
 
 /// How many of `count` seeds a share selects. It selects the last seed of each interval.
-fn taken(share: u64, first: u64, count: u64) -> u64 {
-    let below = |seed: u128| seed / WHOLE * u128::from(share) + seed % WHOLE * u128::from(share) / WHOLE;
+fn selected_count(share: u64, first: u64, count: u64) -> u64 {
+    let below = |seed: u128| {
+        seed / PER_THOUSAND * u128::from(share) + seed % PER_THOUSAND * u128::from(share) / PER_THOUSAND
+    };
     let first = u128::from(first);
     u64::try_from(below(first + u128::from(count)) - below(first)).unwrap_or(u64::MAX)
 }
@@ -61,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_shares_go_seed_by_seed_over_all_targets() {
+    fn full_shares_run_every_target_for_each_seed() {
         let all = (0..3_000).flat_map(|seed| (0..3).map(move |target| (seed, target)));
         assert_eq!(runs(&[1_000; 3], 0, 3_000), all.collect::<Vec<_>>());
     }
@@ -85,14 +88,14 @@ mod tests {
     }
 
     #[test]
-    fn a_series_and_the_one_after_it_have_the_runs_of_both_together() {
+    fn consecutive_series_have_the_same_runs_as_one_long_series() {
         let shares = [1_000, 130, 999];
         let both = [runs(&shares, 0, 17), runs(&shares, 17, 2_345)].concat();
         assert_eq!(both, runs(&shares, 0, 17 + 2_345));
     }
 
     #[test]
-    fn a_series_ends_with_the_last_seed_and_without_a_number_begins_with_every_target() {
+    fn a_series_stops_at_the_largest_seed_and_an_unbounded_one_starts_with_every_target() {
         assert_eq!(runs(&[1_000, 1_000], u64::MAX, 1), [(u64::MAX, 0), (u64::MAX, 1)]);
         let endless = Seeds { first: 2, count: None }.runs(vec![1_000, 100]);
         assert_eq!(endless.take(4).collect::<Vec<_>>(), [(2, 0), (2, 1), (3, 0), (4, 0)]);

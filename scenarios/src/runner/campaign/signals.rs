@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Signals so close to each other are one request: `timeout` sends its signal to the process, and at once to the group that
-/// the process is in.
-const ONE_REQUEST: Duration = Duration::from_millis(200);
+/// Signals within this interval count as one request, because `timeout` signals both the process and its
+/// process group.
+const DEBOUNCE: Duration = Duration::from_millis(200);
 
 static REQUESTS: AtomicU8 = AtomicU8::new(0);
 
@@ -18,12 +18,12 @@ pub fn requests() -> u8 {
     REQUESTS.load(Ordering::Relaxed)
 }
 
-/// Whether somebody asked for an end.
+/// Whether a stop has been requested.
 pub fn is_interrupted() -> bool {
     requests() > 0
 }
 
-/// Counts requests to end from now on, on a thread of its own that never ends.
+/// Starts counting stop requests, on a thread that never ends.
 ///
 /// # Errors
 /// If the system refuses a thread, a file descriptor or a signal handler.
@@ -32,7 +32,7 @@ pub fn listen() -> io::Result<()> {
     drop([UnixStream::pair()?, UnixStream::pair()?, UnixStream::pair()?]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let hang_up = hears_hang_up(&status).unwrap_or_else(child_hears_hang_up).then(SignalKind::hangup);
+    let hang_up = handles_sighup(&status).unwrap_or_else(child_handles_sighup).then(SignalKind::hangup);
     let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hang_up);
     let mut signals = runtime.block_on(async { kinds.map(signal).collect::<io::Result<Vec<_>>>() })?;
     let count = move || {
@@ -40,7 +40,7 @@ pub fn listen() -> io::Result<()> {
         loop {
             runtime.block_on(select_all(signals.iter_mut().map(|signal| Box::pin(signal.recv()))));
             let now = Instant::now();
-            if is_another(last.replace(now), now) {
+            if is_new_request(last.replace(now), now) {
                 REQUESTS.fetch_add(1, Ordering::Relaxed);
             }
         }
@@ -48,13 +48,13 @@ pub fn listen() -> io::Result<()> {
     std::thread::Builder::new().name("groundhog-signals".to_owned()).spawn(count).map(drop)
 }
 
-/// Whether a signal that comes now is another request than the last one.
-fn is_another(last: Option<Instant>, now: Instant) -> bool {
-    last.is_none_or(|last| now.saturating_duration_since(last) > ONE_REQUEST)
+/// Whether a signal at `now` is a new request rather than a duplicate of the last.
+fn is_new_request(last: Option<Instant>, now: Instant) -> bool {
+    last.is_none_or(|last| now.saturating_duration_since(last) > DEBOUNCE)
 }
 
 /// Whether SIGHUP is not ignored, according to `/proc/self/status`. Installing a handler under `nohup` would defeat it.
-fn hears_hang_up(status: &str) -> Option<bool> {
+fn handles_sighup(status: &str) -> Option<bool> {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
     // SIGHUP is signal 1, which is bit 0.
@@ -62,7 +62,7 @@ fn hears_hang_up(status: &str) -> Option<bool> {
 }
 
 /// The same check without `/proc`: a child inherits ignored signals, so it survives its own SIGHUP only under `nohup`.
-fn child_hears_hang_up() -> bool {
+fn child_handles_sighup() -> bool {
     let status = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
     status.is_ok_and(|status| status.code().is_none())
 }
@@ -72,27 +72,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn signals_that_follow_at_once_are_one_request() {
+    fn signals_in_quick_succession_are_one_request() {
         let now = Instant::now();
-        assert!(is_another(None, now));
-        assert!(!is_another(Some(now), now + Duration::from_millis(3)));
-        assert!(is_another(Some(now), now + Duration::from_secs(1)));
+        assert!(is_new_request(None, now));
+        assert!(!is_new_request(Some(now), now + Duration::from_millis(3)));
+        assert!(is_new_request(Some(now), now + Duration::from_secs(1)));
         assert!(
-            !is_another(Some(now + Duration::from_secs(1)), now),
+            !is_new_request(Some(now + Duration::from_secs(1)), now),
             "clocks of threads may differ a little"
         );
     }
 
     #[test]
-    fn a_lost_terminal_is_heard_of_unless_somebody_said_to_ignore_it() {
-        for (status, hears) in [
+    fn sighup_is_handled_unless_it_is_ignored() {
+        for (status, handles) in [
             ("SigBlk:\t0000000000000000\nSigIgn:\t0000000000001000\nSigCgt:\t0\n", Some(true)),
             ("SigIgn:\t0000000000000001\n", Some(false)),
             ("SigIgn:\t0000000000001001\n", Some(false)),
             ("SigIgn:\tno number\n", None),
             ("", None),
         ] {
-            assert_eq!(hears_hang_up(status), hears, "{status:?}");
+            assert_eq!(handles_sighup(status), handles, "{status:?}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Accumulates the results of a campaign in bounded memory.
 
-use super::Ended;
+use super::RunResult;
 use crate::support::external;
 use groundhog_reports::{Failure, Totals};
 use groundhog_sim::explore::shrink::Seen;
@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Lane {
     /// Sums and first failures.
     pub totals: Totals,
-    /// The first seed that none of its runs had yet.
+    /// The seed after the highest one that has finished.
     pub next_seed: u64,
     /// Seeds that were in progress when the campaign stopped. Later seeds may have finished before them.
     #[serde(default)]
@@ -46,7 +46,7 @@ pub(super) struct RunSummary {
 }
 
 impl RunSummary {
-    pub(super) fn new(plan: Plan, ended: Ended, keep_run: bool) -> Result<Self, Box<Failure>> {
+    pub(super) fn new(plan: Plan, ended: RunResult, keep_run: bool) -> Result<Self, Box<Failure>> {
         let (outcome, difference) = ended?;
         let mut violations = BTreeMap::new();
         if plan.protection.is_external() {
@@ -65,9 +65,10 @@ impl RunSummary {
     }
 }
 
+/// The results of a campaign, with one entry per target.
 pub struct Tally {
     pub lanes: Vec<Lane>,
-    /// The run itself, where only one was asked for.
+    /// The plan and outcome, if the command has a single run.
     pub only: Option<(Plan, Outcome)>,
     pub(super) keep_only: bool,
     /// Whether an interrupted run that found nothing is left for a resumed campaign instead of being counted.
@@ -90,7 +91,7 @@ impl Tally {
     }
 
     /// Adds one run. The runs of one target must come in order of seed.
-    pub fn add(&mut self, target: usize, plan: Plan, ended: Ended) {
+    pub fn add(&mut self, target: usize, plan: Plan, ended: RunResult) {
         let seed = plan.seed;
         self.add_summary(target, seed, RunSummary::new(plan, ended, self.keep_only));
     }
@@ -122,7 +123,7 @@ impl Tally {
         self.only = summary.run;
     }
 
-    /// Runs that were made.
+    /// The number of runs so far.
     pub fn runs(&self) -> u64 {
         self.lanes.iter().map(|lane| lane.totals.seeds).sum()
     }

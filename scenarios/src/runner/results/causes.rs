@@ -19,9 +19,9 @@ pub struct Cause {
     pub target: usize,
     pub seed: u64,
     pub violation: Violation,
-    /// How many runs there are.
+    /// The number of failing runs.
     pub seeds: u64,
-    /// What else broke in them.
+    /// The other invariants that they violated.
     pub also: Vec<&'static str>,
 }
 
@@ -80,7 +80,7 @@ mod tests {
     use groundhog_sim::streams::yardstick;
     use groundhog_sim::units::SimTime;
 
-    /// Causes of runs, each of a target and with the invariants that it broke, in their order.
+    /// The causes of these runs, each given as a target and the invariants that it violated, in order.
     fn causes(runs: &[(usize, &[&'static str])], shows: Option<&str>) -> Vec<Cause> {
         let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
         plan.actions.truncate(1);
@@ -111,9 +111,9 @@ mod tests {
             (0, &["store/markers"]),
         ];
         let found = causes(&runs, None);
-        let told: Vec<_> =
+        let reported: Vec<_> =
             found.iter().map(|cause| (cause.invariant, cause.target, cause.seed, cause.seeds)).collect();
-        assert_eq!(told, [("store/markers", 0, 4, 1), (once, 1, 1, 3)]);
+        assert_eq!(reported, [("store/markers", 0, 4, 1), (once, 1, 1, 3)]);
         assert_eq!((found[1].first, &found[1].also), (release, &vec![release, lease]));
         assert_eq!(found[1].violation.saw, "streams/at-most-once in seed 1");
         assert_eq!(causes(&runs[1..2], Some(lease))[0].invariant, lease);

@@ -1,9 +1,9 @@
 //! Converts violations, stopped runs and missed coverage to failures.
 
 use crate::runner::campaign::tally::Lane;
-use crate::runner::corpus::folder_here;
+use crate::runner::corpus::repository_folder;
 use crate::runner::explanation::{Explanation, saw};
-use crate::runner::shrinking::{self, Small};
+use crate::runner::shrinking::{self, ShrunkPlan};
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
@@ -13,7 +13,7 @@ use groundhog_sim::outcome::{Cut, LastPoll, Violation};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
-/// An invariant that was broken.
+/// The failure for a violated invariant.
 pub fn of_violation(violation: &Violation, repeat: impl Into<String>) -> Failure {
     Failure::new(Exit::Broken, violation.invariant, saw(violation)).repeat(repeat)
 }
@@ -25,24 +25,26 @@ pub fn also_broke(failure: Failure, also: &[&str], explanation: Option<&Explanat
     if also.is_empty() { failure } else { failure.detail("also broke", text::first_of(&also, 2)) }
 }
 
-/// What else failed in the runs of one target: plans that cannot be run, runs that differ, runs that were cut short.
-/// `stopped` says that the monitor stopped everything, which is told once.
+/// The failures of one target other than violations: plans that cannot be run, nondeterminism, and runs that
+/// were cut short. If the monitor `stopped` all runs, the caller reports that once, so those runs are
+/// omitted.
 pub fn of_lane(lane: &Lane, stopped: bool, repeat: &dyn Fn(u64) -> String) -> Vec<Failure> {
     let first = lane.failed.iter().chain(&lane.differs);
     let first = first.map(|(seed, failure)| failure.clone().repeat(repeat(*seed)));
-    let is_told = |cut: &&CutTotal| !stopped || matches!(cut.first, Cut::Polls { .. } | Cut::Livelock { .. });
-    let cuts = lane.totals.cuts.values().filter(is_told);
+    let is_reported =
+        |cut: &&CutTotal| !stopped || matches!(cut.first, Cut::Polls { .. } | Cut::Livelock { .. });
+    let cuts = lane.totals.cuts.values().filter(is_reported);
     first.chain(cuts.map(|cut| of_cut(&cut.first, &lane.totals).repeat(repeat(cut.first_seed)))).collect()
 }
 
-/// A run that did not finish.
+/// The failure for a run that did not finish.
 pub fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
     let (what, saw, last) = match cut {
         Cut::Polls { limit, last } => ("polls", format!("more than {} polls", count(*limit)), last),
         Cut::Livelock { limit, last } => {
             ("livelock", format!("{} polls without advancing simulated time", count(*limit)), last)
         }
-        // Why it was stopped is told once for all runs.
+        // The reason for the stop is reported once for all runs.
         _ => ("interrupted", "a run was stopped".to_owned(), &None),
     };
     let failure = Failure::new(Exit::Incomplete, what, format!("{scenario}: {saw}"));
@@ -81,7 +83,7 @@ pub enum Smallest {
     Case {
         words: String,
         violation: Violation,
-        /// Its file; none where it could not be written, which `words` then say.
+        /// The plan file, or `None` if it could not be written. `words` then includes the error.
         path: Option<PathBuf>,
         #[serde(skip)]
         explanation: Option<Box<Explanation>>,
@@ -94,7 +96,7 @@ pub enum Smallest {
 
 impl Smallest {
     /// Writes a shrunk plan to `folder`.
-    pub fn of(shrunk: Result<Small, ShrinkError>, folder: &Path) -> Self {
+    pub fn of(shrunk: Result<ShrunkPlan, ShrinkError>, folder: &Path) -> Self {
         match shrunk {
             Ok(small) if small.shrunk.from == small.shrunk.to && !small.shrunk.one_minimal => {
                 Self::No("time ran out before the plan could be shrunk".to_owned())
@@ -123,7 +125,7 @@ impl Smallest {
     }
 
     /// Adds the minimal case to `failure`. If it `is_new`, suggests adding it to the corpus.
-    pub fn told(&self, failure: Failure, is_new: bool) -> Failure {
+    pub fn add_to(&self, failure: Failure, is_new: bool) -> Failure {
         match self {
             Self::Case { words, violation, path, explanation } => {
                 let mut failure = Failure { saw: saw(violation), ..failure }.detail("smallest case", words);
@@ -134,7 +136,7 @@ impl Smallest {
                     let path = path.display().to_string();
                     if is_new {
                         let add = command(["corpus", "add", &path, "--reason", "WHAT IT SHOWS"]);
-                        let corpus = if folder_here().is_none() { " --corpus corpus" } else { "" };
+                        let corpus = if repository_folder().is_none() { " --corpus corpus" } else { "" };
                         failure.keep = Some(with_program(add + corpus));
                     }
                     failure.repeat = Some(with_program(command(["replay", &path])));

@@ -1,7 +1,7 @@
 //! Appends a nightly run to the history and writes the trend report.
 
 use super::history_file::{Entry, HistoryWriter};
-use super::{Results, State, Told};
+use super::{ReportContents, Results, State};
 use crate::runner::exit::{Unwritten, is_within};
 use crate::runner::shrinking::folder_of;
 use crate::support::Result;
@@ -9,8 +9,8 @@ use groundhog_reports::history::Night;
 use groundhog_reports::{exit, write_nights};
 use std::path::{Path, PathBuf};
 
-/// The page, in the folder of the night that wrote it.
-const PAGE: &str = "nightly.html";
+/// The file name of the trend report in the run's output folder.
+const TREND_REPORT: &str = "nightly.html";
 
 /// The history to which a command adds its results.
 pub struct HistoryTarget {
@@ -41,12 +41,17 @@ pub fn check(file: Option<&Path>, out: &Path) -> Result<()> {
 impl Results<'_> {
     /// Writes the HTML report of all nightly runs, then appends this run to the history. The entry comes last because it cannot be
     /// corrected afterwards, and any other failed write changes its verdict.
-    pub(super) fn remember(&self, target: &HistoryTarget, state: State<'_>, unwritten: &mut Unwritten) {
+    pub(super) fn append_to_history(
+        &self,
+        target: &HistoryTarget,
+        state: State<'_>,
+        unwritten: &mut Unwritten,
+    ) {
         let Some(writer) = unwritten.take(HistoryWriter::open(&target.file)) else { return };
         let new_entry = |unwritten: &Unwritten| {
-            let mut told = self.told(state);
-            unwritten.amend(&mut told.2);
-            let entry = self.history_entry(&told);
+            let mut contents = self.contents(state);
+            unwritten.amend(&mut contents.2);
+            let entry = self.history_entry(&contents);
             let is_skipped = target.skips_duplicate && writer.history.contains(&entry.night);
             (!is_skipped).then_some(entry)
         };
@@ -61,31 +66,31 @@ impl Results<'_> {
         if unwritten.take(writer.append(&entry)).is_none()
             && let Some(folder) = &self.out
         {
-            // It shows an entry that the history does not have.
-            let _ = std::fs::remove_file(folder.path().join(PAGE));
+            // The report would show an entry that the history does not have.
+            let _ = std::fs::remove_file(folder.path().join(TREND_REPORT));
         }
     }
 
-    fn history_entry(&self, (scenarios, _, failures): &Told) -> Entry {
+    fn history_entry(&self, (scenarios, _, failures): &ReportContents) -> Entry {
         let mut next_seed = self.tally().lanes.iter().map(|lane| lane.next_seed).max().unwrap_or(0);
-        let more = self.more();
+        let extra = self.extra();
         // Random settings take one seed per run, so they get further than any single scenario.
         if let Some(share) = &self.share
-            && more.random.runs > 0
+            && extra.random.runs > 0
         {
-            next_seed = next_seed.max(share.night.first_seed.saturating_add(more.random.runs));
+            next_seed = next_seed.max(share.night.first_seed.saturating_add(extra.random.runs));
         }
-        let real = self.ran(&more);
+        let real = self.ran(&extra);
         let night = Night {
             at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
             commit: self.share.as_ref().and_then(|share| share.night.commit.clone()),
             next_seed,
             real_ms: u64::try_from(real.as_millis()).unwrap_or(u64::MAX),
-            detected_after: more.detected_after.clone(),
+            detected_after: extra.detected_after.clone(),
             ..Night::default()
         };
-        let backlog = more.backlog.clone();
-        drop(more);
+        let backlog = extra.backlog.clone();
+        drop(extra);
         let mut night = night.of(scenarios, failures, exit(failures));
         // Keep failures from injected bugs separate from real ones.
         for bug in self.bugs {

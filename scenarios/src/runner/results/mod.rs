@@ -19,7 +19,7 @@ use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::{GiveUp, Monitor, Reason};
 use crate::runner::campaign::signals;
 use crate::runner::campaign::tally::Tally;
-use crate::runner::corpus::{self, Account};
+use crate::runner::corpus::{self, CorpusResults};
 use crate::runner::diagnosis::{self, Details};
 use crate::runner::exit::{Unwritten, now, print_with_statistics};
 use crate::runner::explanation::Explanation;
@@ -43,7 +43,7 @@ use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use history::HistoryTarget;
-use report::Told;
+use report::ReportContents;
 use run_identity::Share;
 use saved::SmallestCases;
 use std::collections::BTreeMap;
@@ -53,10 +53,10 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 /// The maximum number of per-seed reports, and of shrunk causes if there is no deadline.
-const MOST_PAGES: usize = 20;
-const MOST_CUT_DOWN: usize = 5;
+const MAX_RUN_REPORTS: usize = 20;
+const MAX_SHRUNK: usize = 5;
 
-/// How often a summary is written anew while only the number of failing seeds grows.
+/// The interval between summary writes if only the number of failing seeds has changed.
 const WRITE_EVERY: Duration = Duration::from_secs(5);
 
 /// The checkpoint interval of a nightly run.
@@ -79,39 +79,39 @@ pub struct Shown {
     pub is_checked: bool,
 }
 
-/// Gives the command that runs one seed of one target again.
+/// Returns the command that repeats one seed of one target.
 type Repeat<'a> = &'a (dyn Fn(usize, u64) -> String + Sync);
 
 /// The results of a command in progress.
 pub struct Results<'a> {
     pub targets: &'a [Target],
-    /// Injected bugs that are on.
+    /// The enabled injected bugs.
     pub bugs: &'a [Bug],
-    /// The command that runs everything again.
+    /// The command that repeats all runs.
     pub whole: String,
     /// The command that runs one seed of one target again.
     pub repeat: Repeat<'a>,
-    /// The folder that was asked for.
+    /// The output folder, if there is one.
     pub out: Option<RunFolder>,
     /// Whether the command has a single run, which is written directly to the output folder.
     pub is_one: bool,
     pub shown: Shown,
-    /// Which shards of which night these are, where they are any.
+    /// The nightly run and shards that these results belong to, if any.
     pub share: Option<Share>,
-    /// The file that a night is added to when it is over.
+    /// The history to which a nightly run is appended at the end.
     pub history: Option<HistoryTarget>,
     pub began: Instant,
     pub tally: Mutex<Tally>,
-    pub more: Mutex<More>,
+    pub extra: Mutex<ExtraResults>,
     /// Serialises writes. True once the final report has been written.
     pub writing: Mutex<bool>,
 }
 
 /// Results other than the seed tally.
 #[derive(Default)]
-pub struct More {
+pub struct ExtraResults {
     parts: Vec<Part>,
-    /// What kept those parts from passing.
+    /// The failures of those parts.
     failures: Vec<Failure>,
     smallest: SmallestCases,
     /// What an external program lost, by target, seed and invariant.
@@ -126,10 +126,11 @@ pub struct More {
     ran: Option<Duration>,
     /// The time spent before this run was resumed.
     ran_before: Duration,
-    /// Folders that were taken for failing seeds.
-    taken: BTreeMap<PathBuf, RunFolder>,
+    /// The locked output folders of failing seeds.
+    locked_folders: BTreeMap<PathBuf, RunFolder>,
     /// The trace of the only run, unless it has too many events.
     trace: Option<String>,
+    /// The HTML report of each failing run, by target and seed.
     pages: BTreeMap<(usize, u64), PathBuf>,
     /// The numbers of causes and failed seeds at the last write, and its time.
     written: (usize, u64, Option<Instant>),
@@ -139,12 +140,12 @@ pub struct More {
 #[derive(Clone, Copy)]
 enum State<'r> {
     Running,
-    /// Everything was stopped for this reason.
+    /// All runs were stopped for this reason.
     Stopped(&'r Reason),
     Done,
 }
 
-impl More {
+impl ExtraResults {
     /// Sorts and deduplicates, so that the order does not depend on sharding.
     fn add_failures(&mut self, failures: Vec<Failure>) {
         self.failures.extend(failures);
@@ -166,21 +167,38 @@ impl More {
 impl<'a> Results<'a> {
     pub fn new(targets: &'a [Target], bugs: &'a [Bug], repeat: Repeat<'a>, is_one: bool) -> Self {
         let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario), is_one));
-        let (whole, began, shown) = (this_call(), Instant::now(), Shown::default());
+        let whole = this_call();
+        let began = Instant::now();
+        let shown = Shown::default();
         let (out, share, history) = (None, None, None);
-        let (more, writing) = (Mutex::default(), Mutex::new(false));
-        Self { targets, bugs, whole, repeat, out, is_one, shown, share, history, began, tally, more, writing }
+        let extra = Mutex::default();
+        let writing = Mutex::new(false);
+        Self {
+            targets,
+            bugs,
+            whole,
+            repeat,
+            out,
+            is_one,
+            shown,
+            share,
+            history,
+            began,
+            tally,
+            extra,
+            writing,
+        }
     }
 
     pub fn tally(&self) -> MutexGuard<'_, Tally> {
         self.tally.lock().expect("the tally's holders do not panic")
     }
 
-    fn more(&self) -> MutexGuard<'_, More> {
-        self.more.lock().expect("nobody panics with it")
+    fn extra(&self) -> MutexGuard<'_, ExtraResults> {
+        self.extra.lock().expect("the lock's holders do not panic")
     }
 
-    /// The invariant that the only plan was cut down for.
+    /// The invariant that the target was shrunk for, if the only target is a minimal case.
     fn shows(&self) -> Option<&str> {
         let [Target { source: Source::Plan(plan), .. }] = self.targets else { return None };
         plan.shows.as_deref()
@@ -190,7 +208,7 @@ impl<'a> Results<'a> {
         causes::of(&self.tally().lanes, self.shows())
     }
 
-    /// The plan that shows a cause.
+    /// The plan of a cause's reported run.
     fn plan(&self, cause: &Cause) -> Plan {
         self.targets[cause.target].plan(cause.seed, self.bugs)
     }
@@ -209,43 +227,44 @@ impl<'a> Results<'a> {
         };
         let stem = stem_among(&plan.scenario, self.targets.iter().map(Target::scenario));
         let path = below.join(format!("{stem}-{}", plan.seed));
-        let taken = &mut self.more().taken;
-        if !taken.contains_key(&path) {
-            taken.insert(path.clone(), RunFolder::begin(&path, &now(), None)?);
+        let locked_folders = &mut self.extra().locked_folders;
+        if !locked_folders.contains_key(&path) {
+            locked_folders.insert(path.clone(), RunFolder::begin(&path, &now(), None)?);
         }
         Ok(path)
     }
 
-    /// Whether a part beside the seeds is over.
+    /// Whether a phase other than the seeds, such as the regression cases, has finished.
     pub fn has_part(&self, what: &str) -> bool {
-        self.more().parts.iter().any(|part| part.what == what)
+        self.extra().parts.iter().any(|part| part.what == what)
     }
 
-    /// A part beside the seeds is over, with what kept it from passing.
+    /// Records a finished phase and its failures.
     pub fn add_part(&self, part: Part, failures: Vec<Failure>) {
-        let mut more = self.more();
-        more.parts.push(part);
-        more.add_failures(failures);
-        more.written.2 = None;
-        drop(more);
+        let mut extra = self.extra();
+        extra.parts.push(part);
+        extra.add_failures(failures);
+        extra.written.2 = None;
+        drop(extra);
         self.write_so_far();
     }
 
     /// Records what a phase with `total` items had no time for. See [`Backlog::set`].
     pub fn set_skipped(&self, phase: &str, skipped: Vec<String>, total: usize) {
-        self.more().backlog.set(phase, skipped, total);
+        self.extra().backlog.set(phase, skipped, total);
     }
 
-    /// An injected bug was detected after so many seeds.
+    /// Records the number of seeds that it took to detect an injected bug.
     pub fn add_detection(&self, bug: &str, seeds: u64) {
-        self.more().detected_after.insert(bug.to_owned(), seeds);
+        self.extra().detected_after.insert(bug.to_owned(), seeds);
     }
 
-    pub fn add_corpus(&self, account: Account) {
+    pub fn add_corpus(&self, corpus_results: CorpusResults) {
         let why = if signals::is_interrupted() { "interrupted before" } else { "time ran out before" };
-        let left = (!account.left.is_empty()).then(|| corpus::left(account.left.len() as u64, why));
-        self.set_skipped(corpus::PART, account.left.clone(), account.part().of as usize);
-        self.add_part(account.part(), account.failures.into_iter().chain(left).collect());
+        let left =
+            (!corpus_results.left.is_empty()).then(|| corpus::left(corpus_results.left.len() as u64, why));
+        self.set_skipped(corpus::PART, corpus_results.left.clone(), corpus_results.part().of as usize);
+        self.add_part(corpus_results.part(), corpus_results.failures.into_iter().chain(left).collect());
     }
 
     /// Writes the plans of new causes and an interim summary. Write errors are left for the final write to report.
@@ -254,8 +273,8 @@ impl<'a> Results<'a> {
             return;
         }
         let (causes, failed) = (self.causes(), self.tally().failed());
-        let mut more = self.more();
-        let (known, failed_then, at) = more.written;
+        let mut extra = self.extra();
+        let (known, failed_then, at) = extra.written;
         let is_time = at.is_none_or(|at| {
             (failed > failed_then && at.elapsed() >= WRITE_EVERY)
                 || (self.share.is_some() && at.elapsed() >= SAVE_EVERY)
@@ -263,8 +282,8 @@ impl<'a> Results<'a> {
         if causes.len() == known && !is_time {
             return;
         }
-        more.written = (causes.len(), failed, Some(Instant::now()));
-        drop(more);
+        extra.written = (causes.len(), failed, Some(Instant::now()));
+        drop(extra);
         for plan in causes.iter().map(|cause| self.plan(cause)) {
             if let Some(folder) = self.folder(&plan).ok().filter(|folder| !folder.join(PLAN).exists()) {
                 let _ = write_files(&folder, &[(PLAN.to_owned(), plan.to_json())]);
@@ -273,23 +292,23 @@ impl<'a> Results<'a> {
         let _ = self.write(State::Running);
     }
 
-    /// All runs are done.
+    /// Stops the clock, so that the reported duration excludes shrinking.
     pub fn runs_are_done(&self) {
-        self.more().ran = Some(self.began.elapsed());
+        self.extra().ran = Some(self.began.elapsed());
     }
 
-    /// How long the runs took so far.
-    fn ran(&self, more: &More) -> Duration {
-        more.ran.unwrap_or_else(|| more.ran_before + self.began.elapsed())
+    /// The real time spent on runs so far.
+    fn ran(&self, extra: &ExtraResults) -> Duration {
+        extra.ran.unwrap_or_else(|| extra.ran_before + self.began.elapsed())
     }
 
     /// Shrinks and saves one run of each new cause, until `end`.
-    pub fn cut_down(&self, end: Option<Instant>, budget: &Budget, give_up: GiveUp<'_>) {
-        // The worst first: there may be no time for all.
+    pub fn shrink_causes(&self, end: Option<Instant>, budget: &Budget, give_up: GiveUp<'_>) {
+        // Start with the most severe, because there may not be time for all.
         for cause in self.causes().iter().rev() {
             let left = end.map_or(budget.time, |end| end.saturating_duration_since(Instant::now()) / 2);
-            let done = self.more().smallest.len();
-            let is_known = self.more().smallest.contains_key(&cause.key());
+            let done = self.extra().smallest.len();
+            let is_known = self.extra().smallest.contains_key(&cause.key());
             if is_known || left.is_zero() || signals::is_interrupted() {
                 continue;
             }
@@ -297,8 +316,8 @@ impl<'a> Results<'a> {
             let fingerprint = self.tally().only.as_ref().map(|(_, outcome)| outcome.fingerprint);
             let seen = self.tally().lanes[cause.target].first_violation(cause.invariant, cause.seed);
             let smallest = match self.folder(&plan) {
-                _ if end.is_none() && done >= MOST_CUT_DOWN => {
-                    Smallest::No(format!("at most {MOST_CUT_DOWN} causes are shrunk per command"))
+                _ if end.is_none() && done >= MAX_SHRUNK => {
+                    Smallest::No(format!("at most {MAX_SHRUNK} causes are shrunk per command"))
                 }
                 Err(error) => Smallest::No(error.to_string()),
                 Ok(folder) => {
@@ -308,7 +327,7 @@ impl<'a> Results<'a> {
                     Smallest::of(shrunk, &folder)
                 }
             };
-            self.more().smallest.insert(cause.key(), (cause.target, cause.seed, smallest));
+            self.extra().smallest.insert(cause.key(), (cause.target, cause.seed, smallest));
             let _ = self.write(State::Running);
         }
     }
@@ -323,11 +342,11 @@ impl<'a> Results<'a> {
             return Ok(None);
         }
         *is_last = !is_running;
-        let told = self.told(state);
-        let report = self.report(&told);
+        let contents = self.contents(state);
+        let report = self.report(&contents);
         let exit = if is_running { Exit::Incomplete } else { report.exit };
         self.write_random(folder.path())?;
-        let timelines = self.more().timelines();
+        let timelines = self.extra().timelines();
         let path = write_with_timelines(folder.path(), &Report { exit, ..report }, &timelines, is_running)?;
         self.save(folder.path(), state)?;
         Ok(Some(path))
@@ -336,44 +355,44 @@ impl<'a> Results<'a> {
     /// Writes and prints the final results.
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
-        let mut unwritten = std::mem::take(&mut self.more().unwritten);
+        let mut unwritten = std::mem::take(&mut self.extra().unwritten);
         let only = self.tally().only.take();
         let mut report_path = None;
         if let Some((plan, outcome)) = &only {
-            let failures = self.told(state).2;
+            let failures = self.contents(state).2;
             if self.out.is_some() || self.writes() && exit(&failures).is_failed() {
-                let trace = self.more().trace.take();
-                unwritten.take(self.page((plan, outcome), 0, failures, trace.as_deref()));
+                let trace = self.extra().trace.take();
+                unwritten.take(self.write_run_report((plan, outcome), 0, failures, trace.as_deref()));
             }
         } else {
             report_path = unwritten.take(self.write(state)).flatten();
         }
         if let Some(history) = &self.history {
-            self.remember(history, state, &mut unwritten);
+            self.append_to_history(history, state, &mut unwritten);
         }
-        let mut told = self.told(state);
-        let written_exit = exit(&told.2);
-        unwritten.tell(&mut told.2);
-        if exit(&told.2) != written_exit {
-            self.correct_verdict(&told);
+        let mut contents = self.contents(state);
+        let written_exit = exit(&contents.2);
+        unwritten.tell(&mut contents.2);
+        if exit(&contents.2) != written_exit {
+            self.correct_verdict(&contents);
         }
-        let mut report = self.report(&told);
+        let mut report = self.report(&contents);
         let repeat = only.as_ref().map(|(plan, _)| (self.repeat)(0, plan.seed));
         report.run = only.as_ref().map(|(plan, outcome)| (plan, outcome));
         report.command = repeat.as_deref().unwrap_or(report.command);
         if self.share.is_some() {
-            github::tell(&report);
+            github::publish(&report);
         }
-        print_with_statistics(&told.2, self.shown.json, || {
+        print_with_statistics(&contents.2, self.shown.json, || {
             self.print_statistics(&report, report_path.as_deref())
         })
     }
 
     /// Rewrites reports that may say PASSED although a later write failed.
-    fn correct_verdict(&self, told: &Told) {
+    fn correct_verdict(&self, contents: &ReportContents) {
         let Some(folder) = &self.out else { return };
         // Written like an interim report, without histograms: they hold no verdict, and the disk may be full.
-        if write(folder.path(), &self.report(told), true).is_err() {
+        if write(folder.path(), &self.report(contents), true).is_err() {
             folder.mark_stale();
         }
     }
@@ -394,25 +413,26 @@ impl<'a> Results<'a> {
             let is_written = self.out.is_some() || self.writes() && self.tally().failed() > 0;
             if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
                 let again = monitor.run(0, 0, plan.seed, || traced(&plan, manner));
-                self.more().trace = again.ok().filter(|_| !monitor.is_stopped()).and_then(|(_, trace)| trace);
+                self.extra().trace =
+                    again.ok().filter(|_| !monitor.is_stopped()).and_then(|(_, trace)| trace);
             } else if is_written && events > Trace::MOST_EVENTS {
                 text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
             }
             return;
         }
         let causes = causes::of(&self.tally().lanes, None);
-        for cause in causes.iter().rev().take(MOST_PAGES) {
+        for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
             let plan = self.plan(cause);
             let outcome = monitor.run(0, cause.target, cause.seed, || traced(&plan, manner));
-            // What was told to stop is not the same run.
+            // An interrupted rerun differs from the original run.
             if monitor.is_stopped() || manner.stop.load(Ordering::Relaxed) {
                 break;
             }
             let written = outcome.map_err(Into::into).and_then(|(outcome, trace)| {
-                let failures = vec![self.failure(cause, &self.tally(), &self.more())];
-                self.page((&plan, &outcome), cause.target, failures, trace.as_deref())
+                let failures = vec![self.failure(cause, &self.tally(), &self.extra())];
+                self.write_run_report((&plan, &outcome), cause.target, failures, trace.as_deref())
             });
-            self.more().unwritten.take(written);
+            self.extra().unwritten.take(written);
         }
     }
 
@@ -420,14 +440,14 @@ impl<'a> Results<'a> {
     fn explain_unshrunk(&self, cause: &Cause, manner: &Manner, monitor: &Monitor) {
         let is_long =
             self.tally().only.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
-        if is_long || matches!(self.more().smallest(cause), Some(Smallest::Case { .. })) {
+        if is_long || matches!(self.extra().smallest(cause), Some(Smallest::Case { .. })) {
             return;
         }
         let plan = self.plan(cause);
         let explanation =
             monitor.run(0, cause.target, cause.seed, || Explanation::of(&plan, cause.invariant, manner));
         if let Ok(Some(explanation)) = explanation {
-            self.more().explanations.insert((cause.target, cause.seed, cause.invariant), explanation);
+            self.extra().explanations.insert((cause.target, cause.seed, cause.invariant), explanation);
         }
     }
 
@@ -438,22 +458,28 @@ impl<'a> Results<'a> {
         }
         let plan = self.plan(cause);
         let folder = if self.writes() { self.folder(&plan).ok() } else { None };
-        let minimal = match self.more().smallest(cause) {
+        let minimal = match self.extra().smallest(cause) {
             Some(Smallest::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
             _ => None,
         };
         let key = (cause.target, cause.seed, cause.invariant);
-        let more = self.more();
+        let extra = self.extra();
         let explanation =
-            more.smallest(cause).and_then(Smallest::explanation).or(more.explanations.get(&key));
+            extra.smallest(cause).and_then(Smallest::explanation).or(extra.explanations.get(&key));
         let known = explanation.and_then(Explanation::diagnosis);
-        drop(more);
+        drop(extra);
         let details = diagnosis::details(&minimal.unwrap_or(plan), cause.invariant, known, folder.as_deref());
-        self.more().diagnoses.insert(key, details);
+        self.extra().diagnoses.insert(key, details);
     }
 
     /// Writes the report of one run.
-    fn page(&self, run: Run<'_>, target: usize, failures: Vec<Failure>, trace: Option<&str>) -> Result<()> {
+    fn write_run_report(
+        &self,
+        run: Run<'_>,
+        target: usize,
+        failures: Vec<Failure>,
+        trace: Option<&str>,
+    ) -> Result<()> {
         let (plan, outcome) = run;
         let differs = self.tally().lanes[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
         let may_rise_percent = self.targets[target].may_rise_percent();
@@ -461,9 +487,9 @@ impl<'a> Results<'a> {
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
         let (all, repeat) = ((vec![scenario], Vec::new(), failures), (self.repeat)(target, plan.seed));
         let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&all) };
-        let timelines = self.more().timelines();
+        let timelines = self.extra().timelines();
         let page = write_with_timelines(&self.folder(plan)?, &report, &timelines, false)?;
-        self.more().pages.insert((target, plan.seed), page);
+        self.extra().pages.insert((target, plan.seed), page);
         Ok(())
     }
 }

@@ -12,7 +12,7 @@ const FILE: &str = "random-settings.json";
 impl Results<'_> {
     /// Reads or updates the tally.
     pub fn with_random<T>(&self, access: impl FnOnce(&mut RandomTally) -> T) -> T {
-        access(&mut self.more().random)
+        access(&mut self.extra().random)
     }
 
     /// Writes the tally, if the phase ran.

@@ -3,31 +3,32 @@
 use super::causes::Cause;
 use super::failures::{self, Smallest};
 use super::run_identity::Share;
-use super::{More, Results, State};
+use super::{ExtraResults, Results, State};
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::{Lane, Tally};
-use crate::runner::night::Shard;
+use crate::runner::seed_list::Shard;
 use crate::support::names;
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit, first_of};
 
 /// With fewer seeds, a missed coverage target may be chance.
 const SEEDS_FOR_COVERAGE: u64 = 200;
 
-/// Scenarios, what was checked beside them, and what kept it all from passing.
-pub(super) type Told = (Vec<ScenarioFacts>, Vec<Part>, Vec<Failure>);
+/// The results of each scenario, the other phases, and all failures.
+pub(super) type ReportContents = (Vec<ScenarioFacts>, Vec<Part>, Vec<Failure>);
 
 impl Results<'_> {
     /// The results of each scenario. Coverage targets apply only to unmodified scenarios.
     fn scenarios(&self, state: State<'_>) -> Vec<ScenarioFacts> {
-        let scenario = |(place, lane): (usize, &Lane)| {
-            let target = &self.targets[place];
+        let scenario = |(index, lane): (usize, &Lane)| {
+            let target = &self.targets[index];
             let not_judged = [
                 (!target.pristine, "targets not checked: the scenario differs from the catalogue"),
                 (!self.bugs.is_empty(), "targets not checked: an injected bug is enabled"),
                 (!matches!(state, State::Done), "targets not checked: the runs were stopped"),
                 (lane.totals.seeds < SEEDS_FOR_COVERAGE, "targets not checked: fewer than 200 seeds"),
             ];
-            let not_judged = not_judged.into_iter().find(|(is_so, _)| *is_so).map(|(_, why)| why.to_owned());
+            let not_judged =
+                not_judged.into_iter().find(|(applies, _)| *applies).map(|(_, why)| why.to_owned());
             let mut coverage = names::coverage_due(&lane.totals.scenario);
             if !lane.totals.swarm.is_empty() {
                 for (point, due) in &mut coverage {
@@ -37,12 +38,13 @@ impl Results<'_> {
             let totals = Totals { may_rise_percent: target.may_rise_percent(), ..lane.totals.clone() };
             ScenarioFacts { totals, coverage, not_judged }
         };
-        let is_told = |(place, lane): &(usize, &Lane)| lane.totals.seeds > 0 || self.begins(*place);
-        self.tally().lanes.iter().enumerate().filter(is_told).map(scenario).collect()
+        let is_reported =
+            |(index, lane): &(usize, &Lane)| lane.totals.seeds > 0 || self.has_first_seed(*index);
+        self.tally().lanes.iter().enumerate().filter(is_reported).map(scenario).collect()
     }
 
-    /// Whether these runs have the first seed of a target, and not another shard.
-    fn begins(&self, target: usize) -> bool {
+    /// Whether the first seed of a target belongs to these shards. Always true outside a nightly run.
+    fn has_first_seed(&self, target: usize) -> bool {
         let Some(Share { shards, of, .. }) = &self.share else { return true };
         shards.iter().any(|number| Shard { number: *number, of: *of }.has(target))
     }
@@ -66,21 +68,21 @@ impl Results<'_> {
     }
 
     /// Describes one cause, with its minimal case and its HTML report.
-    pub(super) fn failure(&self, cause: &Cause, tally: &Tally, more: &More) -> Failure {
+    pub(super) fn failure(&self, cause: &Cause, tally: &Tally, extra: &ExtraResults) -> Failure {
         let runs = tally.runs();
         let repeat = (self.repeat)(cause.target, cause.seed);
-        // With an injected bug on nothing new was found.
+        // A failure caused by an injected bug is not a new finding.
         let is_new = self.bugs.is_empty() && self.shows().is_none();
         let mut failure = failures::of_violation(&cause.violation, repeat);
-        if let Some(details) = more.diagnoses.get(&(cause.target, cause.seed, cause.invariant)) {
+        if let Some(details) = extra.diagnoses.get(&(cause.target, cause.seed, cause.invariant)) {
             failure.details.extend_from_slice(details);
         }
-        let unshrunk = more.explanations.get(&(cause.target, cause.seed, cause.invariant));
+        let unshrunk = extra.explanations.get(&(cause.target, cause.seed, cause.invariant));
         if let Some(explanation) = unshrunk {
             failure = explanation.add_to(failure);
         }
-        if let Some(smallest) = more.smallest(cause) {
-            failure = smallest.told(failure, is_new);
+        if let Some(smallest) = extra.smallest(cause) {
+            failure = smallest.add_to(failure, is_new);
         }
         for ceiling in self.sufficient_ceilings(cause, tally) {
             failure = failure.detail("to accept", ceiling);
@@ -89,32 +91,32 @@ impl Results<'_> {
             let seeds = format!("{} of {}; showing seed {}", count(cause.seeds), count(runs), cause.seed);
             failure = failure.detail("in seeds", seeds);
         }
-        let page = more.pages.get(&(cause.target, cause.seed));
+        let page = extra.pages.get(&(cause.target, cause.seed));
         let see = page.map(|page| page.display().to_string());
-        let explanation = unshrunk.or_else(|| more.smallest(cause)?.explanation());
+        let explanation = unshrunk.or_else(|| extra.smallest(cause)?.explanation());
         Failure { see, ..failures::also_broke(failure, &cause.also, explanation) }
     }
 
-    /// Everything that kept it from passing.
+    /// All failures of the command.
     fn failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
-        let (causes, tally, more) = (self.causes(), self.tally(), self.more());
+        let (causes, tally, extra) = (self.causes(), self.tally(), self.extra());
         let (runs, lanes) = (tally.runs(), &tally.lanes);
         let mut failures = Vec::new();
         for cause in causes {
-            if let Some(Smallest::Flaky(flaky)) = more.smallest(&cause) {
+            if let Some(Smallest::Flaky(flaky)) = extra.smallest(&cause) {
                 failures.push(flaky.clone().repeat((self.repeat)(cause.target, cause.seed)));
             }
-            failures.push(self.failure(&cause, &tally, &more));
+            failures.push(self.failure(&cause, &tally, &extra));
         }
         let is_stopped = matches!(state, State::Stopped(_));
         for (target, lane) in lanes.iter().enumerate() {
             failures.extend(failures::of_lane(lane, is_stopped, &|seed| (self.repeat)(target, seed)));
         }
         failures.extend(scenarios.iter().flat_map(|scenario| failures::uncovered(scenario, &self.whole)));
-        failures.extend(more.failures.iter().cloned());
-        failures.extend(more.random.failures());
+        failures.extend(extra.failures.iter().cloned());
+        failures.extend(extra.random.failures());
         let is_left = |(target, lane): &(usize, &Lane)| {
-            self.begins(*target) && lane.totals.seeds == 0 && lane.failed.is_none()
+            self.has_first_seed(*target) && lane.totals.seeds == 0 && lane.failed.is_none()
         };
         let without = lanes.iter().enumerate().filter(is_left);
         let without: Vec<&str> = without.map(|(_, lane)| lane.totals.scenario.as_str()).collect();
@@ -136,7 +138,7 @@ impl Results<'_> {
         failures
     }
 
-    /// Why everything was stopped, after these runs.
+    /// The failure that reports why all runs were stopped.
     pub(super) fn stopped(&self, reason: &Reason, tally: &Tally) -> Failure {
         let (what, saw) =
             reason.words(&counted(tally.runs(), "run"), |target| self.targets[target].scenario());
@@ -147,15 +149,15 @@ impl Results<'_> {
         Failure::new(Exit::Incomplete, what, saw).repeat(repeat)
     }
 
-    pub(super) fn told(&self, state: State<'_>) -> Told {
+    pub(super) fn contents(&self, state: State<'_>) -> ReportContents {
         let scenarios = self.scenarios(state);
         let failures = self.failures(&scenarios, state);
-        let more = self.more();
-        (scenarios, more.parts.iter().cloned().chain(more.random.part()).collect(), failures)
+        let extra = self.extra();
+        (scenarios, extra.parts.iter().cloned().chain(extra.random.part()).collect(), failures)
     }
 
-    pub(super) fn report<'r>(&'r self, (scenarios, parts, failures): &'r Told) -> Report<'r> {
-        let real = self.ran(&self.more());
+    pub(super) fn report<'r>(&'r self, (scenarios, parts, failures): &'r ReportContents) -> Report<'r> {
+        let real = self.ran(&self.extra());
         let (exit, run, trace) = (exit(failures), None, None);
         Report { command: &self.whole, real, scenarios, parts, failures, exit, run, trace }
     }

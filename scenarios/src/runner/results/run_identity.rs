@@ -1,6 +1,6 @@
 //! Identifies the nightly run that saved results belong to, and decides which results may be merged.
 
-use crate::runner::night::{Night, first_seed_of_day};
+use crate::runner::seed_list::{Night, first_seed_of_day};
 use crate::support::print::text;
 use groundhog_reports::hex;
 use serde::{Deserialize, Serialize};

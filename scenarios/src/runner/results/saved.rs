@@ -19,12 +19,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The file, beside the summary of a night.
+/// The name of the state file in a nightly run's output folder.
 pub const FILE: &str = "night.msgpack";
 
 /// Minimal cases by cause, each with its original target and seed.
 pub type SmallestCases = BTreeMap<(&'static str, &'static str), (usize, u64, Smallest)>;
 
+/// The content of the state file.
 #[derive(Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct Saved {
@@ -33,7 +34,7 @@ pub struct Saved {
     ran: Duration,
     lanes: Vec<Lane>,
     parts: Vec<Part>,
-    /// What kept the parts from passing, and why it was stopped.
+    /// The failures of the parts, and the reason for a stop.
     failures: Vec<Failure>,
     /// False if the run was killed or interrupted.
     is_over: bool,
@@ -57,10 +58,10 @@ impl Saved {
         modified.is_ok_and(|time| time.elapsed().unwrap_or_default() < SAME_RUN_WINDOW)
     }
 
-    /// Reads what lies in the folder of a night.
+    /// Reads the state in a nightly run's output folder.
     ///
     /// # Errors
-    /// When there is nothing, or it cannot be read.
+    /// If the file is missing or unreadable.
     pub fn read(folder: &Path) -> Result<Self> {
         let path = folder.join(FILE);
         let (bytes, _) =
@@ -74,10 +75,10 @@ impl Saved {
 }
 
 impl Results<'_> {
-    /// Writes what is known of a night into its folder.
+    /// Saves the state in `folder`, if this is a nightly run.
     pub(super) fn save(&self, folder: &Path, state: State<'_>) -> Result<()> {
         let Some(share) = self.share.clone() else { return Ok(()) };
-        let (tally, more) = (self.tally(), self.more());
+        let (tally, extra) = (self.tally(), self.extra());
         // A signal says nothing about the code under test, so the run can resume. An exceeded limit is a finding.
         let is_over = !matches!(state, State::Running | State::Stopped(Reason::Interrupted));
         let stopped = match state {
@@ -86,18 +87,18 @@ impl Results<'_> {
         };
         let saved = Saved {
             share,
-            ran: self.ran(&more),
+            ran: self.ran(&extra),
             lanes: tally.lanes.clone(),
-            parts: more.parts.clone(),
-            failures: more.failures.iter().cloned().chain(stopped).collect(),
+            parts: extra.parts.clone(),
+            failures: extra.failures.iter().cloned().chain(stopped).collect(),
             is_over,
-            smallest: more.smallest.clone(),
-            detected_after: more.detected_after.clone(),
-            random: more.random.clone(),
-            backlog: more.backlog.clone(),
+            smallest: extra.smallest.clone(),
+            detected_after: extra.detected_after.clone(),
+            random: extra.random.clone(),
+            backlog: extra.backlog.clone(),
         };
-        drop((tally, more));
-        let bytes = rmp_serde::to_vec_named(&saved).expect("all of it has a form");
+        drop((tally, extra));
+        let bytes = rmp_serde::to_vec_named(&saved).expect("the state serialises to MessagePack");
         write_files(folder, &[(FILE.to_owned(), bytes)])?;
         Ok(())
     }
@@ -110,18 +111,18 @@ impl Results<'_> {
         }
         let ran_before = saved.ran;
         self.add_saved(Saved { is_over: true, ..saved }, folder);
-        let mut more = self.more();
-        (more.ran, more.ran_before) = (None, ran_before);
+        let mut extra = self.extra();
+        (extra.ran, extra.ran_before) = (None, ran_before);
     }
 
     /// Adds what another process saved in `folder`.
     pub fn add_saved(&self, saved: Saved, folder: &Path) {
-        self.tally().lanes.iter_mut().zip(saved.lanes).for_each(|(lane, more)| lane.add(more));
-        let mut more = self.more();
-        more.ran = more.ran.max(Some(saved.ran));
+        self.tally().lanes.iter_mut().zip(saved.lanes).for_each(|(lane, other)| lane.add(other));
+        let mut extra = self.extra();
+        extra.ran = extra.ran.max(Some(saved.ran));
         for part in saved.parts {
-            match more.parts.iter_mut().find(|known| known.what == part.what) {
-                None => more.parts.push(part),
+            match extra.parts.iter_mut().find(|known| known.what == part.what) {
+                None => extra.parts.push(part),
                 Some(known) => {
                     known.passed += part.passed;
                     known.of += part.of;
@@ -129,31 +130,31 @@ impl Results<'_> {
                 }
             }
         }
-        more.add_failures(saved.failures);
-        more.detected_after.extend(saved.detected_after);
-        more.random.merge(saved.random);
-        more.backlog.merge(saved.backlog);
-        drop(more);
+        extra.add_failures(saved.failures);
+        extra.detected_after.extend(saved.detected_after);
+        extra.random.merge(saved.random);
+        extra.backlog.merge(saved.backlog);
+        drop(extra);
         if !saved.is_over {
             self.add_unfinished(saved.share.shards.iter().copied(), saved.share.of, "was killed");
         }
         for (key, (target, seed, smallest)) in saved.smallest {
             // Keep the case that an unsharded run would have shrunk.
-            let known = self.more().smallest.get(&key).map(|(target, seed, _)| (*target, *seed));
+            let known = self.extra().smallest.get(&key).map(|(target, seed, _)| (*target, *seed));
             if known.is_none_or(|known| (target, seed) < known) {
                 let plan = self.targets[target].plan(seed, self.bugs);
-                let smallest = self.brought(smallest, &plan, key.1, folder);
-                self.more().smallest.insert(key, (target, seed, smallest));
+                let smallest = self.import_case(smallest, &plan, key.1, folder);
+                self.extra().smallest.insert(key, (target, seed, smallest));
             }
         }
     }
 
     /// Reports a shard folder that cannot be read.
     pub fn add_unreadable(&self, error: String) {
-        self.more().add_failures(vec![Failure::new(Exit::Wrong, "files", error)]);
+        self.extra().add_failures(vec![Failure::new(Exit::Wrong, "files", error)]);
     }
 
-    /// Shards of which not everything is here, and why. Each is repeated alone.
+    /// Reports missing or incomplete shards, each with the command that repeats it.
     pub fn add_unfinished(&self, shards: impl Iterator<Item = u32>, of: u32, why: &str) {
         let program = self.share.as_ref().map_or("", |share| &share.program);
         let options = self.whole.strip_suffix(program).unwrap_or(&self.whole);
@@ -162,13 +163,13 @@ impl Results<'_> {
             let repeat = format!("{options} --shard {number}/{of}{program}");
             Failure::new(Exit::Incomplete, "night", saw).repeat(repeat)
         };
-        self.more().add_failures(shards.map(failure).collect());
+        self.extra().add_failures(shards.map(failure).collect());
     }
 
     /// Copies a minimal case to this output folder and rebuilds its explanation.
-    fn brought(&self, smallest: Smallest, plan: &Plan, invariant: &str, from: &Path) -> Smallest {
+    fn import_case(&self, smallest: Smallest, plan: &Plan, invariant: &str, from: &Path) -> Smallest {
         let Smallest::Case { words, violation, path: Some(path), .. } = smallest else { return smallest };
-        let bring = || -> Result<(PathBuf, Option<Explanation>)> {
+        let copy = || -> Result<(PathBuf, Option<Explanation>)> {
             let from = from.join(path.parent().and_then(Path::file_name).unwrap_or_default());
             let name = path.file_name().unwrap_or_default();
             let mut files = Vec::new();
@@ -181,7 +182,7 @@ impl Results<'_> {
             let path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
             Ok((path, Explanation::attempt(&small, invariant, &Manner::default())))
         };
-        let (path, explanation, why) = match bring() {
+        let (path, explanation, why) = match copy() {
             Ok((path, explanation)) => (Some(path), explanation.map(Box::new), String::new()),
             Err(error) => (None, None, format!(", not copied: {error}")),
         };

@@ -24,7 +24,7 @@ impl Results<'_> {
             if self.share.is_some() && !look.verbose {
                 text::out(&terminal_nightly(report, look));
             } else {
-                text::out(&self.more().random.table(text::width()));
+                text::out(&self.extra().random.table(text::width()));
                 let scenarios = self.targets.iter().filter_map(Target::drawn);
                 let about =
                     scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
@@ -55,7 +55,8 @@ impl Results<'_> {
         if let [lane] = &tally.lanes[..] {
             return format!("fingerprint {}\n", hex(&lane.fingerprint()));
         }
-        let (mut text, mut all) = (String::new(), Sha256::new_with_prefix(b"groundhog campaigns\0"));
+        let mut text = String::new();
+        let mut all = Sha256::new_with_prefix(b"groundhog campaigns\0");
         for lane in &tally.lanes {
             all.update(lane.fingerprint());
             if self.shown.verbose {

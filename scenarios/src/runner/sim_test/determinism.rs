@@ -1,7 +1,7 @@
 //! Checks that a plan repeats. Unlike `run --check`, it stays in one process, because a test binary has no command to rerun.
 
 use super::SimTestError;
-use crate::runner::campaign::check::{not_the_same, of_event, with_usual_causes};
+use crate::runner::campaign::check::{nondeterminism_failure, of_event, with_usual_causes};
 use crate::support::simulate::{Manner, gather, simulate};
 use groundhog_sim::ledger::compare::{Lockstep, RecordedEvent};
 use groundhog_sim::outcome::Outcome;
@@ -21,7 +21,7 @@ pub fn check(plan: &Plan, outcome: &Outcome) -> Result<(), SimTestError> {
     let summary = format!("two runs of seed {} differ", plan.seed);
     let failure = match lockstep.end() {
         Some(divergence) => of_event(&summary, &divergence),
-        None => not_the_same(format!("{summary}, but the next two were equal")),
+        None => nondeterminism_failure(format!("{summary}, but the next two were equal")),
     };
     Err(SimTestError::of(with_usual_causes(failure)))
 }

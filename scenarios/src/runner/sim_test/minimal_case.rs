@@ -3,7 +3,7 @@
 use super::error::WIDTH;
 use super::{SimTest, SimTestError};
 use crate::runner::explanation::{Explanation, saw};
-use crate::runner::shrinking::{self, Cores};
+use crate::runner::shrinking::{self, CandidateRunner};
 use crate::support::simulate::{Manner, simulate};
 use groundhog_reports::timeline::picture;
 use groundhog_reports::{Exit, Failure, file_stem, hex, write_files};
@@ -51,7 +51,7 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
     if time.is_zero() {
         return Ok(None);
     }
-    let mut runner = Cores {
+    let mut runner = CandidateRunner {
         jobs: 1,
         deadline: Instant::now() + time.min(MAX_SHRINK_TIME),
         stop: Arc::default(),

@@ -6,8 +6,8 @@ use groundhog_reports::{Exit, Failure, Report, worst_first};
 use std::fs::OpenOptions;
 use std::io::Write;
 
-/// Annotates what failed, and adds it to the summary of the step. Does nothing anywhere else.
-pub fn tell(report: &Report<'_>) {
+/// Annotates the failures and appends them to the step summary. Does nothing outside GitHub Actions.
+pub fn publish(report: &Report<'_>) {
     if std::env::var("GITHUB_ACTIONS").as_deref() != Ok("true") {
         return;
     }
@@ -21,9 +21,9 @@ pub fn tell(report: &Report<'_>) {
 }
 
 /// GitHub's limit on annotations per step.
-const MOST: usize = 10;
+const MAX_ANNOTATIONS: usize = 10;
 
-/// A line for each failure, the worst first.
+/// One annotation per failure, the most severe first.
 fn annotations(failures: &[Failure]) -> String {
     let line = |failure: &&Failure| {
         let level = if failure.exit.is_failed() { "error" } else { "warning" };
@@ -31,14 +31,14 @@ fn annotations(failures: &[Failure]) -> String {
         let title = escaped(&failure.what).replace(':', "%3A").replace(',', "%2C");
         format!("::{level} title={title}::{}\n", escaped(&format!("{}{repeat}", failure.saw)))
     };
-    worst_first(failures).iter().take(MOST).map(line).collect()
+    worst_first(failures).iter().take(MAX_ANNOTATIONS).map(line).collect()
 }
 
 fn escaped(text: &str) -> String {
     escape(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
-/// The verdict and what kept it from passing, as Markdown.
+/// The verdict and the failures, as Markdown.
 fn step_summary(report: &Report<'_>) -> String {
     let (seeds, passed) = report.seeds_and_passed();
     let mut text = format!("## Groundhog: {}\n\n{passed} of {seeds} seeds passed.\n", report.exit.verdict());
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_is_annotated_first_and_nothing_ends_a_line_early() {
+    fn annotations_are_ordered_by_severity_and_escaped() {
         let late = Failure::new(Exit::Incomplete, "seeds", "no time");
         let broken = Failure::new(Exit::Broken, "a:b,c", "100 %\nsure").repeat("groundhog run x");
         let expected = "::error title=a%3Ab%2Cc::100 %25%0Asure%0Arepeat: groundhog run x\n::warning title=seeds::no time\n";

@@ -7,14 +7,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// Between two lines.
-const EVERY: Duration = Duration::from_secs(60);
+/// The interval between log lines.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 pub struct Progress {
     bar: ProgressBar,
     what: &'static str,
     began: Instant,
-    said: Mutex<Instant>,
+    /// When the last log line was printed.
+    last_logged: Mutex<Instant>,
 }
 
 impl Progress {
@@ -25,7 +26,7 @@ impl Progress {
         let style = ProgressStyle::with_template(&template);
         let bar = bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
         let began = Instant::now();
-        Self { bar, what, began, said: Mutex::new(began) }
+        Self { bar, what, began, last_logged: Mutex::new(began) }
     }
 
     /// Shows the simulated time of a single run.
@@ -45,20 +46,20 @@ impl Progress {
     /// Advances by one. `failed` returns the number of failures for the log line.
     pub fn step(&self, failed: impl FnOnce() -> u64) {
         self.bar.inc(1);
-        if self.bar.is_hidden() && self.is_time() {
+        if self.bar.is_hidden() && self.is_log_due() {
             let line =
                 line(self.began.elapsed(), self.bar.position(), self.bar.length(), self.what, failed());
             let _ = writeln!(std::io::stderr(), "{line}");
         }
     }
 
-    fn is_time(&self) -> bool {
-        let mut said = self.said.lock().expect("nobody panics with it");
-        let is_time = said.elapsed() >= EVERY;
-        if is_time {
-            *said = Instant::now();
+    fn is_log_due(&self) -> bool {
+        let mut last_logged = self.last_logged.lock().expect("the lock's holders do not panic");
+        let is_log_due = last_logged.elapsed() >= LOG_INTERVAL;
+        if is_log_due {
+            *last_logged = Instant::now();
         }
-        is_time
+        is_log_due
     }
 
     pub fn at(&self, done: u64, message: &str) {
@@ -72,12 +73,12 @@ impl Progress {
         self.bar.enable_steady_tick(Duration::from_millis(200));
     }
 
-    /// Prints something where the bar stands, which goes on below.
+    /// Hides the bar while `print` runs, and redraws it below the output.
     pub fn aside(&self, print: impl FnOnce()) {
         self.bar.suspend(print);
     }
 
-    /// The work is over: nothing of the bar stays.
+    /// Removes the bar.
     pub fn finish(&self) {
         self.bar.finish_and_clear();
     }
@@ -98,18 +99,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_says_how_far_it_is_and_what_failed() {
+    fn a_log_line_shows_progress_and_failures() {
         let hour = Duration::from_secs(3_600 + 59);
         assert_eq!(line(hour, 4_512, Some(22_100), "runs", 0), "progress     60 min, 4,512 of 22,100 runs");
-        assert_eq!(line(EVERY, 12, None, "runs", 1), "progress     1 min, 12 runs, 1 failed");
+        assert_eq!(line(LOG_INTERVAL, 12, None, "runs", 1), "progress     1 min, 12 runs, 1 failed");
     }
 
     #[test]
-    fn nothing_is_said_before_a_minute_is_over_and_then_once() {
+    fn a_log_line_is_due_once_per_minute() {
         let progress = Progress::new(Some(2), "runs");
-        assert!(!progress.is_time());
-        *progress.said.lock().expect("nobody panics with it") -= EVERY;
-        assert!(progress.is_time());
-        assert!(!progress.is_time());
+        assert!(!progress.is_log_due());
+        *progress.last_logged.lock().expect("the lock's holders do not panic") -= LOG_INTERVAL;
+        assert!(progress.is_log_due());
+        assert!(!progress.is_log_due());
     }
 }

@@ -11,23 +11,23 @@ use std::fmt::Display;
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Columns where neither the environment nor a terminal says how many there are.
-const COLUMNS: usize = 80;
+/// The default output width.
+const DEFAULT_WIDTH: usize = 80;
 
-/// How wide output may be: as `COLUMNS` says, else as wide as the terminal is.
+/// The output width: the `COLUMNS` variable, or else the width of the terminal.
 pub fn width() -> usize {
     let asked = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
     let terminal = || terminal_size::terminal_size_of(std::io::stdout()).map(|(width, _)| width.0.into());
-    asked.or_else(terminal).unwrap_or(COLUMNS).clamp(40, 200)
+    asked.or_else(terminal).unwrap_or(DEFAULT_WIDTH).clamp(40, 200)
 }
 
-/// Whether output has colours: on a terminal, and not where `NO_COLOR` is set.
+/// Whether to use colours: only on a terminal, and only if `NO_COLOR` is unset or empty.
 pub fn colour() -> bool {
     let refused = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     !refused && std::io::stdout().is_terminal()
 }
 
-/// Whether the output could not be written.
+/// Whether a write to standard output has failed.
 static LOST: AtomicBool = AtomicBool::new(false);
 
 /// Writes to standard output. A closed pipe is ignored. Other errors are reported once and affect [`ending`].
@@ -43,7 +43,7 @@ pub fn out(text: &str) {
     }
 }
 
-/// Writes to the standard error. Where that is gone, too, the exit code is what is left.
+/// Writes to standard error. Errors are ignored, because there is nowhere left to report them.
 pub fn err(text: impl Display) {
     let _ = write!(std::io::stderr().lock(), "{}", escape(&text.to_string(), colour()));
 }
@@ -61,24 +61,24 @@ pub fn not_tested(topics: &[Untested]) {
     out(&format!("{LABEL}{text}\n"));
 }
 
-/// Writes something as JSON to the output.
+/// Writes a value to standard output as JSON.
 pub fn json(value: &impl Serialize) {
     out(&as_json(value));
 }
 
-/// Something as JSON, the fields of each object in the order of their names.
+/// Formats a value as JSON, with the fields of each object sorted by name.
 pub fn as_json(value: &impl Serialize) -> String {
-    let mut data = serde_json::to_value(value).expect("it has a form in JSON");
+    let mut data = serde_json::to_value(value).expect("the value serialises to JSON");
     data.sort_all_objects();
     format!("{data:#}\n")
 }
 
-/// One of several values of an option, as the command line spells it.
+/// The command-line spelling of an enum value.
 pub fn id(value: &impl ValueEnum) -> String {
     value.to_possible_value().expect("every value has a name").get_name().to_owned()
 }
 
-/// Whether something that was to be read is lost.
+/// Whether a write to standard output has failed.
 pub fn is_lost() -> bool {
     LOST.load(Ordering::Relaxed)
 }

@@ -35,7 +35,7 @@ const CRYPTO: [(&str, Crypto); 2] = [("ed25519", Crypto::Ed25519), ("keyed-hash"
 /// Crash models of the disk. The first is the default.
 const DISK: [(&str, DiskProfile); 2] = [("strict", DiskProfile::Strict), ("ordered", DiskProfile::Ordered)];
 
-/// Keys that belong to no section, each with what it means, and its values.
+/// The top-level keys, each with its description and legal values.
 pub fn head() -> [(&'static str, &'static str, String); 10] {
     let range = |range: RangeInclusive<i64>| format!("{} to {}", range.start(), range.end());
     let one_of = |ids: &[&str]| format!("{}; default {}", ids.join(", "), ids.first().unwrap_or(&"none"));
@@ -89,10 +89,10 @@ const SENDING: [&str; 7] = [
     "scenes.floods",
 ];
 
-/// The scenario in `text`, with `settings` on top. `file` names it in errors.
+/// Parses the scenario in `text` and applies `settings`. `file` names it in errors.
 ///
 /// # Errors
-/// [`ScenarioError`] at the first place that is wrong.
+/// The first error, with its location.
 pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, ScenarioError> {
     read_among(protection::all(), file, text, settings)
 }
@@ -120,7 +120,7 @@ pub fn read_among(
         let what = format!("expected {FORMAT}, the format that this build reads, found {format}");
         return Err(reader.error_at("format", what).expect("it was read"));
     }
-    // Counts are written for the nodes of the file, whatever a setting makes of these.
+    // Counts in the file are relative to the file's own number of nodes, even if a setting overrides it.
     let counts_for = reader.read("nodes", whole(NODES))?;
     reader.set(settings);
     reader.only_known()?;

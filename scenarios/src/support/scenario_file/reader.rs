@@ -170,14 +170,15 @@ pub fn suggestion(nearest: Option<&str>) -> String {
 /// The candidate that `name` was probably meant to be. A key without its section is near its full name.
 pub fn nearest<'n>(name: &str, candidates: impl Iterator<Item = &'n str>) -> Option<&'n str> {
     let name = name.to_lowercase();
-    let likeness = |candidate: &'n str| {
+    let similarity = |candidate: &'n str| {
         let last = candidate.rsplit(['.', '/']).next().unwrap_or(candidate);
-        let likeness = strsim::jaro_winkler(&name, candidate).max(strsim::jaro_winkler(&name, last));
-        // Likeness only picks a word for a message; in thousandths, so that equal ones keep their order.
-        ((likeness * 1_000.0) as u32, candidate)
+        let similarity = strsim::jaro_winkler(&name, candidate).max(strsim::jaro_winkler(&name, last));
+        // The similarity only selects a suggestion. Truncating it to thousandths makes the first of
+        // near-equal candidates win.
+        ((similarity * 1_000.0) as u32, candidate)
     };
-    let like = candidates.map(likeness).filter(|(likeness, _)| *likeness > 700);
-    like.reduce(|best, next| if next.0 > best.0 { next } else { best }).map(|(_, candidate)| candidate)
+    let similar = candidates.map(similarity).filter(|(similarity, _)| *similarity > 700);
+    similar.reduce(|best, next| if next.0 > best.0 { next } else { best }).map(|(_, candidate)| candidate)
 }
 
 #[cfg(test)]

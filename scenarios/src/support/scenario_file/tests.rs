@@ -1,4 +1,4 @@
-//! Errors of scenario files: where, what was expected, what was probably meant.
+//! Tests of scenario parsing: error locations, expected values and suggestions.
 
 use super::{Setting, read};
 use crate::support::catalogue::CATALOGUE;
@@ -142,7 +142,7 @@ fn every_value_can_be_a_distribution_that_a_setting_gives() {
         );
         read("test.toml", HEAD, &[Setting { key: name.to_owned(), value }]).expect(name);
     }
-    // What counts are written for is one number.
+    // `nodes` cannot be a distribution, because counts are relative to it.
     assert_eq!(
         error_with("nodes", "{ min = 2, max = 3 }"),
         "--set: nodes: expected an integer from 2 to 10000, found table"
@@ -150,7 +150,7 @@ fn every_value_can_be_a_distribution_that_a_setting_gives() {
 }
 
 #[test]
-fn a_file_that_is_no_toml_or_has_no_head_says_so() {
+fn invalid_toml_and_missing_required_keys_are_reported() {
     let text = error("format = 1\nname = \"x\nnodes = 4\n");
     assert!(text.starts_with("test.toml:2: "), "{text}");
     assert_eq!(error("name = \"x\"\nnodes = 4\n"), "test.toml: format: this key is required");
@@ -184,20 +184,20 @@ fn the_last_setting_of_a_key_wins_over_the_file() {
         ("disk", "ordered"),
     ]
     .map(|(key, value)| Setting { key: key.to_owned(), value: value.to_owned() });
-    let scenario =
-        read("test.toml", &format!("{HEAD}[links]\nchannels = 4\n"), &settings).expect("it is right");
+    let scenario = read("test.toml", &format!("{HEAD}[links]\nchannels = 4\n"), &settings)
+        .expect("the scenario is valid");
     assert_eq!(scenario.draws["links.channels"], Draw::Between(2, 3));
     assert_eq!((scenario.nodes, scenario.counts_for), (6, 4));
 }
 
 #[test]
-fn a_sample_of_the_catalogue_gives_valid_plans_as_it_stands_and_of_1000_nodes() {
+fn a_sample_of_the_catalogue_gives_valid_plans_at_its_own_size_and_at_1000_nodes() {
     assert_valid_plans(10);
 }
 
 #[test]
 #[ignore = "exhaustive: generates two thousand plans"]
-fn every_scenario_of_the_catalogue_gives_valid_plans_as_it_stands_and_of_1000_nodes() {
+fn every_scenario_of_the_catalogue_gives_valid_plans_at_its_own_size_and_at_1000_nodes() {
     assert_valid_plans(1);
 }
 
@@ -215,7 +215,8 @@ fn assert_valid_plans(step: usize) {
         let setting = |key: &str, value: &str| Setting { key: key.to_owned(), value: value.to_owned() };
         let mut settings = vec![setting("nodes", "1000")];
         if scenario.seeds_per_thousand < 1_000 && !groundhog_sim::traffic::is_used(&scenario) {
-            // Days of load at so many nodes take a minute to draw, and their plans hold nothing that a part does not.
+            // Days of load on 1,000 nodes take a minute to generate, and a smaller load has the same kinds of
+            // action.
             settings.push(setting("load.bursts", "1000"));
         }
         if entry.name == "tight-tables" {
@@ -242,7 +243,7 @@ fn last_send_us(plan: &groundhog_sim::plan::Plan) -> u64 {
 }
 
 #[test]
-fn slow_machines_get_far_more_time_to_settle_than_the_file_says_and_none_of_the_catalogue_is_that_slow() {
+fn only_slow_machines_extend_the_settle_time_far_beyond_the_setting() {
     for entry in CATALOGUE.iter() {
         let scenario = read(entry.name, entry.text, &[]).expect(entry.name);
         for seed in 0..u64::from(scenario.seeds_per_thousand / 50) {
@@ -252,8 +253,12 @@ fn slow_machines_get_far_more_time_to_settle_than_the_file_says_and_none_of_the_
                 // Bursts against slow verification may need a little more than the file says.
                 let sending_ms = last_send_us(&plan).saturating_sub(plan.quiesce_us) / 1_000;
                 let most_ms = most_ms.cast_unsigned();
-                let says = least_ms.cast_unsigned()..most_ms + most_ms.max(sending_ms);
-                assert!(says.contains(&settles_ms), "{} {seed}: {settles_ms} ms, {says:?}", entry.name);
+                let expected_ms = least_ms.cast_unsigned()..most_ms + most_ms.max(sending_ms);
+                assert!(
+                    expected_ms.contains(&settles_ms),
+                    "{} {seed}: {settles_ms} ms, {expected_ms:?}",
+                    entry.name
+                );
             }
         }
     }

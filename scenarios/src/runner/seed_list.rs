@@ -13,13 +13,13 @@ use std::path::Path;
 /// Determines the runs, identically on every machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Night {
-    /// The first seed, which every scenario takes.
+    /// The first seed, which every scenario runs.
     pub first_seed: u64,
     /// The number of seeds, or `None` if only time limits them.
     pub seeds: Option<u64>,
-    /// Each scenario, and how many of a thousand seeds it takes.
+    /// Each scenario, and its number of seeds per thousand.
     pub shares: Vec<(String, u64)>,
-    /// Injected bugs that are on in all of them.
+    /// The injected bugs that are enabled in every run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bugs: Vec<String>,
     /// The commit under test, if known.
@@ -31,39 +31,39 @@ pub struct Night {
 }
 
 /// The number of seeds reserved for each day, which is more than any nightly run uses.
-pub const SEEDS_A_DAY: u64 = 100_000_000;
+pub const SEEDS_PER_DAY: u64 = 100_000_000;
 
 /// The first seed reserved for the UTC day that contains this Unix time.
 pub const fn first_seed_of_day(time_s: u64) -> u64 {
-    const SECONDS_A_DAY: u64 = 86_400;
-    (time_s / SECONDS_A_DAY).saturating_mul(SEEDS_A_DAY)
+    const SECONDS_PER_DAY: u64 = 86_400;
+    (time_s / SECONDS_PER_DAY).saturating_mul(SEEDS_PER_DAY)
 }
 
 /// The number of recent runs that affect the weights.
-const RECENT: usize = 7;
+const RECENT_RUNS: usize = 7;
 
 /// The weight of a scenario that failed recently.
-const WORTH: u64 = 4;
+const FAILURE_WEIGHT: u64 = 4;
 
-/// The least that a scenario takes of a thousand seeds.
-const LEAST: u64 = 10;
+/// The minimum share of a scenario, per thousand seeds.
+const MIN_SHARE: u64 = 10;
 
 /// Adjusts the shares so that scenarios get similar numbers of events, and recently failing ones get more.
-pub fn weighed(mut shares: Vec<(String, u64)>, nights: &[history::Night]) -> Vec<(String, u64)> {
-    let recent = &nights[nights.len().saturating_sub(RECENT)..];
+pub fn weighted_by_history(mut shares: Vec<(String, u64)>, nights: &[history::Night]) -> Vec<(String, u64)> {
+    let recent = &nights[nights.len().saturating_sub(RECENT_RUNS)..];
     // Weighted seeds per million events.
-    let worth = |name: &str| {
+    let weight = |name: &str| {
         let all = || recent.iter().filter_map(|night| night.scenarios.get(name));
         let (seeds, events) =
             all().fold((0, 0), |(seeds, events), one| (seeds + one.seeds, events + one.events));
-        let worth = if all().any(|one| one.failed > 0) { WORTH } else { 1 };
-        (events > 0).then(|| (worth * seeds * 1_000_000 / events).max(1))
+        let weight = if all().any(|one| one.failed > 0) { FAILURE_WEIGHT } else { 1 };
+        (events > 0).then(|| (weight * seeds * 1_000_000 / events).max(1))
     };
-    let mut known: Vec<u64> = shares.iter().filter_map(|(name, _)| worth(name)).collect();
+    let mut known: Vec<u64> = shares.iter().filter_map(|(name, _)| weight(name)).collect();
     known.sort_unstable();
-    let usual = known.get(known.len() / 2).copied().unwrap_or(1);
+    let median = known.get(known.len() / 2).copied().unwrap_or(1);
     for (name, share) in &mut shares {
-        *share = worth(name).map_or(*share, |worth| (worth * 1_000 / usual).clamp(LEAST, 1_000));
+        *share = weight(name).map_or(*share, |weight| (weight * 1_000 / median).clamp(MIN_SHARE, 1_000));
     }
     shares
 }
@@ -75,7 +75,7 @@ pub fn by_cost(mut shares: Vec<(String, u64)>, events_per_seed: &[Option<u64>]) 
     let Some(median) = known.get(known.len() / 2) else { return shares };
     for ((_, share), events) in shares.iter_mut().zip(events_per_seed) {
         if let Some(fair) = events.and_then(|events| median.saturating_mul(1_000).checked_div(events)) {
-            *share = fair.max(LEAST).min(*share);
+            *share = fair.max(MIN_SHARE).min(*share);
         }
     }
     shares
@@ -132,23 +132,23 @@ fn expand(name: &str) -> Result<Vec<String>, String> {
 }
 
 impl Night {
-    /// Its scenarios.
+    /// Resolves the scenarios, with swarm testing enabled.
     ///
     /// # Errors
-    /// When this command does not have them.
+    /// If this command does not know one of them.
     pub fn targets(&self) -> Result<Vec<Target>, String> {
         let found = self.shares.iter().map(|(name, _)| target::find(name, &[]));
         target::swarmed(found.collect::<Result<Vec<_>, _>>()?.concat(), true)
     }
 
-    /// The runs of one shard, each a seed and a scenario's place.
+    /// The runs of one shard, each as a seed and a scenario index.
     pub fn runs(&self, shard: Shard) -> impl Iterator<Item = (u64, usize)> + Send + use<> {
         let shares: Vec<u64> = self.shares.iter().map(|(_, share)| *share).collect();
         let first = self.first_seed;
         let last = self.seeds.map_or(u64::MAX, |seeds| first.saturating_add(seeds.saturating_sub(1)));
         let every = (0..shares.len()).map(move |scenario| (first, scenario));
-        let rest = (first..=last).skip(1).flat_map(move |seed| series::takers(&shares, seed));
-        every.chain(rest).enumerate().filter(move |(place, _)| shard.has(*place)).map(|(_, run)| run)
+        let rest = (first..=last).skip(1).flat_map(move |seed| series::runs_of_seed(&shares, seed));
+        every.chain(rest).enumerate().filter(move |(index, _)| shard.has(*index)).map(|(_, run)| run)
     }
 }
 
@@ -161,33 +161,36 @@ pub struct Shard {
 }
 
 impl Shard {
-    pub const fn has(self, place: usize) -> bool {
-        place % self.of as usize == self.number as usize - 1
+    pub const fn has(self, index: usize) -> bool {
+        index % self.of as usize == self.number as usize - 1
     }
 
-    /// Its part of a list.
+    /// The items of a list that belong to this shard.
     pub fn part<T: Clone>(self, all: &[T]) -> Vec<T> {
-        all.iter().enumerate().filter(|(place, _)| self.has(*place)).map(|(_, one)| one.clone()).collect()
+        all.iter().enumerate().filter(|(index, _)| self.has(*index)).map(|(_, one)| one.clone()).collect()
     }
 }
 
-/// Reads `K/N`, or `auto` or `auto/N`, where `environment` says which this is.
+/// Parses `K/N`, `auto` or `auto/N`. For `auto`, the shard comes from the scheduler's variables in
+/// `environment`.
 pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
     let (number, of) = text.split_once('/').map_or((text, None), |(number, of)| (number, Some(of)));
-    let said = |name: &str| environment(name)?.parse::<u32>().ok();
+    let variable = |name: &str| environment(name)?.parse::<u32>().ok();
     let (number, of) = if number == "auto" {
-        // An Indexed Job of Kubernetes does not say how many there are.
-        let kubernetes = || Some((said("JOB_COMPLETION_INDEX")?.checked_add(1)?, None));
+        // A Kubernetes Indexed Job does not provide the number of shards.
+        let kubernetes = || Some((variable("JOB_COMPLETION_INDEX")?.checked_add(1)?, None));
         let slurm = || {
-            let number =
-                said("SLURM_ARRAY_TASK_ID")?.checked_sub(said("SLURM_ARRAY_TASK_MIN")?)?.checked_add(1)?;
-            Some((number, said("SLURM_ARRAY_TASK_COUNT")))
+            let number = variable("SLURM_ARRAY_TASK_ID")?
+                .checked_sub(variable("SLURM_ARRAY_TASK_MIN")?)?
+                .checked_add(1)?;
+            Some((number, variable("SLURM_ARRAY_TASK_COUNT")))
         };
-        if kubernetes().is_none() && is_partial_array(said, of.and_then(|of| of.parse().ok())) {
+        if kubernetes().is_none() && is_partial_array(variable, of.and_then(|of| of.parse().ok())) {
             let cause = "this Slurm array holds only some of the shards, so `auto` cannot number them";
             return Err(format!("{cause}: pass K/N, such as $SLURM_ARRAY_TASK_ID/4"));
         }
-        let gitlab = || Some((said("CI_NODE_INDEX").filter(|number| *number > 0)?, said("CI_NODE_TOTAL")));
+        let gitlab =
+            || Some((variable("CI_NODE_INDEX").filter(|number| *number > 0)?, variable("CI_NODE_TOTAL")));
         let names = "JOB_COMPLETION_INDEX, SLURM_ARRAY_TASK_ID, CI_NODE_INDEX";
         let none = || format!("none of {names} is set; pass K/N, such as 2/4");
         let (number, count) = kubernetes().or_else(slurm).or_else(gitlab).ok_or_else(none)?;
@@ -226,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn what_found_something_takes_more_seeds_and_what_costs_much_takes_fewer() {
+    fn failing_scenarios_get_more_seeds_and_expensive_ones_fewer() {
         let of = |seeds, events, failed| history::OfScenario { seeds, events, failed, ..Default::default() };
         let scenarios = [
             ("cheap", of(10, 100, 0)),
@@ -239,9 +242,9 @@ mod tests {
         let scenarios = scenarios.map(|(name, one)| (name.to_owned(), one)).into();
         let nights = [history::Night { scenarios, ..Default::default() }];
         let names = ["cheap", "usual", "also", "dear", "found", "endless", "new"];
-        let shares = |nights| weighed(names.map(|name| (name.to_owned(), 70)).into(), nights);
-        let weighed: Vec<u64> = shares(&nights).into_iter().map(|(_, share)| share).collect();
-        assert_eq!(weighed, [1_000, 1_000, 1_000, 100, 400, LEAST, 70]);
+        let shares = |nights| weighted_by_history(names.map(|name| (name.to_owned(), 70)).into(), nights);
+        let weighted: Vec<u64> = shares(&nights).into_iter().map(|(_, share)| share).collect();
+        assert_eq!(weighted, [1_000, 1_000, 1_000, 100, 400, MIN_SHARE, 70]);
         assert!(shares(&[]).iter().all(|(_, share)| *share == 70));
     }
 
@@ -250,11 +253,11 @@ mod tests {
         let shares = [100, 1_000, 1_000, 1_000, 1_000, 70].map(|share| (String::new(), share));
         let events = [Some(1), Some(5), Some(10), Some(40), Some(1_000_000), None];
         let shares: Vec<u64> = by_cost(shares.into(), &events).into_iter().map(|(_, share)| share).collect();
-        assert_eq!(shares, [100, 1_000, 1_000, 250, LEAST, 70]);
+        assert_eq!(shares, [100, 1_000, 1_000, 250, MIN_SHARE, 70]);
     }
 
     #[test]
-    fn a_night_begins_with_every_scenario_and_shards_have_all_of_it_between_them() {
+    fn a_run_starts_with_every_scenario_and_its_shards_partition_it() {
         let whole: Vec<_> = night(Some(40)).runs(WHOLE).collect();
         assert_eq!(whole[..6], [(5, 0), (5, 1), (5, 2), (6, 0), (6, 2), (7, 0)]);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 0).count(), 40);
@@ -268,11 +271,11 @@ mod tests {
             assert_eq!(shards, sorted, "{of} shards");
         }
         let endless: Vec<_> = night(None).runs(WHOLE).take(whole.len()).collect();
-        assert_eq!(endless, whole, "a night for a time is the same as far as it goes");
+        assert_eq!(endless, whole, "a time-limited run starts with the same seeds");
     }
 
     #[test]
-    fn a_shard_is_named_or_said_by_whoever_started_several_jobs() {
+    fn a_shard_is_given_explicitly_or_read_from_the_scheduler() {
         let slurm =
             [("SLURM_ARRAY_TASK_ID", "7"), ("SLURM_ARRAY_TASK_MIN", "5"), ("SLURM_ARRAY_TASK_COUNT", "4")];
         let (kubernetes, gitlab) =
@@ -294,11 +297,11 @@ mod tests {
             ("2", &[], None),
             ("1/x", &[], None),
         ] {
-            let said = |name: &str| {
+            let variable = |name: &str| {
                 environment.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
             };
             let expected = expected.map(|(number, of)| Shard { number, of });
-            assert_eq!(shard(text, said).ok(), expected, "{text} {environment:?}");
+            assert_eq!(shard(text, variable).ok(), expected, "{text} {environment:?}");
         }
     }
 
