@@ -1,4 +1,4 @@
-//! Targets for the engine's wire and storage formats.
+//! Fuzz targets for the engine's wire and storage formats.
 
 use crate::support::fuzz::{check, check_text};
 use bytes::Bytes;

@@ -44,7 +44,7 @@ fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Capti
     })
 }
 
-/// `receiver record of n0->n1/control`.
+/// Names a stream's record, such as `receiver record of n0->n1/control`.
 fn record_of(line: &Line<'_>, side: &str) -> String {
     match line.subjects.first() {
         Some(stream) => {
@@ -92,7 +92,7 @@ mod tests {
     use groundhog_sim::plan::Plan;
     use groundhog_sim::run::RunError;
 
-    fn drawn(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
+    fn render(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
         crate::builtin::register();
         let diagram = diagram(plan, until, Default::default());
         let (outcome, diagram) =
@@ -101,10 +101,10 @@ mod tests {
     }
 
     fn of_plan(plan: &Plan, width: usize) -> Result<String, RunError> {
-        drawn(plan, Until::Broken, width)
+        render(plan, Until::Broken, width)
     }
 
-    /// Few nodes and few messages, and what breaks invariants in every run of them.
+    /// A plan with few nodes and messages, and with these injected bugs.
     fn plan(bugs: &[&str]) -> Plan {
         let settings = ["nodes=3", "load.bursts=3", "crypto=keyed-hash"];
         let settings = settings.map(|setting| target::setting(setting).expect("it is a setting"));
@@ -113,14 +113,15 @@ mod tests {
     }
 
     #[test]
-    fn the_picture_of_a_plan_ends_with_the_invariant_that_it_breaks_and_fits_a_page() {
+    fn a_diagram_ends_with_the_violation_and_fits_a_page() {
         let plan = plan(&["early-release"]);
         for width in [40, 80, 120] {
             let picture = of_plan(&plan, width).expect("the plan runs");
             let lines: Vec<&str> = picture.lines().collect();
-            let told =
+            let violation_line =
                 lines.iter().rposition(|line| line.starts_with("!!! ")).expect("an invariant is broken");
-            let after: Vec<&&str> = lines[told + 1..].iter().filter(|line| !line.is_empty()).collect();
+            let after: Vec<&&str> =
+                lines[violation_line + 1..].iter().filter(|line| !line.is_empty()).collect();
             assert!(
                 after.iter().all(|line| line.starts_with(|letter: char| letter.is_alphanumeric())),
                 "{picture}"
@@ -133,10 +134,10 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_told_for_one_invariant_goes_on_to_it_past_others() {
+    fn a_diagram_for_one_invariant_continues_past_other_violations() {
         let plan = plan(&["early-release"]);
         let first = of_plan(&plan, 80).expect("the plan runs");
-        let later = drawn(&plan, Until::Invariant("streams/lease".to_owned()), 80).expect("the plan runs");
+        let later = render(&plan, Until::Invariant("streams/lease".to_owned()), 80).expect("the plan runs");
         assert!(!first.contains("streams/lease"), "{first}");
         let broken: Vec<&str> =
             later.lines().filter(|line| line.starts_with("!!! ") && line.contains(": ")).collect();
@@ -144,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_holds_is_told_to_its_end() {
+    fn a_passing_run_is_drawn_to_its_end() {
         let picture = of_plan(&plan(&[]), 80).expect("the plan runs");
         assert!(!picture.contains("!!! s") && !picture.contains("after this point"), "{picture}");
         assert!(picture.contains("all faults have ended"), "{picture}");

@@ -18,8 +18,8 @@ use std::time::Duration;
 
 const NETWORK_NODES: [u16; 3] = [10, 100, 1_000];
 
-/// Streams that leave a node in the plan of admissions, and the fewest messages of one: opening a stream is then not most of
-/// what is measured.
+/// The outgoing streams of each node in the admission benchmark, and the minimum number of messages per
+/// stream. The minimum keeps the cost of opening streams from dominating the measurement.
 const STREAMS_PER_NODE: u32 = 16;
 const FEWEST_PER_STREAM: u32 = 32;
 
@@ -102,7 +102,7 @@ impl Arguments {
         Ok(figures)
     }
 
-    /// Messages that were sent and delivered, and how long that took.
+    /// The number of messages sent and delivered without a protection engine, and the CPU time that took.
     fn network_alone(&self, nodes: u16, every_us: u64) -> Result<(u64, Duration), Box<Failure>> {
         let plan = yardstick::messages(nodes, self.messages / u32::from(nodes), every_us);
         let (outcome, time) = self.fastest(&plan, run_transport_alone)?;

@@ -3,7 +3,7 @@
 //! Mail is admitted, never taken, and lost by every carrier. One new message then arrives each day. The formula shares
 //! no code with the engine.
 
-use super::ramp::{Output, trouble};
+use super::ramp::{Output, load_failure};
 use crate::support::Result;
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_engine::streams::key::Class;
@@ -17,25 +17,25 @@ use groundhog_sim::streams::{Act, Burst, Config, MailAct, MailPlan, yardstick};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 use serde::Serialize;
 
-/// Whose custody it is, and who mails to it, in turn.
+/// The node whose custody is measured, and the nodes that take turns to send it mail.
 const NODE: NodeId = NodeId(0);
 const ORIGINS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
 
-/// When the node goes away, and when the mail is signed that will be lost.
+/// When the node first goes down, and when the mail that will be lost is signed.
 const BEGIN_US: u64 = 1_000_000;
 const SIGNED_US: u64 = 2_000_000;
 
-/// Time between two drain passes, and how long the node is away while mail for it is sent, in microseconds.
+/// The time between two drain passes, and how long the node is down while mail is sent to it.
 const DRAIN_US: u64 = 60_000_000;
 const AWAY_US: u64 = 60_000_000;
 
-/// From the last spent instant of custody to the end of a run.
+/// The time from the expiry of the last custody entry to the end of a run.
 const AFTER_MS: u64 = 600_000;
 
-/// How long a pass may take until its delivery is admitted.
+/// The allowance for a drain pass to get its delivery admitted.
 const PASS_MS: u64 = 1_000;
 
-/// Days on which a mail comes after the loss.
+/// The number of days after the loss. One new message is sent on each.
 const DAYS: u64 = 7;
 const DAY_US: u64 = 86_400_000_000;
 
@@ -72,8 +72,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let (output, seed) = (&arguments.output, arguments.output.seed);
     let run = |lifetime, lost| Ok(Point::run(seed, lost, lifetime * 1_000)?);
     let (_folder, points) = output.ramp("--lifetimes", &arguments.lifetimes, &arguments.lost, run)?;
-    let answer = sentence(&points);
-    // Beyond the seven days that all stalls have in common, so that lifetimes are told apart.
+    let answer = answer_sentence(&points);
+    // Subtract the seven days that all stalls share, so that the chart distinguishes the lifetimes.
     let beyond = |ms: Option<u64>| ms.unwrap_or(0).saturating_sub(RELAY_INBOX_MAX_MS) / 1_000;
     let curve = |points: &[Point]| {
         let point = |point: &Point| {
@@ -99,19 +99,19 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
          Refused: delivery attempts during the stall, counted at every pass.",
         DRAIN_US / 1_000_000
     );
-    let troubles = points.iter().filter_map(|point| point.trouble.clone()).collect();
+    let failures = points.iter().filter_map(|point| point.trouble.clone()).collect();
     let json = serde_json::json!({
         "question": "custody", "answer": answer, "seed": seed, "entries": CUSTODY_MAX_ENTRIES,
         "drain_pass_every_ms": DRAIN_US / 1_000, "mails_after_the_loss": DAYS, "points": points,
     });
-    output.hand_over(&sizing, &note, &json, troubles)
+    output.print_and_write(&sizing, &note, &json, failures)
 }
 
 /// Predicts the peak custody use and the end of the stall, which is when the oldest entry is spent.
 fn formula(lost: u32, lifetime_ms: u64, tolerance_ms: u64) -> (u64, Option<u64>) {
     let (lost, most) = (u64::from(lost), CUSTODY_MAX_ENTRIES as u64);
     let stalls_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 2 * tolerance_ms;
-    // Where custody is not full of lost mail, the mail of a day finds its place and is taken.
+    // Unless lost mail fills custody, each day's message gets an entry and is taken.
     if lost < most { (lost + 1, None) } else { (most, Some(stalls_ms)) }
 }
 
@@ -127,7 +127,7 @@ impl Point {
         let tolerance_ms =
             plan.config.read::<Config>().expect("the yardstick has limits of streams").clock_tolerance_ms;
         let (held, stalls_ms) = formula(lost, lifetime_ms, tolerance_ms);
-        // One that lasts to the end of the run says nothing of when it is over.
+        // A stall that lasts until the end of the run has no measured end.
         let over = stall.filter(|stall| stall.until < outcome.covered);
         let mut point = Self {
             lifetime_ms,
@@ -142,11 +142,12 @@ impl Point {
         };
         let load = format!("{lost} lost, lifetime {} s", lifetime_ms / 1_000);
         let differs = (!point.agrees()).then(|| "the result differs from the formula".to_owned());
-        point.trouble = trouble(&outcome, "size custody", &load, differs);
+        point.trouble = load_failure(&outcome, "size custody", &load, differs);
         Ok(point)
     }
 
-    /// A stall is over once the first delivery is spent, and seen to be at the next drain pass.
+    /// Whether the run matches the formula. A stall ends when the first entry is spent, but that is only
+    /// observed at the next drain pass.
     fn agrees(&self) -> bool {
         let late = DRAIN_US / 1_000 + PASS_MS;
         let ends = match (self.admits_again_after_ms, self.admits_again_after_ms_by_the_formula) {
@@ -156,7 +157,7 @@ impl Point {
         ends && self.most_in_custody == self.most_in_custody_by_the_formula
     }
 
-    /// Its row of the table, each cell with the head of its column.
+    /// The table row, with the column heading of each cell.
     fn cells(&self) -> [(&'static str, String); 8] {
         let span = |ms: Option<u64>| ms.map_or("no stall".to_owned(), span);
         [
@@ -172,14 +173,14 @@ impl Point {
     }
 }
 
-/// `7 d 00:10:06`.
+/// Formats a duration, such as `7 d 00:10:06`.
 fn span(ms: u64) -> String {
     let seconds = ms / 1_000;
     let (days, rest) = (seconds / 86_400, seconds % 86_400);
     format!("{days} d {:02}:{:02}:{:02}", rest / 3_600, rest / 60 % 60, rest % 60)
 }
 
-fn sentence(points: &[Point]) -> String {
+fn answer_sentence(points: &[Point]) -> String {
     let (stalled, held): (Vec<&Point>, Vec<&Point>) =
         points.iter().partition(|point| point.deliveries_refused > 0);
     let held = held.iter().map(|point| point.lost).max();
@@ -209,7 +210,7 @@ fn sentence(points: &[Point]) -> String {
     )
 }
 
-/// The plan of one load: nothing else happens, and every clock is right.
+/// The plan for one load. It has no other traffic or faults, and all clocks are accurate.
 fn plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
     let mut plan = yardstick::admissions(yardstick::FEWEST_NODES, 1, Crypto::KeyedHash);
     "size custody".clone_into(&mut plan.scenario);
@@ -229,21 +230,22 @@ fn plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
     let one = Burst::one(NODE, Class::Application);
     let send = |count, every_us| Act::Send(Burst { count, every_us, ..one }).into();
     let taking = |after_us| Act::Mail(MailAct::Taking { after_us }).into();
-    // Mail is admitted and taken by nobody, every carrier loses it, and the process that knew of it dies.
-    let (died_us, origins) = (BEGIN_US + AWAY_US + 5 * DRAIN_US / 2, ORIGINS.len() as u32);
-    let mut away = vec![(BEGIN_US, AWAY_US), (died_us, 30_000)];
+    // The node admits mail that the application never takes. Every carrier loses it, and then the node's
+    // process crashes.
+    let (crash_us, origins) = (BEGIN_US + AWAY_US + 5 * DRAIN_US / 2, ORIGINS.len() as u32);
+    let mut away = vec![(BEGIN_US, AWAY_US), (crash_us, 30_000)];
     let mut acts = vec![
         (BEGIN_US, NODE, taking(None)),
-        (died_us - 1_000, NODE, Act::Mail(MailAct::Lose {}).into()),
-        (died_us + 1_000, NODE, taking(Some(10_000))),
+        (crash_us - 1_000, NODE, Act::Mail(MailAct::Lose {}).into()),
+        (crash_us + 1_000, NODE, taking(Some(10_000))),
     ];
-    for (origin, place) in ORIGINS.into_iter().zip(0..) {
-        let count = lost / origins + u32::from(place < lost % origins);
+    for (origin, index) in ORIGINS.into_iter().zip(0..) {
+        let count = lost / origins + u32::from(index < lost % origins);
         if count > 0 {
             acts.push((SIGNED_US, origin, send(count, AWAY_US / 2 / u64::from(count))));
         }
     }
-    // The node is away, and one mail comes.
+    // Each day, one message is sent while the node is down.
     for (day, origin) in (0..DAYS).zip(ORIGINS.into_iter().cycle()) {
         let at_us = day * DAY_US + AWAY_US + 6 * DRAIN_US;
         away.push((at_us, AWAY_US));
@@ -269,20 +271,20 @@ mod tests {
     }
 
     #[test]
-    fn the_sentence_says_what_was_simulated_and_nothing_else() {
-        let none = sentence(&[point(3, None), point(9, None)]);
+    fn the_answer_describes_only_the_simulated_loads() {
+        let none = answer_sentence(&[point(3, None), point(9, None)]);
         assert_eq!(none, "Relay custody of 64 entries holds 9 lost messages and never stalls.");
-        let both = sentence(&[point(63, None), point(64, Some(90_061_000)), point(65, Some(2_000))]);
+        let both = answer_sentence(&[point(63, None), point(64, Some(90_061_000)), point(65, Some(2_000))]);
         for expected in
             ["holds 63 lost messages and stalls with 64", "for 0 d 00:00:02 to 1 d 01:01:01 after"]
         {
             assert!(both.contains(expected), "{both}");
         }
-        assert!(sentence(&[point(70, Some(1))]).contains("stalls with 70 lost messages:"));
+        assert!(answer_sentence(&[point(70, Some(1))]).contains("stalls with 70 lost messages:"));
     }
 
     #[test]
-    fn custody_stalls_from_64_on_until_the_first_of_them_is_spent() {
+    fn custody_stalls_from_64_lost_messages_until_the_first_is_spent() {
         assert_eq!(formula(63, 600_000, 3_000), (64, None));
         for lost in [64, 65, 200] {
             assert_eq!(formula(lost, 600_000, 3_000), (64, Some(604_800_000 + 600_000 + 6_000)));
@@ -291,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_seen_is_held_against_the_formula() {
+    fn a_point_agrees_only_within_the_tolerance_of_the_formula() {
         let seen =
             |after_ms| Point { admits_again_after_ms_by_the_formula: Some(1_000), ..point(64, after_ms) };
         for (after_ms, agrees) in [
@@ -308,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn the_plan_is_one() {
+    fn generated_plans_are_valid() {
         for (lost, lifetime_ms) in [(0, 1), (1, 60_000), (200, 6_000_000)] {
             plan(0, lost, lifetime_ms).check().expect("a plan");
         }

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// The maximum number of curves in a chart.
-const MOST_CURVES: usize = 4;
+const MAX_CURVES: usize = 4;
 
 /// Options common to both commands.
 #[derive(Args)]
@@ -30,7 +30,12 @@ pub struct Output {
 
 /// The most severe failure at one load. A run that violated an invariant or was stopped is not compared with the formula.
 /// `differs` describes a mismatch with the formula.
-pub fn trouble(outcome: &Outcome, question: &str, load: &str, differs: Option<String>) -> Option<Failure> {
+pub fn load_failure(
+    outcome: &Outcome,
+    question: &str,
+    load: &str,
+    differs: Option<String>,
+) -> Option<Failure> {
     let (exit, what, saw) = match (outcome.violations.first(), &outcome.cut, differs) {
         (Some(broken), ..) => (Exit::Broken, broken.invariant, broken.saw.clone()),
         (None, Some(cut), _) => (Exit::Incomplete, question, format!("the run was stopped early: {cut:?}")),
@@ -50,9 +55,9 @@ impl Output {
         run: impl Fn(u64, L) -> Result<P>,
     ) -> Result<(Option<RunFolder>, Vec<P>)> {
         let (curves, loads) = (BTreeSet::from_iter(curves), BTreeSet::from_iter(loads));
-        if curves.len() > MOST_CURVES {
-            let told = format!("the chart supports at most {MOST_CURVES}");
-            return Err(format!("{option}: got {} different values, but {told}", curves.len()).into());
+        if curves.len() > MAX_CURVES {
+            let limit = format!("the chart supports at most {MAX_CURVES}");
+            return Err(format!("{option}: got {} different values, but {limit}", curves.len()).into());
         }
         let folder = self.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
         let progress = Progress::new(Some((curves.len() * loads.len()) as u64), "runs");
@@ -63,12 +68,12 @@ impl Output {
     }
 
     /// Prints an answer, and writes it if `--out` is given. `note` explains the columns.
-    pub fn hand_over(
+    pub fn print_and_write(
         &self,
         sizing: &Sizing<'_>,
         note: &str,
         data: &serde_json::Value,
-        mut troubles: Vec<Failure>,
+        mut failures: Vec<Failure>,
     ) -> Result<Exit> {
         let summary = |failures: &[Failure]| with_verdict("size-ramp", data.clone(), failures);
         let mut unwritten = Unwritten::default();
@@ -76,17 +81,17 @@ impl Output {
             unwritten.take(write_sizing(folder, sizing, &this_call()));
             unwritten.take(write_files(
                 folder,
-                &[("summary.json".to_owned(), text::as_json(&summary(&troubles)))],
+                &[("summary.json".to_owned(), text::as_json(&summary(&failures)))],
             ));
         }
-        unwritten.tell(&mut troubles);
+        unwritten.tell(&mut failures);
         if self.json {
-            text::json(&summary(&troubles));
+            text::json(&summary(&failures));
         } else {
             let width = text::width();
             let [answer, note] = [sizing.answer, note].map(|words| text::wrapped(words, width, 0));
             text::out(&format!("{answer}\n\n{}\n{note}\n", table(&sizing.head, &sizing.rows, width)));
         }
-        Ok(print_failures(&troubles, self.json))
+        Ok(print_failures(&failures, self.json))
     }
 }

@@ -1,24 +1,24 @@
 //! `groundhog size slot-floor`: floods one node, without faults, and counts the streams of the flooder and of honest
 //! peers.
 
-use super::ramp::{Output, trouble};
+use super::ramp::{Output, load_failure};
 use crate::support::{Result, target};
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
 use groundhog_reports::{Exit, Failure, Sizing, count};
 use groundhog_sim::run::{RunOptions, run};
 use serde::Serialize;
 
-/// Honest nodes that are linked to the one that is flooded, each with a stream in every class.
+/// The number of honest peers of the flooded node. Each has one stream per class.
 const HONEST: u64 = 4;
 const STREAMS_PER_EDGE: u64 = 4;
 
 /// The hard capacity of a table.
 const MAX_STREAMS: u64 = 16_384;
 
-/// Nodes of the flooder at most: beyond them the plan would hold more than a small run needs.
-const MOST_SLOTS: u64 = 256;
+/// The most slots, and so nodes, that the flooder may have. This keeps the plan small.
+const MAX_SLOTS: u64 = 256;
 
-/// What `origin-flood` is without faults, with one attacker who sends nothing but new streams.
+/// Settings that reduce `origin-flood` to no faults and one attacker that only opens new streams.
 const FLOOD: &str = "time.chaos_ms=16000 time.settle_ms=1000 config.transaction_lifetime_ms=600000 links.hubs=1 \
                      load.bursts=40 load.relayed_per_mille=0 crashes.at_time=0 disks.failing_batches=0 disks.slow=0 \
                      adversaries.parties=1 adversaries.flood_every_us=100 adversaries.flood_relayed_per_mille=0 \
@@ -37,7 +37,7 @@ pub struct Arguments {
     pool: Option<u32>,
     /// Numbers of slots that the flooder occupies.
     #[arg(long, value_name = "N,N", value_delimiter = ',', default_values_t = [1, 2, 4, 8, 16, 32, 64],
-        value_parser = clap::value_parser!(u64).range(1..=MOST_SLOTS))]
+        value_parser = clap::value_parser!(u64).range(1..=MAX_SLOTS))]
     slots: Vec<u64>,
     /// Numbers of times that the flooder reconnects all its slots.
     #[arg(long, value_name = "N,N", value_delimiter = ',', default_values_t = [0, 2],
@@ -64,13 +64,13 @@ const HEAD: [&str; 7] =
     ["slots", "rotations", "taken", "formula", "peak held", "refused below", "above floor"];
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let seeds = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
-    let (floor, pool) = (arguments.floor.unwrap_or(seeds.floor), arguments.pool.unwrap_or(seeds.pool));
-    let limits = SlotLimits { floor, pool, ..seeds };
+    let defaults = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
+    let (floor, pool) = (arguments.floor.unwrap_or(defaults.floor), arguments.pool.unwrap_or(defaults.pool));
+    let limits = SlotLimits { floor, pool, ..defaults };
     let (most, output) = (limits.most_streams(), &arguments.output);
     let run = |rotations, slots| point(output.seed, &limits, slots, rotations);
     let (_folder, points) = output.ramp("--rotations", &arguments.rotations, &arguments.slots, run)?;
-    let answer = sentence(&limits, &points);
+    let answer = answer_sentence(&limits, &points);
     let curve = |points: &[Point]| {
         let point = |point: &Point| (point.slots, point.streams_taken, point.streams_taken_by_the_formula);
         (format!("{} rotations", points[0].rotations), points.iter().map(point).collect())
@@ -97,27 +97,29 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
          during the flood.",
         count(most)
     );
-    let troubles = points.iter().filter_map(|point| point.trouble.clone()).collect();
+    let failures = points.iter().filter_map(|point| point.trouble.clone()).collect();
     let json = serde_json::json!({
         "question": "slot-floor", "answer": answer, "seed": output.seed, "slots": limits.slots, "floor": floor,
         "pool": pool, "limit": most, "points": points,
     });
-    output.hand_over(&sizing, &note, &json, troubles)
+    output.print_and_write(&sizing, &note, &json, failures)
 }
 
-/// Slots that are charged to a flooder in the end: honest connections keep theirs, and a rotation gets the cleanest of the
-/// rest.
+/// The number of slots charged to the flooder by the end. Honest connections keep their slots, and each
+/// rotation takes the least used of the others.
 fn charged(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
     (slots * (rotations + 1)).min(u64::from(limits.slots).saturating_sub(HONEST))
 }
 
-/// Streams that a flooder takes who sends more than enough: the floors of all slots that it ever had, and the pool.
+/// The streams that a flooder opens if it sends more than enough: the floors of all slots that it ever held,
+/// plus the pool.
 fn formula(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
     charged(limits, slots, rotations) * u64::from(limits.floor) + u64::from(limits.pool)
 }
 
-/// The formula is an upper bound. Honest edges with more streams than their floor take some of the pool, and each of them
-/// lowers the fair claim of the flooder's slots. The table's hard capacity may also be reached first.
+/// The fewest streams that the flooder must open; `formula` is the upper bound. Honest edges with more
+/// streams than their floor take some of the pool, and each of them lowers the fair claim of the flooder's
+/// slots. The table's hard capacity may also be reached first.
 fn least_taken(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
     let floor = u64::from(limits.floor);
     let mut pooled = u64::from(limits.pool);
@@ -157,11 +159,11 @@ fn point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<P
         most_streams: flood("fullest table and its limit"),
         honest_refused_below_floor: flood("honest refused below floor"),
         honest_refused_above_floor: flood("honest refused above floor"),
-        trouble: trouble(&outcome, "size slot-floor", &load, (!expected.contains(&taken)).then(differs)),
+        trouble: load_failure(&outcome, "size slot-floor", &load, (!expected.contains(&taken)).then(differs)),
     })
 }
 
-fn sentence(limits: &SlotLimits, points: &[Point]) -> String {
+fn answer_sentence(limits: &SlotLimits, points: &[Point]) -> String {
     let most =
         points.iter().max_by_key(|point| (point.streams_taken, point.slots)).expect("a ramp has a load");
     let sum = |of: fn(&Point) -> u64| points.iter().map(of).sum::<u64>();
@@ -186,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flooder_takes_the_floors_of_the_slots_that_it_had_and_the_pool() {
+    fn a_flooder_takes_the_floors_of_all_its_slots_and_the_pool() {
         let limits = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
         for (slots, rotations, taken) in
             [(1, 0, 3_360), (8, 0, 3_584), (64, 0, 5_376), (64, 2, 9_472), (64, 6, 13_696)]

@@ -25,23 +25,24 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 use tempfile::TempDir;
 
-/// The most streams that a store takes in through all its connection slots, and transactions of a row at most.
+/// The most streams that a store admits through all its connection slots. It also caps the transactions of
+/// one row.
 pub const STREAMS_MAX: u32 = {
     let SlotLimits { slots, floor, pool, .. } = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
     slots as u32 * floor + pool
 };
 
-/// Bytes of a record that the directory takes without the engine; about what a stream with one message needs.
+/// The record size in the raw disk measurement: about that of a stream with one message.
 const RAW_BYTES: usize = 417;
 
-const TIMED: &str = "Latency is from the call until the verdict is durable and returned. per batch: records per \
+const LEGEND: &str = "Latency is from the call until the verdict is durable and returned. per batch: records per \
          batch. raw/s: serial durable writes without the engine (write, fsync, rename, fsync the \
          directory). x raw: admitted/s divided by raw/s. -: fewer than ten samples are above this \
          percentile.";
 
 const HEAD: [&str; 8] = ["in flight", "admitted/s", "p50", "p99", "max", "per batch", "raw/s", "x raw"];
 
-/// Batches that were written, their records, and the admissions that waited for them.
+/// The numbers of batches written, of their records, and of the admissions that waited for them.
 static BATCHES: Mutex<[u64; 3]> = Mutex::new([0; 3]);
 
 fn count_batch(event: CommitEvent<'_>) {
@@ -97,7 +98,8 @@ impl Row {
 
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.in_flight.len() as u64), "rows");
-    let (prepared, mut rows) = (Arc::new(prepared(arguments.streams, wall_now())), Vec::new());
+    let prepared = Arc::new(prepared(arguments.streams, wall_now()));
+    let mut rows = Vec::new();
     for (place, in_flight) in arguments.in_flight.iter().enumerate() {
         let row = directory.path().join(place.to_string());
         let load = ClosedLoop {
@@ -106,7 +108,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
             duration: arguments.seconds,
             stop: Arc::clone(&monitor.stop),
         };
-        rows.push(measured(load, &row)?);
+        rows.push(measure_row(load, &row)?);
         progress.step(|| 0);
     }
     drop(progress);
@@ -124,11 +126,12 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     let width = text::width();
     let head = wrapped(&format!("Admissions in real time on {inside}; {load}."), width, 0);
     let table = table(&HEAD, &rows.iter().map(Row::cells).collect::<Vec<_>>(), width);
-    text::out(&format!("{head}\n\n{table}\n{}\n", wrapped(TIMED, width, 0)));
+    text::out(&format!("{head}\n\n{table}\n{}\n", wrapped(LEGEND, width, 0)));
     Ok(Vec::new())
 }
 
-/// Transactions that are signed and verified, of so many streams in turn, or each of a stream of its own.
+/// Signs and verifies transactions, spread round-robin over `streams` streams. With `None`, each has its own
+/// stream.
 pub fn prepared(streams: Option<u32>, now: WallMs) -> Vec<Verified> {
     let streams = u64::from(streams.unwrap_or(STREAMS_MAX));
     let prepare = |_, number: &u64| {
@@ -154,17 +157,18 @@ pub fn on_real_disk(load: ClosedLoop, directory: &Path) -> Result<Timings> {
     runtime.block_on(async { load.run(Node::open(directory, Bugs::NONE, count_batch).await?).await })
 }
 
-/// One row, in a store of its own.
-fn measured(load: ClosedLoop, directory: &Path) -> Result<Row> {
+/// Measures one row with a new store.
+fn measure_row(load: ClosedLoop, directory: &Path) -> Result<Row> {
     let batches = || BATCHES.lock().expect("counting does not panic");
     *batches() = Default::default();
     let timings = on_real_disk(load.clone(), directory)?;
-    let raw = raw(&directory.join("raw"), load.duration / 4)?;
+    let raw = measure_raw_writes(&directory.join("raw"), load.duration / 4)?;
     Ok(Row { in_flight: load.in_flight, timings, batches: *batches(), raw })
 }
 
-/// For `time`, and at least once: a file is created, written, flushed and renamed in the fresh `directory`, and that is flushed.
-fn raw(directory: &Path, time: Duration) -> std::io::Result<(u64, Duration)> {
+/// Creates `directory`, then repeats a durable write (create, write, fsync, rename, fsync the directory) for
+/// `time`, and at least once. Returns the number of writes and the elapsed time.
+fn measure_raw_writes(directory: &Path, time: Duration) -> std::io::Result<(u64, Duration)> {
     fs::create_dir(directory)?;
     let (began, mut records) = (Instant::now(), 0);
     while records == 0 || began.elapsed() < time {

@@ -20,8 +20,8 @@ use groundhog_sim::streams::invariants::honest::Honest;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Options that mean nothing where a process is killed.
-const OF_MEASURING: [&str; 6] = ["in_flight", "seconds", "streams", "predict", "profile", "repeats"];
+/// The options that do not apply to `--kill`.
+const MEASUREMENT_OPTIONS: [&str; 6] = ["in_flight", "seconds", "streams", "predict", "profile", "repeats"];
 
 /// Measure admission throughput and latency on this machine's disk.
 ///
@@ -60,24 +60,24 @@ pub struct Arguments {
     /// A worker process signs and admits transactions, and is repeatedly killed and restarted on the same store. Each
     /// incarnation receives earlier transactions again, and the last receives all of them. The test fails if a
     /// transaction is admitted twice or a sequence number is signed twice. To test power loss, use `groundhog run`.
-    #[arg(long, conflicts_with_all = OF_MEASURING)]
+    #[arg(long, conflicts_with_all = MEASUREMENT_OPTIONS)]
     kill: bool,
     /// Number of kills.
-    #[arg(long, value_name = "N", default_value_t = 25, requires = "kill", conflicts_with_all = OF_MEASURING,
+    #[arg(long, value_name = "N", default_value_t = 25, requires = "kill", conflicts_with_all = MEASUREMENT_OPTIONS,
         value_parser = clap::value_parser!(u32).range(1..=1_000))]
     rounds: u32,
     /// Seed for the kill times. Real timing varies, so a seed does not reproduce a run exactly.
-    #[arg(long, value_name = "N", default_value_t = 1, requires = "kill", conflicts_with_all = OF_MEASURING)]
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "kill", conflicts_with_all = MEASUREMENT_OPTIONS)]
     seed: u64,
     /// Enable an injected bug (see `groundhog list bugs`); repeatable
-    #[arg(long, value_name = "ID", requires = "kill", conflicts_with_all = OF_MEASURING, value_parser = target::bug)]
+    #[arg(long, value_name = "ID", requires = "kill", conflicts_with_all = MEASUREMENT_OPTIONS, value_parser = target::bug)]
     bug: Vec<Bug>,
     /// Print JSON.
     #[arg(long)]
     json: bool,
 }
 
-/// Seconds of real time, up to ten minutes and at least a hundredth.
+/// Parses a real duration from 0.01 to 600 seconds.
 fn time(text: &str) -> Result<Duration, String> {
     let time = Duration::from_micros(seconds(text)?);
     let allowed = Duration::from_millis(10)..=Duration::from_secs(600);
@@ -122,6 +122,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     for failure in &mut failures {
         (failure.see, failure.repeat) = (see.clone(), Some(this_call()));
     }
-    failures.extend(monitor.is_stopped().then(interrupted));
+    if monitor.is_stopped() {
+        failures.push(interrupted());
+    }
     Ok(print_failures(&failures, arguments.json))
 }

@@ -25,10 +25,10 @@ const NETWORK: NetworkId = NetworkId(1);
 
 const CRYPTO: Crypto = Crypto::KeyedHash;
 
-/// Data of a transaction, in bytes; its first byte is its kind.
+/// The size of a transaction's data, whose first byte is the message kind.
 const DATA_BYTES: usize = 64;
 
-/// An account under its `delegatee`th key. Two runs have the same accounts.
+/// The signer for `account` with its `delegatee`th key. The keys are the same in every run.
 pub fn signer(account: u64, delegatee: u64) -> Signer {
     let key = |number: u64| {
         let words = [account, number].map(u64::to_be_bytes).concat();
@@ -40,13 +40,13 @@ pub fn signer(account: u64, delegatee: u64) -> Signer {
     Signer::new(key, delegation)
 }
 
-/// The account of the node, which is no origin's.
+/// The receiving node's account, which differs from every origin's.
 pub static NODE: LazyLock<Arc<Signer>> = LazyLock::new(|| Arc::new(signer(u64::MAX, 0)));
 
-/// That of the peer that hands transactions over to it.
+/// The account of the peer that delivers transactions to the node.
 static PEER: LazyLock<Signer> = LazyLock::new(|| signer(u64::MAX - 1, 0));
 
-/// A transaction for the node, as its peer hands it over.
+/// Signs a transaction to the node, and wraps it in a payload from the peer.
 pub fn signed(origin: &Signer, (class, sequence): (Class, Sequence), id: u128, now: WallMs) -> Payload {
     let mut data = [0; DATA_BYTES];
     data[0] = MessageKind::plain(class) as u8;
@@ -76,7 +76,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Opens the store that is in `directory`, or a new one. `watch` sees what becomes of its batches.
+    /// Opens or creates the store in `directory`. `watch` receives its commit events.
     pub async fn open(directory: &Path, bugs: Bugs, watch: fn(CommitEvent<'_>)) -> Result<Self> {
         let machine = NativeMachine::new(directory)?;
         machine.watch.get_or_init(|| watch);
@@ -86,8 +86,8 @@ impl Node {
     /// Opens the store in a directory of a real or simulated host.
     pub async fn on_host(host: Host, directory: &DiskPath, bugs: Bugs) -> Result<Self> {
         // One origin sends more here than any quota allows.
-        let usual = StreamsConfig::new(NETWORK, NODE.account());
-        let config = StreamsConfig { bugs, crypto: CRYPTO, quota: None, ..usual };
+        let defaults = StreamsConfig::new(NETWORK, NODE.account());
+        let config = StreamsConfig { bugs, crypto: CRYPTO, quota: None, ..defaults };
         let streams = Streams::open(&host, directory.join("store"), config).await?;
         let connections = std::iter::from_fn(|| streams.connected(PEER.account()).ok()).collect();
         Ok(Self { streams, host, connections, next: AtomicUsize::new(0) })

@@ -12,71 +12,73 @@ use std::collections::BTreeMap;
 /// A transaction's digest.
 pub type Digest = [u8; 32];
 
-/// What a worker tells its parent, a line for each.
+/// One line of a worker's report to its parent.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Line {
-    /// The writing of a batch begins.
+    /// The worker has started to write a batch.
     Begun,
     /// The batch is durable.
     Durable,
-    /// A transaction is signed and leaves the sender. Its reservation was released before.
+    /// A signed transaction leaves the sender. Its sequence reservation has already been released.
     Exposed {
         digest: Digest,
         stream: String,
         sequence: u64,
-        /// As its peer hands it over.
+        /// The encoded payload, as the peer delivers it.
         payload: Vec<u8>,
     },
-    /// The transaction of this digest is dispatched. Its admission was released before.
+    /// The transaction with this digest is dispatched. Its admission has already been released.
     Admitted(Digest),
-    /// The transaction of this digest is not dispatched, for this reason.
+    /// The transaction with this digest was refused for this reason.
     Refused(Digest, String),
 }
 
 /// A transaction that has left its sender.
 #[derive(Debug)]
-pub struct Seen {
-    /// As its peer handed it over.
+pub struct ExposedTransaction {
+    /// The encoded payload, as the peer delivered it.
     pub payload: Vec<u8>,
     name: String,
     exposed_in: u32,
     admitted_in: Option<u32>,
 }
 
+/// Checks the lines that the workers report, and counts the results.
 #[derive(Debug, Default)]
-pub struct Judge {
+pub struct KillChecker {
     /// The current incarnation, from 1.
-    pub life: u32,
+    pub incarnation: u32,
     /// Whether a batch is being written.
     pub is_writing: bool,
-    /// What left its sender, in that order.
-    pub seen: Vec<Seen>,
-    /// Transactions admitted in the life that signed them.
+    /// Every transaction that left its sender, in order.
+    pub seen: Vec<ExposedTransaction>,
+    /// Transactions admitted in the incarnation that signed them.
     pub admitted: u64,
-    /// Transactions admitted when they were handed in again, for the first time.
+    /// Transactions first admitted on resubmission, after a kill.
     pub admitted_later: u64,
-    /// Transactions refused when they were handed in again, by reason.
+    /// Resubmitted transactions that were refused, by reason.
     pub refused: BTreeMap<String, u64>,
-    /// The most sequences of one stream that were skipped for each kill between.
+    /// The largest number of sequences that one stream skipped per kill.
     pub most_skipped: u64,
-    places: BTreeMap<Digest, usize>,
+    /// The index of each transaction in `seen`.
+    indices: BTreeMap<Digest, usize>,
     sequences: BTreeMap<(String, u64), Digest>,
     /// Each stream's next sequence number, and the incarnation that last used the stream.
     streams: BTreeMap<String, (u64, u32)>,
-    /// What was seen first of each broken invariant, and how often.
-    broken: BTreeMap<&'static str, (String, u64)>,
+    /// For each violated invariant, the description of the first violation and the number of violations.
+    violated: BTreeMap<&'static str, (String, u64)>,
 }
 
-impl Judge {
-    /// A worker is started.
-    pub fn born(&mut self) {
-        self.life += 1;
+impl KillChecker {
+    /// Records the start of a new worker.
+    pub fn start_incarnation(&mut self) {
+        self.incarnation += 1;
         self.is_writing = false;
     }
 
-    /// A line of it was read.
+    /// Checks the next line from the current worker.
     pub fn line(&mut self, line: Line) {
-        let life = self.life;
+        let incarnation = self.incarnation;
         match line {
             Line::Begun => self.is_writing = true,
             Line::Durable => self.is_writing = false,
@@ -84,66 +86,77 @@ impl Judge {
                 let name = format!("{stream}#{sequence}");
                 let before = self.sequences.insert((stream.clone(), sequence), digest);
                 if before.is_some_and(|before| before != digest) {
-                    let saw = format!("{name} was signed with a second digest in incarnation {life}");
-                    self.breaks(OneDigest::ID, saw);
+                    let saw = format!("{name} was signed with a second digest in incarnation {incarnation}");
+                    self.record_violation(OneDigest::ID, saw);
                 }
-                self.skipped(stream, sequence);
-                self.places.insert(digest, self.seen.len());
-                self.seen.push(Seen { payload, name, exposed_in: life, admitted_in: None });
+                self.check_skipped(stream, sequence);
+                self.indices.insert(digest, self.seen.len());
+                self.seen.push(ExposedTransaction {
+                    payload,
+                    name,
+                    exposed_in: incarnation,
+                    admitted_in: None,
+                });
             }
             Line::Admitted(digest) => {
-                let seen = &mut self.seen[self.places[&digest]];
-                match seen.admitted_in.replace(life) {
+                let seen = &mut self.seen[self.indices[&digest]];
+                match seen.admitted_in.replace(incarnation) {
                     Some(before) => {
-                        let saw =
-                            format!("{} was admitted twice (incarnations {before} and {life})", seen.name);
-                        self.breaks(AtMostOnce::ID, saw);
+                        let saw = format!(
+                            "{} was admitted twice (incarnations {before} and {incarnation})",
+                            seen.name
+                        );
+                        self.record_violation(AtMostOnce::ID, saw);
                     }
-                    None if seen.exposed_in == life => self.admitted += 1,
+                    None if seen.exposed_in == incarnation => self.admitted += 1,
                     None => self.admitted_later += 1,
                 }
             }
             Line::Refused(digest, reason) => {
-                let Seen { name, exposed_in, .. } = &self.seen[self.places[&digest]];
-                // What came in an earlier life was perhaps admitted there.
-                if *exposed_in < life {
+                let ExposedTransaction { name, exposed_in, .. } = &self.seen[self.indices[&digest]];
+                // A transaction from an earlier incarnation may already have been admitted there.
+                if *exposed_in < incarnation {
                     *self.refused.entry(reason).or_default() += 1;
                 } else {
-                    self.breaks(Honest::ID, format!("{name} was refused on its first submission: {reason}"));
+                    self.record_violation(
+                        Honest::ID,
+                        format!("{name} was refused on its first submission: {reason}"),
+                    );
                 }
             }
         }
     }
 
     /// Checks that a stream skips at most one lease per kill.
-    fn skipped(&mut self, stream: String, sequence: u64) {
-        // Before a stream's first sequence, each life that ended may have reserved and exposed nothing.
-        let (next, life) = self.streams.get(&stream).copied().unwrap_or((0, 1));
-        let (kills, skipped) = (u64::from(self.life - life), sequence.saturating_sub(next));
+    fn check_skipped(&mut self, stream: String, sequence: u64) {
+        // Before a stream's first sequence, each killed incarnation may have reserved a lease without using
+        // it.
+        let (next, incarnation) = self.streams.get(&stream).copied().unwrap_or((0, 1));
+        let (kills, skipped) = (u64::from(self.incarnation - incarnation), sequence.saturating_sub(next));
         if skipped > kills * SEQUENCE_LEASE.get() {
             let saw = format!("{stream} skipped {skipped} sequences before #{sequence}, over {kills} kills");
-            self.breaks(Lease::ID, saw);
+            self.record_violation(Lease::ID, saw);
         }
         self.most_skipped = self.most_skipped.max(skipped.div_ceil(kills.max(1)));
-        self.streams.insert(stream, (next.max(sequence + 1), self.life));
+        self.streams.insert(stream, (next.max(sequence + 1), self.incarnation));
     }
 
-    fn breaks(&mut self, invariant: &'static str, saw: String) {
-        self.broken.entry(invariant).or_insert((saw, 0)).1 += 1;
+    fn record_violation(&mut self, invariant: &'static str, saw: String) {
+        self.violated.entry(invariant).or_insert((saw, 0)).1 += 1;
     }
 
-    /// How often an invariant was broken.
+    /// The number of violations of an invariant.
     pub fn times(&self, invariant: &str) -> u64 {
-        self.broken.get(invariant).map_or(0, |(_, times)| *times)
+        self.violated.get(invariant).map_or(0, |(_, times)| *times)
     }
 
-    /// One for each invariant that was broken: the first that was seen, and how many more.
+    /// One failure per violated invariant, with its first violation and the number of further ones.
     pub fn failures(&self) -> Vec<Failure> {
         let failure = |(invariant, (saw, times)): (&&str, &(String, u64))| {
             let more = if *times > 1 { format!(", and {} more", times - 1) } else { String::new() };
             Failure::new(Exit::Broken, *invariant, format!("{saw}{more}"))
         };
-        self.broken.iter().map(failure).collect()
+        self.violated.iter().map(failure).collect()
     }
 }
 
@@ -155,33 +168,37 @@ mod tests {
         Line::Exposed { digest: [id; 32], stream: "a".to_owned(), sequence, payload: vec![id] }
     }
 
-    /// The invariants that are broken after these lives.
-    fn broken(lives: Vec<Vec<Line>>) -> (Judge, Vec<&'static str>) {
-        let mut judge = Judge::default();
-        for life in lives {
-            judge.born();
-            life.into_iter().for_each(|line| judge.line(line));
+    /// Checks the lines of these incarnations, and returns the checker and the violated invariants.
+    fn violated(incarnations: Vec<Vec<Line>>) -> (KillChecker, Vec<&'static str>) {
+        let mut checker = KillChecker::default();
+        for incarnation in incarnations {
+            checker.start_incarnation();
+            incarnation.into_iter().for_each(|line| checker.line(line));
         }
-        let broken = judge.broken.keys().copied().collect();
-        (judge, broken)
+        let violated = checker.violated.keys().copied().collect();
+        (checker, violated)
     }
 
     #[test]
-    fn a_replay_refused_over_lives_is_counted_and_one_admitted_is_detected() {
+    fn a_replay_after_a_kill_is_counted_if_refused_and_a_violation_if_admitted() {
         let refused = || Line::Refused([1; 32], "replay".to_owned());
-        let (judge, none) = broken(vec![vec![exposed(0, 1), Line::Admitted([1; 32])], vec![refused()]]);
-        assert_eq!((none, judge.refused["replay"]), (vec![], 1));
+        let (checker, none) = violated(vec![vec![exposed(0, 1), Line::Admitted([1; 32])], vec![refused()]]);
+        assert_eq!((none, checker.refused["replay"]), (vec![], 1));
         let twice = vec![vec![exposed(0, 1), Line::Admitted([1; 32])], vec![Line::Admitted([1; 32])]];
-        assert_eq!(broken(twice).1, [AtMostOnce::ID]);
-        assert_eq!(broken(vec![vec![exposed(0, 1), refused()]]).1, [Honest::ID], "it came first");
+        assert_eq!(violated(twice).1, [AtMostOnce::ID]);
+        assert_eq!(violated(vec![vec![exposed(0, 1), refused()]]).1, [Honest::ID], "it came first");
     }
 
     #[test]
     fn a_sequence_has_one_digest_and_a_kill_skips_a_lease_at_most() {
-        let (judge, none) = broken(vec![vec![exposed(0, 1), exposed(1, 2)], vec![exposed(66, 3)]]);
-        assert_eq!((none, judge.most_skipped), (vec![], 64));
-        assert_eq!(broken(vec![vec![exposed(0, 1)], vec![exposed(66, 3)]]).1, [Lease::ID], "65 were skipped");
-        assert_eq!(broken(vec![vec![exposed(0, 1), exposed(2, 2)]]).1, [Lease::ID], "no kill was between");
-        assert_eq!(broken(vec![vec![exposed(0, 1)], vec![exposed(0, 2)]]).1, [OneDigest::ID]);
+        let (checker, none) = violated(vec![vec![exposed(0, 1), exposed(1, 2)], vec![exposed(66, 3)]]);
+        assert_eq!((none, checker.most_skipped), (vec![], 64));
+        assert_eq!(
+            violated(vec![vec![exposed(0, 1)], vec![exposed(66, 3)]]).1,
+            [Lease::ID],
+            "65 were skipped"
+        );
+        assert_eq!(violated(vec![vec![exposed(0, 1), exposed(2, 2)]]).1, [Lease::ID], "no kill was between");
+        assert_eq!(violated(vec![vec![exposed(0, 1)], vec![exposed(0, 2)]]).1, [OneDigest::ID]);
     }
 }

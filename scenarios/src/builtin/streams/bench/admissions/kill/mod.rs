@@ -11,7 +11,7 @@ use crate::runner::scratch_directory::described;
 use crate::support::Result;
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
-use checker::{Judge, Line};
+use checker::{KillChecker, Line};
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::streams::SEQUENCE_LEASE;
 use groundhog_reports::{Failure, count, labelled};
@@ -26,74 +26,91 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// A worker is killed after up to `LINES_MAX` lines plus `LATER_MAX_MS`. One in `AT_ITS_START` is killed while opening
+/// A worker is killed after up to `LINES_MAX` lines plus `DELAY_MAX_MS`. One in `KILL_AT_START_ONE_IN` is
+/// killed while opening
 /// its store.
 const LINES_MAX: u64 = 400;
-const LATER_MAX_MS: u64 = 50;
-const AT_ITS_START: u64 = 5;
+const DELAY_MAX_MS: u64 = 50;
+const KILL_AT_START_ONE_IN: u64 = 5;
 
-/// The latest transactions, which a worker is handed again: their admissions are the most at risk.
-const AGAIN: usize = 200;
+/// The number of recent transactions that are resubmitted to each worker. Their admissions are the most at
+/// risk.
+const RESUBMITTED: usize = 200;
 
-/// New transactions of each stream in the last life, which is not killed.
+/// New transactions per stream in the last incarnation, which is not killed.
 const NEW_AT_THE_END: u64 = 4;
 
 const SIGKILL: i32 = 9;
 
-const SHOWS_NOT: &str = "power loss: SIGKILL leaves the page cache intact, so a missing fsync goes undetected. \
+const NOT_COVERED: &str = "power loss: SIGKILL leaves the page cache intact, so a missing fsync goes undetected. \
          `groundhog run crash-mid-batch` simulates power loss";
 
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.rounds.into()), "kills");
-    let (draws, mut judge, mut in_a_batch) = (Draws::new(arguments.seed), Judge::default(), Vec::new());
+    let draws = Draws::new(arguments.seed);
+    let mut checker = KillChecker::default();
+    let mut in_a_batch = Vec::new();
     for round in 1..=u64::from(arguments.rounds) {
         let draw = |which, most| draws.draw(Purpose::Generate, [round, which]).between(0, most);
-        let lines = if draw(2, AT_ITS_START - 1) == 0 { 0 } else { draw(0, LINES_MAX) };
-        let kill = (lines, Duration::from_millis(draw(1, LATER_MAX_MS)));
-        live(&mut judge, directory.path(), &arguments.bug, Some(kill))?;
-        in_a_batch.push(judge.is_writing);
+        let lines = if draw(2, KILL_AT_START_ONE_IN - 1) == 0 { 0 } else { draw(0, LINES_MAX) };
+        let kill = (lines, Duration::from_millis(draw(1, DELAY_MAX_MS)));
+        run_worker(&mut checker, directory.path(), &arguments.bug, Some(kill))?;
+        in_a_batch.push(checker.is_writing);
         if monitor.is_stopped() {
-            return Ok(judge.failures());
+            return Ok(checker.failures());
         }
         progress.step(|| 0);
     }
     drop(progress);
-    let again = judge.seen.len();
-    live(&mut judge, directory.path(), &arguments.bug, None)?;
+    let resubmitted = checker.seen.len();
+    run_worker(&mut checker, directory.path(), &arguments.bug, None)?;
     if arguments.json {
         text::json(&json!({
-            "does_not_show": SHOWS_NOT,
+            "does_not_show": NOT_COVERED,
             "directory": described(directory),
             "seed": arguments.seed,
             "bugs": arguments.bug.iter().map(|bug| bug.id()).collect::<Vec<_>>(),
             "rounds": in_a_batch.iter().map(|is_writing| json!({ "in_a_batch": is_writing })).collect::<Vec<_>>(),
-            "sequences_signed": judge.seen.len(),
-            "most_skipped_by_a_kill": judge.most_skipped,
-            "admitted": judge.admitted,
-            "admitted_after_a_kill": judge.admitted_later,
-            "handed_in_at_the_end": again,
-            "replays_refused": judge.refused,
-            "admitted_twice": judge.times(AtMostOnce::ID),
-            "signed_twice": judge.times(OneDigest::ID),
+            "sequences_signed": checker.seen.len(),
+            "most_skipped_by_a_kill": checker.most_skipped,
+            "admitted": checker.admitted,
+            "admitted_after_a_kill": checker.admitted_later,
+            "handed_in_at_the_end": resubmitted,
+            "replays_refused": checker.refused,
+            "admitted_twice": checker.times(AtMostOnce::ID),
+            "signed_twice": checker.times(OneDigest::ID),
         }));
     } else {
-        tell(directory, &judge, &in_a_batch, again);
+        print_summary(directory, &checker, &in_a_batch, resubmitted);
     }
-    Ok(judge.failures())
+    Ok(checker.failures())
 }
 
 /// Runs one incarnation. `kill` is a number of lines to read and a further delay.
-fn live(judge: &mut Judge, base: &Path, bugs: &[Bug], kill: Option<(u64, Duration)>) -> Result<()> {
-    judge.born();
-    let all = judge.seen.len();
-    let (new, again) = if kill.is_some() { (u64::MAX, AGAIN.min(all)) } else { (NEW_AT_THE_END, all) };
+fn run_worker(
+    checker: &mut KillChecker,
+    base: &Path,
+    bugs: &[Bug],
+    kill: Option<(u64, Duration)>,
+) -> Result<()> {
+    checker.start_incarnation();
+    let all = checker.seen.len();
+    let (new, resubmitted) =
+        if kill.is_some() { (u64::MAX, RESUBMITTED.min(all)) } else { (NEW_AT_THE_END, all) };
     let mut command = Command::new(crate::runner::campaign::executable::path()?);
-    command.args(["bench-worker", "--life", &judge.life.to_string(), "--new", &new.to_string(), "--dir"]);
+    command.args([
+        "bench-worker",
+        "--life",
+        &checker.incarnation.to_string(),
+        "--new",
+        &new.to_string(),
+        "--dir",
+    ]);
     command.arg(base).args(bugs.iter().flat_map(|bug| ["--bug", bug.id()]));
     // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
     let mut worker = command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut input = BufWriter::new(worker.stdin.take().expect("its input is piped"));
-    for seen in &judge.seen[all - again..] {
+    for seen in &checker.seen[all - resubmitted..] {
         serde_json::to_writer(&mut input, &seen.payload)?;
         input.write_all(b"\n")?;
     }
@@ -107,35 +124,39 @@ fn live(judge: &mut Judge, base: &Path, bugs: &[Bug], kill: Option<(u64, Duratio
         // The worker never acted on a truncated line.
         let line = lines.next().transpose()?.and_then(|line| serde_json::from_str::<Line>(&line).ok());
         let Some(line) = line else { break };
-        judge.line(line);
+        checker.line(line);
     }
     let status = worker.wait()?;
-    let is_as_meant = status.signal() == kill.map(|_| SIGKILL) && status.success() == kill.is_none();
-    let other =
-        || Error::other(format!("the worker exited unexpectedly in incarnation {} ({status})", judge.life));
-    if is_as_meant { Ok(()) } else { Err(other().into()) }
+    let exited_as_expected = status.signal() == kill.map(|_| SIGKILL) && status.success() == kill.is_none();
+    let other = || {
+        Error::other(format!(
+            "the worker exited unexpectedly in incarnation {} ({status})",
+            checker.incarnation
+        ))
+    };
+    if exited_as_expected { Ok(()) } else { Err(other().into()) }
 }
 
-fn tell(directory: &TempDir, judge: &Judge, in_a_batch: &[bool], again: usize) {
-    let never = |invariant| match judge.times(invariant) {
+fn print_summary(directory: &TempDir, checker: &KillChecker, in_a_batch: &[bool], resubmitted: usize) {
+    let never = |invariant| match checker.times(invariant) {
         0 => "never".to_owned(),
         times => format!("{times} times"),
     };
-    let refused = judge.refused.iter().map(|(reason, times)| format!("{} {reason}", count(*times)));
+    let refused = checker.refused.iter().map(|(reason, times)| format!("{} {reason}", count(*times)));
     let writing = in_a_batch.iter().filter(|is_writing| **is_writing).count();
-    let (signed, again) = (count(judge.seen.len() as u64), count(again as u64));
-    let skipped = format!("at most {} of a stream's sequences skipped by a kill", judge.most_skipped);
-    let (admitted, later) = (count(judge.admitted), count(judge.admitted_later));
+    let (signed, resubmitted) = (count(checker.seen.len() as u64), count(resubmitted as u64));
+    let skipped = format!("at most {} of a stream's sequences skipped by a kill", checker.most_skipped);
+    let (admitted, later) = (count(checker.admitted), count(checker.admitted_later));
     let facts = [
         ("directory", described(directory)),
         ("kills", format!("{}, {writing} of them in the middle of a batch", in_a_batch.len())),
         ("signed", format!("{signed} transactions; {skipped}, {SEQUENCE_LEASE} allowed")),
         ("admitted", format!("{admitted} on first submission, {later} on resubmission after a kill")),
-        ("at the end", format!("all {again} transactions resubmitted")),
+        ("at the end", format!("all {resubmitted} transactions resubmitted")),
         ("replays refused", refused.collect::<Vec<_>>().join(", ")),
         ("admitted twice", never(AtMostOnce::ID)),
         ("signed twice", never(OneDigest::ID)),
-        ("does not show", SHOWS_NOT.to_owned()),
+        ("does not show", NOT_COVERED.to_owned()),
     ];
     let facts = facts.map(|(label, words)| labelled(label, &words, 18, text::width())).concat();
     let what = "Repeated SIGKILL and restart with one store on this machine's disk";

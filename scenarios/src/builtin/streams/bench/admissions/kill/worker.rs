@@ -15,7 +15,7 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Streams: four origins have one of every class.
+/// Four origins, each with one stream per class.
 const STREAMS: usize = 16;
 
 #[derive(Args)]
@@ -35,51 +35,52 @@ pub struct Arguments {
 }
 
 /// Writes a line, or exits if the parent is gone: no action may go unreported.
-fn tell(line: &Line) {
-    let text = serde_json::to_string(line).expect("it has a form in JSON") + "\n";
+fn report(line: &Line) {
+    let text = serde_json::to_string(line).expect("a line serialises to JSON") + "\n";
     let mut output = std::io::stdout().lock();
     if output.write_all(text.as_bytes()).and_then(|()| output.flush()).is_err() {
         std::process::exit(i32::from(Exit::Incomplete.code()));
     }
 }
 
-/// Tells of the batches, so that it is seen where a kill strikes.
-fn tell_of(event: CommitEvent<'_>) {
+/// Reports the start and end of each batch, so that the parent knows whether a kill interrupted one.
+fn report_commit_event(event: CommitEvent<'_>) {
     match event {
-        CommitEvent::BatchClosed { .. } => tell(&Line::Begun),
-        CommitEvent::BatchDurable { .. } => tell(&Line::Durable),
+        CommitEvent::BatchClosed { .. } => report(&Line::Begun),
+        CommitEvent::BatchDurable { .. } => report(&Line::Durable),
         _ => {}
     }
 }
 
-/// Hands in again what it reads on its standard input, and then sends and admits until it is killed or done.
+/// Resubmits the payloads on standard input, then sends and admits new transactions until it is killed or
+/// done.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let bugs = arguments.bug.iter().copied().fold(Bugs::NONE, Bugs::with);
-    let again = |line: std::io::Result<String>| -> Result<Payload> {
+    let resubmitted = |line: std::io::Result<String>| -> Result<Payload> {
         Ok(Payload::decode(serde_json::from_str::<Vec<u8>>(&line?)?.into())?)
     };
-    let again = Arc::new(std::io::stdin().lines().map(again).collect::<Result<Vec<_>, _>>()?);
+    let resubmitted = Arc::new(std::io::stdin().lines().map(resubmitted).collect::<Result<Vec<_>, _>>()?);
     let life = (arguments.life, arguments.new);
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?.block_on(async {
-        let node = Arc::new(Node::open(&arguments.dir, bugs, tell_of).await?);
-        let live = |stream| {
-            let (node, again) = (Arc::clone(&node), Arc::clone(&again));
+        let node = Arc::new(Node::open(&arguments.dir, bugs, report_commit_event).await?);
+        let spawn_stream = |stream| {
+            let (node, resubmitted) = (Arc::clone(&node), Arc::clone(&resubmitted));
             tokio::spawn(async move {
-                for payload in again.iter().skip(stream).step_by(STREAMS) {
+                for payload in resubmitted.iter().skip(stream).step_by(STREAMS) {
                     receive(&node, bugs, payload.clone()).await;
                 }
                 send(&node, bugs, stream, life).await
             })
         };
-        for task in (0..STREAMS).map(live).collect::<Vec<_>>() {
+        for task in (0..STREAMS).map(spawn_stream).collect::<Vec<_>>() {
             task.await??;
         }
         Ok(Exit::Passed)
     })
 }
 
-/// Sends `new` transactions of one stream, one after the other: reserves, signs, and hands in. The account is the same in
-/// every life, its delegatee another, and no two lives sign the same.
+/// Reserves, signs and submits `new` transactions of one stream, one at a time. Every incarnation uses the
+/// same account with a different delegatee key, so no two sign the same transaction.
 async fn send(node: &Node, bugs: Bugs, stream: usize, (life, new): (u32, u64)) -> Result<()> {
     let (origin, class) = (stream / Class::ALL.len(), Class::ALL[stream % Class::ALL.len()]);
     let signer = signer(origin as u64, life.into());
@@ -87,7 +88,7 @@ async fn send(node: &Node, bugs: Bugs, stream: usize, (life, new): (u32, u64)) -
         let reserved = node.streams.reserve(&signer, NODE.account(), class, NonZeroU64::MIN).await?;
         let id = (u128::from(life) << 64) | u128::from(number);
         let payload = signed(&signer, (class, reserved.first), id, node.host.wall_now());
-        tell(&Line::Exposed {
+        report(&Line::Exposed {
             digest: payload.transaction.digest(),
             stream: format!("{}/{class}", signer.account()),
             sequence: reserved.first.0,
@@ -98,14 +99,14 @@ async fn send(node: &Node, bugs: Bugs, stream: usize, (life, new): (u32, u64)) -
     Ok(())
 }
 
-/// Verifies and admits; dispatching is telling of it.
+/// Verifies and admits a payload. Reporting the admission stands in for dispatching it.
 async fn receive(node: &Node, bugs: Bugs, payload: Payload) {
     let digest: Digest = payload.transaction.digest();
-    let refused = |reason: &str| tell(&Line::Refused(digest, reason.to_owned()));
+    let refused = |reason: &str| report(&Line::Refused(digest, reason.to_owned()));
     match verified(payload, bugs, node.host.wall_now()) {
         Err(error) => refused(error.id()),
         Ok(verified) => match node.admit(&verified).await {
-            Ok(_) => tell(&Line::Admitted(digest)),
+            Ok(_) => report(&Line::Admitted(digest)),
             Err(error) => refused(error.id()),
         },
     }
