@@ -93,7 +93,9 @@ fn failure_periods(nights: &[Night]) -> Section {
 
 fn trends(nights: &[Night], charts: &mut Charts) -> Markup {
     let line = |name: &str, of: &dyn Fn(&Night) -> u64| (name.to_owned(), nights.iter().map(of).collect());
-    let all = |of: fn(&OfScenario) -> u64| move |night: &Night| night.scenarios.values().map(of).sum();
+    let all = |of: fn(&OfScenario) -> u64| {
+        move |night: &Night| night.scenarios.values().map(of).fold(0, u64::saturating_add)
+    };
     let reached = |night: &Night| night.coverage.values().filter(|times| **times > 0).count() as u64;
     let days: Vec<&str> = nights.iter().map(Night::day).collect();
     let mut chart = |title, lines| charts.add(&plot::by_night(title, &days, lines));

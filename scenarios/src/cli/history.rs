@@ -128,7 +128,8 @@ fn describe_failure(what: &str, Trouble { last, since, without }: &Trouble<'_>, 
 /// A scenario's total seeds, and its metrics in the last nightly run that included it.
 fn describe_scenario(nights: &[Night], name: &str) -> String {
     let mut all = nights.iter().filter_map(|night| Some((night, night.scenarios.get(name)?)));
-    let sum = |of: fn(&OfScenario) -> u64| count(all.clone().map(|(_, one)| of(one)).sum());
+    let sum =
+        |of: fn(&OfScenario) -> u64| count(all.clone().map(|(_, one)| of(one)).fold(0, u64::saturating_add));
     let seeds = item("seeds run", &format!("{}, {} failed", sum(|one| one.seeds), sum(|one| one.failed)));
     let (night, last) = all.next_back().expect("some nightly run included the scenario");
     let row = |(figure, value): (&String, &u64)| vec![figure.clone(), figure_words(figure, *value)];

@@ -54,16 +54,17 @@ pub fn weighted_by_history(mut shares: Vec<(String, u64)>, nights: &[history::Ni
     // Weighted seeds per million events.
     let weight = |name: &str| {
         let all = || recent.iter().filter_map(|night| night.scenarios.get(name));
-        let (seeds, events) =
-            all().fold((0, 0), |(seeds, events), one| (seeds + one.seeds, events + one.events));
+        let seeds = all().map(|one| one.seeds).fold(0, u64::saturating_add);
+        let events = all().map(|one| one.events).fold(0, u64::saturating_add);
         let weight = if all().any(|one| one.failed > 0) { FAILURE_WEIGHT } else { 1 };
-        (events > 0).then(|| (weight * seeds * 1_000_000 / events).max(1))
+        (events > 0).then(|| (seeds.saturating_mul(weight * 1_000_000) / events).max(1))
     };
     let mut known: Vec<u64> = shares.iter().filter_map(|(name, _)| weight(name)).collect();
     known.sort_unstable();
     let median = known.get(known.len() / 2).copied().unwrap_or(1);
     for (name, share) in &mut shares {
-        *share = weight(name).map_or(*share, |weight| (weight * 1_000 / median).clamp(MIN_SHARE, 1_000));
+        *share = weight(name)
+            .map_or(*share, |weight| (weight.saturating_mul(1_000) / median).clamp(MIN_SHARE, 1_000));
     }
     shares
 }
@@ -226,6 +227,14 @@ mod tests {
         let shares = [("a", 1_000), ("b", 100), ("c", 999)];
         let shares = shares.map(|(name, share)| (name.to_owned(), share)).into();
         Night { first_seed: 5, seeds, shares, bugs: Vec::new(), commit: None, backlog: Backlog::default() }
+    }
+
+    #[test]
+    fn huge_counts_in_a_history_do_not_overflow() {
+        let counts = history::OfScenario { seeds: u64::MAX, events: 1, failed: 1, ..Default::default() };
+        let run = history::Night { scenarios: [("a".to_owned(), counts)].into(), ..Default::default() };
+        let shares = weighted_by_history(vec![("a".to_owned(), 1_000)], &[run.clone(), run]);
+        assert!((MIN_SHARE..=1_000).contains(&shares[0].1), "{shares:?}");
     }
 
     #[test]
