@@ -105,10 +105,7 @@ fn explain_defines_summary_terms_and_suggests_names_for_partial_ones() {
         assert_eq!(output.status.code(), Some(0), "{word}: {}", err(&output));
         assert!(out(&output).contains(expected), "{word}: {}", out(&output));
     }
-    for (typed, nearest) in [("custody", "custody-stall"), ("conservation", "streams/conservation")] {
-        let output = groundhog(folder.path(), &["explain", typed]);
-        if output.status.code() != Some(0) {
-            assert!(err(&output).contains(nearest) || err(&output).contains("custody"), "{}", err(&output));
-        }
-    }
+    let partial = groundhog(folder.path(), &["explain", "conservation"]);
+    assert_eq!(partial.status.code(), Some(2));
+    assert!(err(&partial).contains("`streams/conservation`"), "{}", err(&partial));
 }

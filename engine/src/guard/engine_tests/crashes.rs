@@ -109,7 +109,7 @@ async fn a_failed_disk_operation_accepts_nothing_and_allows_a_retry() {
             for (peer, sequence) in [(ALICE, 2), (BOB, 1)] {
                 match after_effect {
                     true => node.machine.fail_after_effect(verb, "guard", DiskErrorKind::Io),
-                    false => node.machine.fail("flush", "guard", DiskErrorKind::Io),
+                    false => node.machine.fail(verb, "guard", DiskErrorKind::Io),
                 }
                 assert_eq!(node.receives(peer, sequence).await, "not-durable", "{verb}");
                 settle().await;
