@@ -187,13 +187,16 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
     }
     let (seeds, passed) = report.seeds_and_passed();
     let run = report.scenarios.iter().filter(|scenario| scenario.totals.seeds > 0).count() as u64;
-    let how = match report.exit {
-        _ if passed < seeds => " passed",
-        Exit::Slow => " violated no invariant",
-        _ => "",
-    };
+    let how = if passed < seeds { " passed" } else { "" };
     let done = match seeds {
         0 => "no seed completed".to_owned(),
+        _ if report.exit == Exit::Slow && passed == seeds => {
+            format!(
+                "a requirement or threshold was missed over {} of {}",
+                counted(seeds, "seed"),
+                counted(run, "scenario")
+            )
+        }
         _ => format!("{} of {} of {}{how}", count(passed), counted(seeds, "seed"), counted(run, "scenario")),
     };
     let words = wrapped(&format!("{done}{took}"), lines.width, report.exit.verdict().len() + 3);

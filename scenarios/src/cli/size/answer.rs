@@ -88,7 +88,7 @@ impl Answer {
             interval: boundary.and_then(|boundary| analysis.interval(boundary, clearly_bad)),
             assumptions,
             binding_limit: analysis.binding_limit(status, boundary),
-            confirmation: finding.and_then(|_| analysis.confirmation()),
+            confirmation: finding.and_then(|_| analysis.confirmation(boundary)),
             warnings: finding.iter().flat_map(|finding| analysis.warnings(finding)).collect(),
         }
     }
@@ -145,7 +145,7 @@ impl Analysis<'_> {
                 let failed = self.series.trial(bad, false);
                 let is_seen =
                     failed.fails_clearly() || self.checks.iter().any(|check| !check.holds(&failed.metrics));
-                let verb = if is_seen { "fails" } else { "may fail" };
+                let verb = if is_seen && !self.last_trial(bad).passed() { "fails" } else { "may fail" };
                 let [good, bad] = [good, bad].map(|value| self.format(value));
                 format!("the {extreme} {adjective}{key} that meets {required} is {good}; {bad} {verb}.")
             }
@@ -205,9 +205,11 @@ impl Analysis<'_> {
         }
     }
 
-    fn confirmation(&self) -> Option<String> {
+    fn confirmation(&self, boundary: Option<Boundary>) -> Option<String> {
         let confirmed = self.trials.iter().filter(|trial| trial.phase == Phase::Confirm && trial.passed());
-        let trial = confirmed.max_by_key(|trial| trial.seeds)?;
+        let of_answer =
+            confirmed.filter(|trial| boundary.is_none_or(|boundary| trial.value == boundary.good));
+        let trial = of_answer.max_by_key(|trial| trial.seeds)?;
         let seeds = counted(trial.seeds, "seed");
         if trial.longer.is_empty() {
             return Some(format!("with {seeds} of the same length; steady state was not checked"));

@@ -1,7 +1,7 @@
 //! States the arrivals, faults and bursts under which an answer holds.
 
 use super::confirmation::has_traffic;
-use super::experiment::{exact_time, largest, word};
+use super::experiment::{exact_time, key_of, largest, word};
 use super::trials::Trial;
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
@@ -31,8 +31,12 @@ pub fn describe(trial: &Trial) -> Option<String> {
             _ if series.is_poisson() => " independent,",
             _ => " evenly spaced,",
         };
+        let length = match series.length_us() {
+            0 => String::new(),
+            us => format!(", for up to {}", exact_time(u128::from(us) * 1_000)),
+        };
         sentences.push(format!(
-            "{}: {count} {time},{spacing} {}.",
+            "{}: {count} {time},{spacing} {}{length}.",
             series.key().path,
             series.describe_target()
         ));
@@ -62,5 +66,7 @@ fn skew(scenario: &Scenario) -> Option<String> {
         "any" => format!("about {}% of all nodes", per_mille as f64 / 10.0),
         _ => format!("{}% of the senders", per_mille as f64 / 10.0),
     };
-    Some(format!("Clock skew at {clocks}."))
+    let (low_ms, high_ms) = scenario.draw(key_of(scenario, "clocks.offset_ms")?).bounds();
+    let offset = if low_ms == high_ms { low_ms.to_string() } else { format!("{low_ms} to {high_ms}") };
+    Some(format!("Clock skew of {offset} ms at {clocks}."))
 }

@@ -8,7 +8,7 @@ use crate::runner::campaign::tally::Lane;
 use crate::support::invocation::given;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::column::{Column, Selector};
-use crate::support::sizing::confidence::{Assessment, Sample};
+use crate::support::sizing::confidence::{Assessment, Chance, Sample};
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{self, Boundary, Finding, Oracle, Phase};
@@ -306,12 +306,9 @@ impl Simulation<'_> {
                 .map_err(|why| format!("--require {why}"))?;
             // A trial that only guides the search takes its metrics at face value.
             let samples = if self.experiment.is_decisive(trial.phase) { &samples[..] } else { &[] };
-            trial.assessments.push(Assessment::new(
-                check,
-                &trial.metrics,
-                samples,
-                trial.randomness.per_message,
-            ));
+            let chance =
+                Chance { per_message: trial.randomness.per_message, per_fault: trial.randomness.has_faults };
+            trial.assessments.push(Assessment::new(check, &trial.metrics, samples, chance));
         }
         Ok(())
     }

@@ -31,6 +31,18 @@ const NEGLIGIBLE: f64 = 0.01;
 /// The spread between seeds understates the uncertainty of fewer events than this.
 const FEW_EVENTS: f64 = 30.0;
 
+/// Something that happens this many times on average is missed with a probability of 1 %: ln 100.
+const UNSEEN_AT_MOST: f64 = 4.61;
+
+/// What can make the messages of one seed fare differently from those of another.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Chance {
+    /// Messages fail by chance, so that a few observed failures may be luck.
+    pub per_message: bool,
+    /// Faults have a random phase, so that some seeds lose one message more than most.
+    pub per_fault: bool,
+}
+
 /// What one seed contributes to the verdict on one requirement.
 #[derive(Clone, Copy, Debug)]
 pub struct Sample {
@@ -86,9 +98,8 @@ pub struct Assessment {
 }
 
 impl Assessment {
-    /// Judges the `pooled` metrics of the seeds that gave `samples`. `counts_chance` specifies that messages fail by chance,
-    /// so that a few observed failures may be luck.
-    pub fn new(check: &Check, pooled: &Metrics, samples: &[Sample], counts_chance: bool) -> Self {
+    /// Judges the `pooled` metrics of the seeds that gave `samples`.
+    pub fn new(check: &Check, pooled: &Metrics, samples: &[Sample], chance: Chance) -> Self {
         let holds = check.holds(pooled);
         let certain = Self { holds, fails_clearly: !holds, is_settled: true };
         let Some((estimate, deviation)) = Estimate::of(check, pooled).zip(standard_deviation(samples)) else {
@@ -109,10 +120,15 @@ impl Assessment {
         // A lower bound on a share of the messages limits the share of the others.
         let is_complement = estimate.messages.is_some() && check.requirement.side() == Some(Side::Lower);
         let limited = |value: f64| if is_complement { 100.0 - value } else { value };
-        if counts_chance && let Some(messages) = estimate.messages {
+        if let Some(messages) = estimate.messages {
             let percent = limited(estimate.value);
             let percent_per_event = 100.0 / (messages * seeds);
-            half_width = half_width.max(unseen_events(percent / percent_per_event) * percent_per_event);
+            if chance.per_message {
+                half_width = half_width.max(unseen_events(percent / percent_per_event) * percent_per_event);
+            }
+            if chance.per_fault && percent > 0.0 {
+                half_width = half_width.max(UNSEEN_AT_MOST * percent_per_event);
+            }
         }
         if half_width <= room {
             return certain;
@@ -153,7 +169,11 @@ mod tests {
     use groundhog_reports::Totals;
 
     /// Each seed offers 1,000 messages and loses the given number.
-    fn assess(requirement: &str, lost: &[u64], counts_chance: bool) -> Assessment {
+    fn assess(requirement: &str, lost: &[u64], per_message: bool) -> Assessment {
+        assess_with(requirement, lost, Chance { per_message, per_fault: false })
+    }
+
+    fn assess_with(requirement: &str, lost: &[u64], chance: Chance) -> Assessment {
         let metrics = |lost: &[u64]| {
             let seeds = lost.len() as u64;
             let dispatched = 1_000 * seeds - lost.iter().sum::<u64>();
@@ -163,7 +183,7 @@ mod tests {
         let check = Requirement::parse(requirement).unwrap().resolve(&[&pooled]).unwrap();
         let samples: Vec<Sample> =
             lost.chunks(1).filter_map(|one| Sample::of(&check, &metrics(one))).collect();
-        Assessment::new(&check, &pooled, &samples, counts_chance)
+        Assessment::new(&check, &pooled, &samples, chance)
     }
 
     #[test]
@@ -185,6 +205,14 @@ mod tests {
         assert!(assess("undelivered<=0.1%", &[0; 4], false).holds);
         assert!(!assess("undelivered<=0.1%", &[0; 4], true).holds);
         assert!(assess("undelivered<=0.1%", &[0; 8], true).holds);
+    }
+
+    #[test]
+    fn equal_losses_under_faults_do_not_prove_a_share_that_they_just_meet() {
+        let faults = Chance { per_message: false, per_fault: true };
+        assert!(!assess_with("undelivered<=2%", &[20; 8], faults).holds);
+        assert!(assess_with("undelivered<=2%", &[19; 8], faults).holds);
+        assert!(assess_with("undelivered<=0.01%", &[0; 8], faults).holds);
     }
 
     #[test]

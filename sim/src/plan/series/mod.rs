@@ -111,7 +111,7 @@ impl<'a> Series<'a> {
     }
 
     /// The longest that one occurrence lasts.
-    fn length_us(&self) -> u64 {
+    pub fn length_us(&self) -> u64 {
         let part_us = |length: &Length| match *length {
             Length::Ms(path) => self.max_of(path) * 1_000,
             Length::Us(path) => self.max_of(path),
