@@ -115,8 +115,19 @@ impl Arguments {
 
     /// The command that repeats this replay, with these stream patterns.
     fn repeat_command(&self, streams: &[StreamPattern]) -> String {
-        const OTHERS: [&str; 11] =
-            ["node", "around", "within", "last", "all", "invariant", "columns", "list", "json", "max-polls", "max-memory"];
+        const OTHERS: [&str; 11] = [
+            "node",
+            "around",
+            "within",
+            "last",
+            "all",
+            "invariant",
+            "columns",
+            "list",
+            "json",
+            "max-polls",
+            "max-memory",
+        ];
         let streams = streams.iter().map(|stream| format!(" --stream '{stream}'"));
         with_program(command(["replay", &self.plan]) + &given(&OTHERS) + &streams.collect::<String>())
     }
