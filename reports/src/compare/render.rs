@@ -105,7 +105,7 @@ impl ScenarioPair<'_> {
             (None, _) => "the events are identical, but metrics are computed differently".to_owned(),
         };
         let others = self.other_seeds.map(|command| {
-            format!(". Totals are not comparable, because the first side ran different seeds: {command}")
+            format!(". Totals are not comparable, because the first side ran different seeds: those of `{command}`. Give both sides the same --seeds and --from")
         });
         parts + &others.unwrap_or_default()
     }
