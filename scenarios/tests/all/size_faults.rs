@@ -184,7 +184,8 @@ fn random_trials_get_more_seeds_and_the_safe_end_of_an_interval() {
 
 #[test]
 fn a_sharp_limit_leaves_room_for_a_message_that_a_crash_catches_in_flight() {
-    let crash = "traffic.rate_per_s=4 traffic.duration_ms=30s crashes.at_time=1 crashes.down_us=8s";
+    let crash =
+        "traffic.senders=1 traffic.rate_per_s=4 traffic.duration_ms=30s crashes.at_time=1 crashes.down_us=8s";
     let found = search("steady-receipts --vary receipts.waits=30..40 --require refused==0", crash, 0);
     assert_eq!(found["first_bad"], 4 * 8);
     assert_eq!(found["last_good"], 4 * 8 + 2);
