@@ -30,7 +30,7 @@ pub fn not_tested(report: &Report<'_>) -> Vec<Untested> {
 
 /// The table for the HTML report, if a pass has left anything untested.
 pub(crate) fn table(report: &Report<'_>) -> Option<Section> {
-    let row = |topic: Untested| vec![topic.what.to_owned(), topic.remedy];
+    let row = |topic: Untested| vec![topic.what, topic.remedy];
     let rows: Vec<_> = not_tested(report).into_iter().map(row).collect();
     if rows.is_empty() {
         return None;

@@ -31,13 +31,15 @@ pub fn aborted(error: &RunError) -> Failure {
 
 /// The cause of a violation. The crashes in a diagnosis replace the `general` cause, which would repeat them in less detail.
 pub fn cause(diagnosis: Option<&Diagnosis>, record: &FaultRecord, general: Vec<String>) -> Vec<String> {
-    match diagnosis {
+    let mut cause = match diagnosis {
         Some(diagnosis) if diagnosis.needs_no_crash => [vec![NO_CRASH.to_owned()], general].concat(),
         Some(diagnosis) if !diagnosis.crashes.is_empty() => {
             diagnosis.crashes.iter().chain(&record.clocks).cloned().collect()
         }
         _ => general,
-    }
+    };
+    cause.extend(diagnosis.and_then(|diagnosis| diagnosis.repetition.clone()));
+    cause
 }
 
 /// Lists what an external program lost before it violated `invariant`, and keeps the files that the crash left below `folder`.

@@ -35,6 +35,8 @@ pub struct FirstTime {
 /// How a loss is related to a [`FirstTime`], closest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relation {
+    /// It is damage to a file of that request which no fsync would have prevented.
+    UnavoidableDamage,
     /// It undid an operation of that request.
     OwnOperation,
     /// It hit a file that the request changed, or a directory above one.
@@ -45,9 +47,12 @@ enum Relation {
 impl Loss {
     fn relation(&self, first_time: Option<&FirstTime>) -> Relation {
         let Some(FirstTime { request, .. }) = first_time else { return Relation::Other };
-        if self.operations.iter().any(|number| request.operations.contains(number)) {
+        let is_same_file = request.changed.iter().any(|path| is_within(path, &self.path));
+        if is_same_file && self.is_unavoidable {
+            Relation::UnavoidableDamage
+        } else if self.operations.iter().any(|number| request.operations.contains(number)) {
             Relation::OwnOperation
-        } else if request.changed.iter().any(|path| is_within(path, &self.path)) {
+        } else if is_same_file {
             Relation::SameFile
         } else {
             Relation::Other
@@ -157,6 +162,7 @@ mod tests {
             path: path.to_owned(),
             operations: vec![number],
             is_mapped: false,
+            is_unavoidable: false,
         };
         let crash = Crash::new(NodeId(1), SimTime(0), Death::Power, true, Vec::new());
         Crash { losses: undone.iter().map(loss).collect(), ..crash }

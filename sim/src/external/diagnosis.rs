@@ -6,6 +6,7 @@ use super::event::{ProgramEvent, Step};
 use super::invariants::NoExit;
 use super::losses::RequestWork;
 use super::operation::Operation;
+use super::repetition::Repetitions;
 use super::settings::is_traced;
 use crate::ledger::LedgerOptions;
 use crate::ledger::observer::Line;
@@ -27,6 +28,8 @@ pub struct Diagnosis {
     pub crashes: Vec<String>,
     /// Whether the node did something twice without crashing in between.
     pub needs_no_crash: bool,
+    /// If the node accepted a message twice: the kind of the second packet, and how many newer ones it had accepted by then.
+    pub repetition: Option<String>,
     pub(super) files: Option<Arc<Directory>>,
 }
 
@@ -137,6 +140,7 @@ impl History {
 pub struct Investigation {
     invariant: String,
     histories: BTreeMap<NodeId, History>,
+    repetitions: Repetitions,
     /// The diagnosis of the first violation, once that has happened.
     first: Option<Diagnosis>,
     /// When the invariant was first violated by a repetition that no crash explains.
@@ -147,17 +151,25 @@ impl Investigation {
     /// Starts before the run's first line.
     pub fn new(invariant: &str) -> Self {
         let invariant = invariant.to_owned();
-        Self { invariant, histories: BTreeMap::new(), first: None, repeated_without_crash: None }
+        Self {
+            invariant,
+            histories: BTreeMap::new(),
+            repetitions: Repetitions::default(),
+            first: None,
+            repeated_without_crash: None,
+        }
     }
 
     /// Takes the next line.
     pub fn follow(&mut self, line: &Line<'_>) {
+        let repetition = self.repetitions.follow(line.event);
         if let Some(node) = line.node {
             self.histories.entry(node).or_default().follow(node, line);
         }
         for violation in line.broken.iter().filter(|violation| violation.invariant == self.invariant) {
             if self.first.is_none() {
-                self.first = Some(self.diagnosis_now(violation));
+                self.first =
+                    Some(Diagnosis { repetition: repetition.clone(), ..self.diagnosis_now(violation) });
             }
             if self.history(violation).is_some_and(History::has_repeated_without_crash) {
                 self.repeated_without_crash.get_or_insert(violation.at);

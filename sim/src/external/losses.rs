@@ -40,6 +40,8 @@ pub struct Loss {
     pub operations: Vec<u64>,
     /// Whether it changed a mapping that is never flushed, which usually holds a cache.
     pub is_mapped: bool,
+    /// Whether no program could have prevented it, as with a restored backup.
+    pub is_unavoidable: bool,
 }
 
 /// Follows one node over all its boots.
@@ -96,6 +98,7 @@ impl LossTracker {
                 path,
                 operations: Vec::new(),
                 is_mapped: false,
+                is_unavoidable: effect.cause.is_unavoidable(),
             });
         }
         losses
@@ -104,14 +107,23 @@ impl LossTracker {
     fn describe(&self, lost: &LostOperation) -> Loss {
         let old_path = relative(&lost.path);
         let path = if let LostKind::Rename { to } = &lost.kind { relative(to) } else { old_path };
-        let event = if lost.number <= self.answered_operations { "answer" } else { "power failure" };
         let is_content = matches!(lost.kind, LostKind::Write { .. } | LostKind::SetLen { .. });
         let is_mapped = is_content && self.mapped_files.contains(path);
-        let of_name = |change: String| format!("{change}: its directory was not fsynced before the {event}");
+        // Until it answers, a program may still be about to fsync.
+        let is_answered = lost.number <= self.answered_operations;
+        let describe = |change: String, missing_flush: &str| {
+            if is_answered {
+                format!("{change}{missing_flush} before the answer")
+            } else {
+                format!("{change} was lost before its request was answered")
+            }
+        };
+        let of_content = |change| describe(change, " was not fsynced");
+        let of_name = |change| describe(change, ": its directory was not fsynced");
         let mut description = match &lost.kind {
             _ if is_mapped => format!("change to the mapped file {path}, which is never flushed"),
-            LostKind::Write { .. } => format!("write to {path} was not fsynced before the {event}"),
-            LostKind::SetLen { .. } => format!("new length of {path} was not fsynced before the {event}"),
+            LostKind::Write { .. } => of_content(format!("write to {path}")),
+            LostKind::SetLen { .. } => of_content(format!("new length of {path}")),
             LostKind::Create => of_name(format!("creation of {path}")),
             LostKind::Remove => of_name(format!("removal of {path}")),
             LostKind::Rename { .. } if old_path.is_empty() => {
@@ -125,7 +137,13 @@ impl LossTracker {
         {
             description += &format!(", and {call} does not make it durable");
         }
-        Loss { description, path: path.to_owned(), operations: vec![lost.number], is_mapped }
+        Loss {
+            description,
+            path: path.to_owned(),
+            operations: vec![lost.number],
+            is_mapped,
+            is_unavoidable: false,
+        }
     }
 }
 

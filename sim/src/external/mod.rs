@@ -27,6 +27,7 @@ mod pipe;
 mod process;
 mod protection;
 mod protocol;
+mod repetition;
 mod replays;
 mod sessions;
 mod settings;

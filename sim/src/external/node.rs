@@ -6,6 +6,7 @@ use super::protocol::{Answer, Decision, NUMBER_LIMIT, Numbered, Opened, Request,
 use super::sessions::{self, Session};
 use super::settings::{Config, is_traced};
 use super::wire::{self, Wire};
+use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::tried::TopicReport;
 use crate::program::{Abilities, Message, Packet, Peer, Work};
 use crate::tested::Topic;
@@ -106,6 +107,9 @@ impl Boot {
             abilities = abilities.number_bits(bits.0);
         }
         self.peer.declare(abilities);
+        if opened.sends && opened.number_bits.is_some() {
+            self.peer.observe(&TopicReport::Unavailable(Topic::CrashAfterSkip));
+        }
         if !is_traced() {
             for topic in NEED_TRACING {
                 self.peer.observe(&TopicReport::Unavailable(topic));
@@ -124,7 +128,11 @@ impl Boot {
             self.session(|session| session.numbering.next(message.skip_to(), opened.max_number()))
         };
         let Some(number) = number else {
-            self.peer.withhold(&message);
+            if opened.sends {
+                self.peer.withhold(&message);
+            } else {
+                self.peer.discard(&message, NUMBERS_USED_UP);
+            }
             return Ok(());
         };
         if message.skip_to().is_some_and(|skip_to| number < skip_to) {

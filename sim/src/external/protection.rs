@@ -8,6 +8,7 @@ use super::{crash_times, node, replays, wire};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::{Draft, PlanError, Scenario};
+use crate::program::attacks::Attack;
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
 use crate::program::{Abilities, default_invariants, protected};
@@ -103,7 +104,14 @@ impl Protection for Supervised {
     }
 
     fn told(&self, node: NodeId, act: &Entry) -> String {
-        self.0.told(node, act)
+        let description = self.0.told(node, act);
+        let declaration = match act.read::<Attack>() {
+            Ok(Attack::Forge { .. }) => "authenticates",
+            Ok(Attack::Retry { .. }) => "retries",
+            Ok(Attack::NumberGaps { .. }) => "number_bits",
+            _ => return description,
+        };
+        format!("only if the program declares {declaration}: {description}")
     }
 
     fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError> {

@@ -38,6 +38,12 @@ impl ViolationSubject {
         effects.into_iter().fold(self, |subject, effect| subject.with_file(effect.path.as_str(), [effect]))
     }
 
+    /// Adds something that an attacker did.
+    pub fn with_attack(mut self, at: SimTime, sentence: String) -> Self {
+        self.effects.push((at, sentence));
+        self
+    }
+
     /// Adds the node's latest crash, unless it was before `since`.
     pub const fn with_crash(mut self, since: SimTime) -> Self {
         self.crash_since = Some(since);

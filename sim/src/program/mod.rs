@@ -15,7 +15,7 @@ mod event;
 pub(crate) mod guarantee;
 mod invariants;
 mod metrics;
-mod peer;
+pub(crate) mod peer;
 pub(crate) mod plan_fields;
 pub(crate) mod settle_time;
 mod transport;

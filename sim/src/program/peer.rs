@@ -24,6 +24,10 @@ use serde::de::DeserializeOwned;
 use std::any::Any;
 use std::task::{Poll, Waker};
 
+/// The simulator numbers the packets of a program, and has used the highest number of the declared width. Fingerprints do not
+/// distinguish this from a message that the program withholds.
+pub(crate) const NUMBERS_USED_UP: LossCause = LossCause::new(6, 8, "numbers-used-up");
+
 /// The refusal reason of a packet that its receiver [challenges](Peer::challenge).
 pub const CHALLENGE: &str = "challenge";
 
@@ -152,9 +156,14 @@ impl Peer {
     /// Declines to send a message, for example because a counter is exhausted. It counts as refused with the reason
     /// [`WITHHELD`](super::WITHHELD).
     pub fn withhold(&self, message: &Message) {
+        self.discard(message, LossCause::REFUSED);
+    }
+
+    /// Records that a message is not sent.
+    pub(crate) fn discard(&self, message: &Message, cause: LossCause) {
         self.0.alive(|world| {
             transport::inbox(world, self.id()).messages.remove(&message.id);
-            world.record(&Event::NotSent { message: message.id, node: self.id(), cause: LossCause::REFUSED });
+            world.record(&Event::NotSent { message: message.id, node: self.id(), cause });
         });
     }
 

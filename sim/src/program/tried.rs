@@ -1,5 +1,6 @@
 //! Counts the attacks and faults that really reached a program, for the `not tested` line of a pass.
 
+use super::CHALLENGE;
 use super::prelude::*;
 use super::work::{Packet, Tampering};
 use crate::invariants::{EffectCause, View};
@@ -27,6 +28,7 @@ struct Progress {
     new_packets: u64,
     crashes: u64,
     power_failures: u64,
+    has_decided_forgery: bool,
 }
 
 pub(super) struct Tried {
@@ -62,6 +64,14 @@ impl Tried {
             }
             _ => {}
         }
+        // In a pass, such a refusal was excused, although the forgery may have caused it.
+        if let Some(Seen::Refused { message, node, in_order: true, why, .. }) = event.seen::<Seen>()
+            && why != CHALLENGE
+            && self.nodes[node.index()].has_decided_forgery
+            && !self.accepted.contains_key(&(node, message))
+        {
+            self.tested.rule_out(Topic::BlockingForgeries);
+        }
     }
 
     pub fn report(&mut self, node: NodeId, report: &TopicReport) {
@@ -74,6 +84,7 @@ impl Tried {
 
     fn decided(&mut self, node: NodeId, packet: &Packet, is_accepted: bool) {
         if !packet.is_authentic() {
+            self.nodes[node.index()].has_decided_forgery = true;
             return self.tested.count(Topic::Forgeries);
         }
         if packet.copy == REPLAYED {
@@ -116,7 +127,9 @@ impl Tried {
         self.count_if(Topic::Crashes, now.crashes > then.crashes);
         self.count_if(Topic::Durability, has_lost_power);
         self.count_if(Topic::StrictDisk, has_lost_power && self.is_disk_strict);
-        self.count_if(Topic::LongRuns, now.new_packets - then.new_packets >= LONG_RUN_MESSAGES);
+        let distance = now.new_packets - then.new_packets;
+        self.count_if(Topic::LongRuns, distance >= LONG_RUN_MESSAGES);
+        self.tested.replayed_after(distance);
     }
 
     pub fn finish(mut self, view: &dyn View, outcome: &mut Outcome) {

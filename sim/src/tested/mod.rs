@@ -9,6 +9,7 @@ pub use remedy::Caller;
 
 use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
+use crate::words::counted;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -17,6 +18,12 @@ const TRIED: &str = "tried";
 
 /// The id of the metric that counts the runs in which a topic could not be tried.
 const UNAVAILABLE: &str = "unavailable";
+
+/// The id of the metric that counts runs by the most new packets that a receiver decided between a packet and its replay.
+const REPLAY_DISTANCE: &str = "replay-distance";
+
+/// The highest value of `attacks.long_run_messages`.
+pub(crate) const MAX_LONG_RUN_MESSAGES: u32 = 50_000;
 
 /// A replay belongs to a long run if its receiver has decided this many new packets since the original.
 pub(crate) const LONG_RUN_MESSAGES: u64 = 1_000;
@@ -52,9 +59,11 @@ macro_rules! topics {
 
 topics! {
     Replays = "replays", "replays";
+    BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
     Durability = "durability", "durability, because no power failure was followed by a replay";
     Crashes = "crashes", "replays after a crash";
     LongRuns = "long-runs", "replays after 1,000 newer messages";
+    LongerRuns = "longer-runs", "replays after more messages";
     SeveralSenders = "several-senders", "several senders for one receiver";
     Reordering = "reordering", "reordering";
     AlteredReplays = "altered-replays", "altered replays";
@@ -62,6 +71,7 @@ topics! {
     Forgeries = "forgeries", "forged packets";
     Retries = "retries", "retries of accepted messages";
     NumberGaps = "number-gaps", "gaps in numbers";
+    CrashAfterSkip = "crash-after-skip", "reuse of numbers by a sender that crashes right after skip_to";
     OtherReceivers = "other-receivers", "replays to other nodes";
     StrictDisk = "strict-disk", "a missing fsync of a directory";
     Sweep = "sweep", "a crash at every file operation";
@@ -71,14 +81,21 @@ topics! {
     CpuTime = "cpu-time", "the program's CPU time, which counts as zero";
 }
 
+impl Topic {
+    /// Whether runs count it. The others are limits of a topic that was tried, and are listed only if they apply.
+    const fn is_counted(self) -> bool {
+        !matches!(self, Self::BlockingForgeries | Self::LongerRuns | Self::CrashAfterSkip)
+    }
+}
+
 /// A topic that no run tried.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Untested {
-    /// Its name in the metric `tried`.
+    /// Its name in JSON, and in the metric `tried` if runs count it.
     pub id: &'static str,
     /// A noun phrase for it.
-    pub what: &'static str,
+    pub what: String,
     /// How to enable it.
     pub remedy: String,
 }
@@ -88,8 +105,8 @@ pub fn sentence(topics: &[Untested]) -> String {
     let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
     for topic in topics {
         match groups.iter_mut().find(|(remedy, _)| *remedy == topic.remedy) {
-            Some((_, group)) => group.push(topic.what),
-            None => groups.push((&topic.remedy, vec![topic.what])),
+            Some((_, group)) => group.push(&topic.what),
+            None => groups.push((&topic.remedy, vec![topic.what.as_str()])),
         }
     }
     let parts: Vec<String> =
@@ -103,17 +120,21 @@ pub struct Tested {
     /// Has every topic that applies to this kind of program.
     tried: BTreeMap<Topic, u64>,
     unavailable: BTreeMap<Topic, u64>,
+    /// The most new packets that a receiver decided between accepting a packet and deciding its replay.
+    #[serde(default)]
+    replay_distance: Option<u32>,
 }
 
 impl Tested {
     /// The counts at the start of a run.
     pub(crate) fn new(is_external: bool) -> Self {
-        let mut tried: BTreeMap<Topic, u64> = Topic::ALL.iter().map(|topic| (*topic, 0)).collect();
+        let topics = Topic::ALL.iter().filter(|topic| topic.is_counted());
+        let mut tried: BTreeMap<Topic, u64> = topics.map(|topic| (*topic, 0)).collect();
         if !is_external {
             // A Rust program models its own CPU time.
             tried.remove(&Topic::CpuTime);
         }
-        Self { tried, unavailable: BTreeMap::new() }
+        Self { tried, unavailable: BTreeMap::new(), replay_distance: None }
     }
 
     fn is_external(&self) -> bool {
@@ -128,11 +149,16 @@ impl Tested {
             };
             Topic::ALL.iter().filter_map(|topic| Some((*topic, *counts.get(topic.id())?))).collect()
         };
-        Self { tried: read(TRIED), unavailable: read(UNAVAILABLE) }
+        let replay_distance = match figure(REPLAY_DISTANCE) {
+            Some(Figure { shape: Shape::Sizes(runs), .. }) => runs.keys().max().copied(),
+            _ => None,
+        };
+        Self { tried: read(TRIED), unavailable: read(UNAVAILABLE), replay_distance }
     }
 
     /// Adds the counts of more runs.
     pub fn add(&mut self, more: &Self) {
+        self.replay_distance = self.replay_distance.max(more.replay_distance);
         for (sums, counts) in [(&mut self.tried, &more.tried), (&mut self.unavailable, &more.unavailable)] {
             for (topic, count) in counts {
                 *sums.entry(*topic).or_default() += count;
@@ -142,14 +168,40 @@ impl Tested {
 
     /// Lists the topics that were not tried, with remedies for this caller.
     pub fn untested(&self, caller: Caller) -> Vec<Untested> {
-        let is_untried = |topic: &&Topic| self.tried.get(topic) == Some(&0);
         let is_swept = |topic: &&Topic| caller == Caller::Sweep && **topic == Topic::Sweep;
         let describe = |topic: &Topic| {
             let is_available = !self.unavailable.contains_key(topic);
-            let remedy = remedy::of(*topic, caller, self.is_external(), is_available);
-            Untested { id: topic.id(), what: topic.description(), remedy }
+            let remedy = match (topic, self.replay_distance) {
+                (Topic::LongerRuns, Some(distance)) => {
+                    remedy::longer_run(distance, caller, self.is_external())
+                }
+                _ => remedy::of(*topic, caller, self.is_external(), is_available),
+            };
+            Untested { id: topic.id(), what: self.describe(*topic), remedy }
         };
-        Topic::ALL.iter().filter(|topic| is_untried(topic) && !is_swept(topic)).map(describe).collect()
+        Topic::ALL.iter().filter(|topic| self.is_untried(**topic) && !is_swept(topic)).map(describe).collect()
+    }
+
+    fn is_untried(&self, topic: Topic) -> bool {
+        match topic {
+            Topic::LongerRuns => self.tried.get(&Topic::LongRuns).is_some_and(|count| *count > 0),
+            _ if topic.is_counted() => self.tried.get(&topic) == Some(&0),
+            _ => self.unavailable.contains_key(&topic),
+        }
+    }
+
+    fn describe(&self, topic: Topic) -> String {
+        match (topic, self.replay_distance) {
+            (Topic::LongRuns | Topic::LongerRuns, Some(distance)) => {
+                format!("replays after more than {}", counted(distance.into(), "newer message"))
+            }
+            _ => topic.description().to_owned(),
+        }
+    }
+
+    /// Notes a replay that its receiver decided this many new packets after the original.
+    pub(crate) fn replayed_after(&mut self, distance: u64) {
+        self.replay_distance = self.replay_distance.max(Some(distance.try_into().unwrap_or(u32::MAX)));
     }
 
     pub(crate) fn count(&mut self, topic: Topic) {
@@ -168,6 +220,11 @@ impl Tested {
             let counts = Shape::Counts(counts.iter().map(|(topic, count)| (topic.id(), *count)).collect());
             // A program's own metric may have the same id.
             outcome.figures.entry(id).or_insert(Figure::new(title, unit, counts));
+        }
+        if let Some(distance) = self.replay_distance {
+            let runs = Shape::Sizes([(distance, 1)].into());
+            let figure = Figure::new("Greatest distance of a replay in a run", "messages", runs);
+            outcome.figures.entry(REPLAY_DISTANCE).or_insert(figure);
         }
     }
 }

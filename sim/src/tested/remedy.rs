@@ -1,6 +1,6 @@
 //! How to enable an attack or a fault, in the terms of the interface that the user has.
 
-use super::Topic;
+use super::{MAX_LONG_RUN_MESSAGES, Topic};
 
 /// What ran the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,11 +38,11 @@ const fn settings(topic: Topic) -> Settings {
         Topic::Backups => &[("stores.put_backs", "2")],
         Topic::DiskErrors => &[("disks.errors", "4")],
         Topic::CpuTime => &[("exec.cpu_us", "100")],
-        Topic::Sweep => &[],
+        Topic::Sweep | Topic::BlockingForgeries | Topic::LongerRuns | Topic::CrashAfterSkip => &[],
     }
 }
 
-fn set(settings: Settings, caller: Caller) -> String {
+fn set(settings: &[(&str, &str)], caller: Caller) -> String {
     let spell = |(key, value): &(&str, &str)| match caller {
         Caller::Test if value.parse::<i64>().is_ok() => format!(".set({key:?}, {value})"),
         Caller::Test => format!(".set({key:?}, {value:?})"),
@@ -61,8 +61,23 @@ const fn precondition(topic: Topic, is_external: bool) -> &'static str {
         (Topic::Forgeries, false) => "declare Abilities::authenticates",
         (Topic::Retries, false) => "declare Abilities::retries",
         (Topic::NumberGaps, false) => "declare Abilities::number_bits",
+        (Topic::BlockingForgeries, _) => "do not excuse them with expected_refusals or guarantee.new_packets",
+        (Topic::CrashAfterSkip, _) => "not supported",
         _ => "remove --no-trace",
     }
+}
+
+/// How to replay packets after about twice as many newer messages as `distance`.
+pub(super) fn longer_run(distance: u32, caller: Caller, is_external: bool) -> String {
+    if distance >= MAX_LONG_RUN_MESSAGES {
+        return "not supported".to_owned();
+    }
+    let messages = (distance * 2).next_multiple_of(1_000).min(MAX_LONG_RUN_MESSAGES).to_string();
+    // The default scenarios of an external program have long runs already.
+    let enabling = if is_external { &[] } else { settings(Topic::LongRuns) };
+    let mut keys: Vec<(&str, &str)> = enabling.to_vec();
+    keys.push(("attacks.long_run_messages", &messages));
+    set(&keys, caller)
 }
 
 pub(super) fn of(topic: Topic, caller: Caller, is_external: bool, is_available: bool) -> String {

@@ -2,6 +2,8 @@
 
 use super::Project;
 use crate::common::{assert_exit, groundhog, json, out};
+use groundhog_sim::plan::Entry;
+use groundhog_sim::units::NodeId;
 
 /// The default attacks, without the crashes that an in-memory window cannot survive.
 const IN_MEMORY: &str = "exec --no-trace --no-shrink --set crashes.at_time=0";
@@ -30,6 +32,7 @@ fn each_defect_is_found_and_described_in_the_terms_of_the_protocol() {
         ("trusts", "--seeds 1", "program/authentic"),
         ("records-forgeries", "--seeds 2", "but after a forged packet"),
         ("renumbers", "--seeds 1", "acted on message m"),
+        ("renumbers", "--seeds 1 --set load.replays=0", "the second acceptance was of a retry by the sender"),
         ("replies", "--seeds 1 --set attacks.retries=0", "program/acted-once"),
         ("truncates", "--seed 2", "program/accepted"),
         ("wraps", "--seed 2", "exec/number-once"),
@@ -51,6 +54,8 @@ fn only_what_never_reached_the_program_is_listed_as_not_tested() {
     let expected = [
         "durability",
         "crashes",
+        "longer-runs",
+        "crash-after-skip",
         "other-receivers",
         "strict-disk",
         "sweep",
@@ -63,6 +68,47 @@ fn only_what_never_reached_the_program_is_listed_as_not_tested() {
         untested(&project(), &format!("{IN_MEMORY} --seeds 6 -- python3 window.py correct")),
         expected
     );
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_forgery_that_blocks_a_packet_is_named_and_cannot_be_excused_silently() {
+    let project = project();
+    let line = |mode| format!("{IN_MEMORY} --seeds 2 -- python3 window.py {mode}");
+    let text = project.expect(&line("records-forgeries"), 1, "with a forgery that had");
+    assert!(!text.contains("expected_refusals"), "{text}");
+    project.expect(&line("excuses-forgeries"), 0, "refusals after forgeries were excused");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn the_distance_of_replays_is_reported_in_a_pass_and_in_a_failure() {
+    let project = project();
+    let line = |mode| format!("{IN_MEMORY} --seed 5 -- python3 window.py {mode}");
+    let text = project.expect(&line("correct"), 0, "newer messages (--set attacks.long_run_messages=3000)");
+    assert!(text.contains("replays after more than 1,1"), "{text}");
+    let text = project.expect(&line("bounded"), 1, "the second acceptance was of a replay");
+    assert!(text.contains("had accepted 1,"), "{text}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_program_that_does_not_number_packets_is_not_said_to_withhold_them() {
+    let line = format!("{IN_MEMORY} --seed 2 -v -- python3 window.py receives");
+    let text = project().expect(&line, 0, "numbers-used-up");
+    assert!(!text.contains("withheld") && !text.contains("right after skip_to"), "{text}");
+}
+
+#[test]
+fn attacks_that_need_a_declaration_are_described_as_conditional() {
+    let protection = groundhog_sim::external::protection();
+    for (action, declaration) in [
+        (serde_json::json!({ "do": "forge", "to": 1, "ahead": 0 }), "authenticates"),
+        (serde_json::json!({ "do": "retry", "to": 1, "after_us": 5 }), "retries"),
+    ] {
+        let text = protection.told(NodeId(0), &Entry::of(&action));
+        assert!(text.starts_with(&format!("only if the program declares {declaration}: ")), "{text}");
+    }
 }
 
 #[test]
@@ -158,6 +204,7 @@ fn the_manual_shows_the_wrappers_as_they_are_shipped() {
 #[test]
 fn explain_covers_exec_without_a_command() {
     assert_exit(&groundhog(&["explain", "program/acted-once"]), 0, "at most once");
+    assert_exit(&groundhog(&["explain", "refused-new"]), 0, "never acted on");
     assert_exit(&groundhog(&["explain", "exec.cpu_us"]), 0, "CPU time");
     assert_exit(&groundhog(&["explain", "guarantee.new_packets"]), 0, "always-challenge");
 }

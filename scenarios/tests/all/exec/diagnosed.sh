@@ -25,6 +25,11 @@ while read -r request; do
       case "$ids " in *" $id "*) echo '{"verdict":"refuse"}' && continue ;; esac
       ids="$ids $id"
       ;;
+    durable)
+      grep -qsx -- "$id" ids && echo '{"verdict":"refuse"}' && continue
+      printf '\n%s\n' "$id" >>ids
+      sync ids .
+      ;;
     trace)
       printf 'Traceback:\n    indented   line\n' >&2
       seq 100 >&2

@@ -46,6 +46,15 @@ fn the_cause_names_the_lost_file_once_and_escapes_its_name() {
 
 #[test]
 #[ignore = "needs strace"]
+fn a_restored_backup_is_blamed_before_the_writes_of_unanswered_requests() {
+    let line = "exec --seed 0 --no-shrink --json --set stores.put_backs=2 -- sh diagnosed.sh durable";
+    let summary = json(&project().run(line));
+    let lost = summary["failures"][0]["details"]["lost"].as_str().unwrap();
+    assert!(lost.starts_with("a restored backup") && !lost.contains("not fsynced"), "{lost}");
+}
+
+#[test]
+#[ignore = "needs strace"]
 fn both_ends_of_stderr_are_quoted_line_by_line() {
     let text = project().expect("exec --seed 0 --no-shrink -- sh diagnosed.sh trace", 1, "exec/no-exit");
     for line in ["| Traceback:\n", "|     indented   line\n", "| [... 82 more]\n", "| 100\n"] {

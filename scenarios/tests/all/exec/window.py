@@ -5,7 +5,7 @@ import sys
 from typing import Any
 
 mode = sys.argv[1]
-BITS = 5 if mode in ("wraps", "withholds") else 32
+BITS = 5 if mode in ("wraps", "withholds", "receives") else 32
 seen: dict[tuple[object, ...], None] = {}
 numbers: dict[str, int] = {}
 last_number = 0
@@ -30,7 +30,7 @@ def decide(packet: dict[str, Any]) -> dict[str, object]:
     key = (sender, number, packet["unsigned"] if mode == "unsigned" else 0)
     if key in seen:
         return {"verdict": "refuse", "reason": "replay"}
-    if packet["authentic"] or mode == "records-forgeries":
+    if packet["authentic"] or mode in ("records-forgeries", "excuses-forgeries"):
         seen[key] = None
     if not packet["authentic"] and mode != "trusts":
         return {"verdict": "refuse", "reason": "bad-tag"}
@@ -46,11 +46,11 @@ def answer(request: dict[str, Any]) -> dict[str, object]:
         return send(request) if request["do"] == "send" else decide(request)
     return {
         "ready": True,
-        "sends": mode != "truncates",
+        "sends": mode not in ("truncates", "receives"),
         "authenticates": True,
-        "retries": mode != "truncates",
+        "retries": mode not in ("truncates", "receives"),
         "number_bits": BITS,
-        "expected_refusals": ["spent"] if mode == "spent-declared" else [],
+        "expected_refusals": {"spent-declared": ["spent"], "excuses-forgeries": ["replay"]}.get(mode, []),
     }
 
 

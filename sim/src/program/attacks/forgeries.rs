@@ -38,7 +38,7 @@ pub(in crate::program) struct Armed {
     pub ahead: u64,
 }
 
-pub(super) fn describe_number(ahead: u64) -> String {
+pub(in crate::program) fn describe_number(ahead: u64) -> String {
     match ahead {
         0 => "the same number".to_owned(),
         _ => format!("a number {} higher", count(ahead)),

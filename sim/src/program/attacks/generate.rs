@@ -6,6 +6,7 @@ use crate::plan::scenario::COUNT;
 use crate::plan::{Dice, Draft, Key};
 use crate::program::workload::{BurstsByRoute, LOAD, Step, add_action, sample_packet};
 use crate::program::{Abilities, Act, Burst};
+use crate::tested::MAX_LONG_RUN_MESSAGES;
 use crate::units::NodeId;
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ crate::section! {
         /// Every Nth seed has a long run of messages on one link, which extends the period with faults; 0 is never.
         long_run_every = 0, COUNT;
         /// Number of messages in a long run.
-        long_run_messages = 1_100, 1..=50_000;
+        long_run_messages = 1_100, 1..=MAX_LONG_RUN_MESSAGES as i64;
         /// Forged packets, if the program declares that it authenticates packets.
         forgeries = 4, COUNT;
         /// Accepted messages that their sender retries, if the program declares retries.

@@ -1,7 +1,7 @@
 //! Checks `program/accepted`.
 
+use super::forged::{FORGERY_HINT, ForgeryLog};
 use crate::program::CHALLENGE;
-use crate::program::attacks::forgeries::{Forgery, ForgeryStep};
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{Guarantee, NewPackets, Scope};
 use crate::program::prelude::*;
@@ -21,19 +21,20 @@ impl Judge for Accepted {
             found.checked();
         }
         if let Some(Seen::Refused { message, node, copy, in_order: true, why, .. }) = event.seen::<Seen>() {
-            report_refusal(found, node, (message, copy), why, "");
+            report_refusal(found, node, (message, copy), why, &ForgeryLog::default());
         }
     }
 }
 
-/// `remark` is added to the statement that the packet was new.
 fn report_refusal(
     found: &mut Found<'_>,
     node: NodeId,
     (message, copy): (MessageId, u32),
     why: &str,
-    remark: &str,
+    forgeries: &ForgeryLog,
 ) {
+    let follows_forgery = forgeries.has_reached(node);
+    let remark = if follows_forgery { ", but after a forged packet" } else { "" };
     let retry = if copy > 0 { "the retry of " } else { "" };
     let name = found.name(message);
     let mut text =
@@ -41,10 +42,12 @@ fn report_refusal(
     if why == CHALLENGE {
         text += "; if that is by design, set guarantee.new_packets=challenge for challenges after a boot, or \
             always-challenge";
+    } else if follows_forgery {
+        text += &format!("; {FORGERY_HINT}");
     } else if let Some(hint) = found.external_refusal_hint(why) {
         text += &format!("; if that is by design, {hint}");
     }
-    found.violated(ViolationSubject::message(node, message).with_crash(SimTime(0)), text);
+    found.violated(forgeries.add_to(ViolationSubject::message(node, message).with_crash(SimTime(0))), text);
 }
 
 /// Replaces [`Accepted`] in a run with a guarantee or abilities. The exceptions need state, which that unit struct cannot hold.
@@ -54,8 +57,7 @@ pub(in crate::program) struct AcceptedAsGuaranteed {
     /// Messages that have not been acted on.
     pending: BTreeMap<MessageId, Route>,
     boots: BTreeMap<NodeId, Boot>,
-    /// The senders and receivers of forgeries that were decided.
-    forged: BTreeSet<(NodeId, NodeId)>,
+    forgeries: ForgeryLog,
 }
 
 #[derive(Clone, Copy)]
@@ -73,11 +75,6 @@ struct Boot {
 
 impl AcceptedAsGuaranteed {
     fn track(&mut self, event: &Event<'_>) {
-        if let Some(Forgery { from, to, step: ForgeryStep::Accepted | ForgeryStep::Refused(_) }) =
-            event.seen()
-        {
-            self.forged.insert((from, to));
-        }
         match (*event, event.seen::<Seen>()) {
             (Event::Intended { message, node, to, .. }, _) => {
                 self.pending.insert(message, Route { sender: node, receiver: to });
@@ -136,6 +133,7 @@ impl Judge for AcceptedAsGuaranteed {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        self.forgeries.follow(found.at, event);
         self.track(event);
         let Some(Seen::Refused { message, node, copy, in_order: true, why, .. }) = event.seen::<Seen>()
         else {
@@ -152,9 +150,7 @@ impl Judge for AcceptedAsGuaranteed {
             _ if found.is_expected(node, why) => found.skipped(),
             _ => {
                 found.checked();
-                let follows_forgery = self.forged.contains(&(route.sender, node));
-                let remark = if follows_forgery { ", but after a forged packet" } else { "" };
-                report_refusal(found, node, (message, copy), why, remark);
+                report_refusal(found, node, (message, copy), why, &self.forgeries);
             }
         }
     }

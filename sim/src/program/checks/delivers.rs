@@ -1,8 +1,10 @@
 //! Checks `recovery/delivers`.
 
+use super::forged::{FORGERY_HINT, ForgeryLog};
 use crate::invariants::{EffectCause, FileId, LoadedRecord, RecordImage, View};
 use crate::ledger::loss::LossCause;
 use crate::program::event::RETRY_REQUESTED;
+use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::prelude::*;
 use crate::recovery::{self, Recovery};
 use crate::words::counted;
@@ -47,6 +49,7 @@ pub(in crate::program) struct Delivers {
     recovery: Recovery,
     settling_ns: u64,
     messages: BTreeMap<MessageId, NewMessage>,
+    forgeries: ForgeryLog,
 }
 
 impl Delivers {
@@ -57,6 +60,7 @@ impl Delivers {
             recovery: Recovery::default(),
             settling_ns: 0,
             messages: BTreeMap::new(),
+            forgeries: ForgeryLog::default(),
         }
     }
 
@@ -75,7 +79,7 @@ impl Delivers {
         | Event::FrameLost { message: Some(message), cause, .. } = *event
         {
             let fate = match cause {
-                LossCause::LINK_LOSS | LossCause::LANE_FULL => Fate::Excused,
+                LossCause::LINK_LOSS | LossCause::LANE_FULL | NUMBERS_USED_UP => Fate::Excused,
                 LossCause::REFUSED => self.refusal(self.messages.get(&message)?.ends[0], WITHHELD, found),
                 _ => Fate::Lost(cause.id()),
             };
@@ -126,6 +130,7 @@ impl Judge for Delivers {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         self.recovery.event(found.at, event);
+        self.forgeries.follow(found.at, event);
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
         // The retry decides the fate of a challenged message.
         if let Some(Seen::Noted { message, what: RETRY_REQUESTED, .. }) = event.seen::<Seen>()
@@ -192,6 +197,9 @@ impl Judge for Delivers {
             }
             let cause = match last.fate {
                 Fate::Lost(cause) => format!("lost ({cause})"),
+                Fate::Refused(reason) if !is_withheld && self.forgeries.has_reached(to) => {
+                    format!("refused as {reason}; {FORGERY_HINT}")
+                }
                 Fate::Refused(reason) => {
                     let hint = found.external_refusal_hint(reason);
                     let hint = hint.as_deref().unwrap_or("list it in Program::EXPECTED_REFUSALS");
@@ -204,7 +212,8 @@ impl Judge for Delivers {
                 "acted on none of {sent} from {from} after all faults had ended: the last was {cause}"
             );
             found.did_wrong(to, did);
-            found.explain(recovery::stored_state(found.view, if is_withheld { from } else { to }));
+            let subject = recovery::stored_state(found.view, if is_withheld { from } else { to });
+            found.explain(if is_withheld { subject } else { self.forgeries.add_to(subject) });
         }
     }
 }

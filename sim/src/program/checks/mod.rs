@@ -5,6 +5,7 @@ mod acted_once;
 mod authentic;
 mod delivers;
 mod explained;
+mod forged;
 mod refusal_bound;
 #[cfg(test)]
 mod tests;
