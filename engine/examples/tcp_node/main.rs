@@ -21,7 +21,7 @@ fn main() -> ExitCode {
 #[cfg(unix)]
 fn start(arguments: &[String]) -> u8 {
     // The engine logs bad records, quarantines, forks, failed batches and full tables through `tracing`.
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+    tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(false).init();
     nodes::exit_code(arguments, groundhog_engine::bugs::Bugs::NONE)
 }
 

@@ -51,7 +51,9 @@ pub fn looked(path: &Path) -> Result<Look> {
         return refused(format!("cannot be read: {why}; run this command as a user with read access"));
     }
     if names(path).iter().all(is_foreign) {
-        let inside = Some(path.join(STORE)).filter(|inside| inside.is_dir());
+        let mut children = names(path).into_iter().map(|name| path.join(name));
+        let inside =
+            children.find(|child| child.ends_with(STORE) && child.is_dir() || child.join(LOCK).is_file());
         let next = inside.map_or(store, |inside| inside.display().to_string());
         return refused(format!("is not a store; pass {next}"));
     }

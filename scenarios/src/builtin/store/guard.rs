@@ -24,6 +24,21 @@ const LEASE_COST: &str = "This node's sequences restart at 1. Each peer refuses 
     highest sequence that the peer has stored, or until the peer forgets this node, after an hour by default. \
     Giving the node a new key avoids that.";
 
+/// The advice for a store that is described as one of streams only because nothing identifies it.
+pub fn unidentified_note() -> String {
+    format!(
+        "note: no record shows whose store this is, so the output assumes streams. A guard needs no repair: it \
+         quarantines the peer, and then replaces the record. If you clear it anyway: {PEER_COST}"
+    )
+}
+
+/// Whether `name` is a peer that has a record here, even one that is too damaged to name it.
+pub fn has_peer(files: &Look, name: &str) -> bool {
+    let Some(peer) = Did::parse(name) else { return false };
+    let canonical = record_name(&peer_key(&peer));
+    inspect(files).iter().any(|record| record.record == canonical)
+}
+
 pub fn list(files: &Look, is_json: bool) -> Exit {
     let records = inspect(files);
     if is_json {

@@ -23,7 +23,7 @@ use groundhog_reports::{Exit, Failure, count};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The subcommands of `store`.
 #[derive(Subcommand)]
@@ -51,7 +51,12 @@ pub fn main(action: &What) -> Result<Exit> {
     | What::Check(Look { directory, .. })
     | What::Clear(Clear { directory, .. })) = action;
     let files = directory::looked(directory)?;
-    match (action, is_guard_store(&files)) {
+    let names_peer = matches!(action, What::Clear(Clear { first, destination: None, .. }) if guard::has_peer(&files, first));
+    let is_guard = names_peer || is_guard_store(&files);
+    if !is_guard && is_unidentified(directory)? {
+        text::err(&format!("{}\n", wrapped(&guard::unidentified_note(), width(), 0)));
+    }
+    match (action, is_guard) {
         (What::List(look), false) => list(look),
         (What::Check(look), false) => check(look),
         (What::Clear(arguments), false) => clear(arguments),
@@ -62,6 +67,12 @@ pub fn main(action: &What) -> Result<Exit> {
         }
         (What::Clear(arguments), true) => guard::clear(&files, directory, &arguments.first, arguments.yes),
     }
+}
+
+/// Whether the store has records, but all are too damaged to name a stream.
+fn is_unidentified(directory: &Path) -> Result<bool> {
+    let records = directory::inspected(directory)?.records;
+    Ok(!records.is_empty() && records.iter().all(|record| record.spells.is_none()))
 }
 
 fn list(look: &Look) -> Result<Exit> {

@@ -140,3 +140,21 @@ fn a_guard_store_is_listed_checked_and_cleared() {
         fixtures.run("store check node/guard", 0);
     }
 }
+
+#[test]
+fn a_guard_store_without_an_intact_record_gets_the_advice_for_a_guard() {
+    let fixtures = Fixtures::of(LATER_RELEASES[0]);
+    let listed = json(&fixtures.run("store list node/guard --json", 0));
+    for record in listed["records"].as_array().unwrap() {
+        let path = fixtures.path(&format!("node/guard/{}", record["record"].as_str().unwrap()));
+        if record["table"] == "sender" {
+            fixtures.run(&format!("store clear node/guard {} --yes", record["record"].as_str().unwrap()), 0);
+        } else {
+            std::fs::write(path, "damaged").unwrap();
+        }
+    }
+    let checked = fixtures.run("store check node/guard", 1);
+    assert!(String::from_utf8_lossy(&checked.stderr).contains("no record shows whose store this is"));
+    let cleared = fixtures.run(&format!("store clear node/guard {} --yes", Did([0xaa; 20])), 0);
+    assert!(String::from_utf8_lossy(&cleared.stdout).contains("The guard forgets this peer"));
+}
