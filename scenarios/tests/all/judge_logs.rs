@@ -204,7 +204,8 @@ fn fields_can_be_renamed_or_nested() {
         assert_reports(&judge(&["guard"], &log), 2, "found `log.time`, `");
         assert_reports(&judge(&["guard"], &log.repeat(4)), 2, "found `log.time`, `");
     }
-    assert_reports(&judge(&["guard", "--field", "observed=result"], LOG), 0, "no record has `result`");
+    assert_reports(&judge(&["guard", "--field", "observed=result"], LOG), 2, "nothing was compared");
+    assert_reports(&judge(&["guard", "--field", "shown=regime"], LOG), 0, "no record has `regime`");
     assert_reports(&judge(&["guard", "--field", "do"], LOG), 2, "expected NAME=PATH");
     assert_reports(&judge(&["guard", "--field", "do=a", "--field", "DO=b"], LOG), 2, "twice");
 }
@@ -218,6 +219,8 @@ fn a_missing_field_or_a_damaged_row_is_explained() {
         (CSV.replace("42,", ""), "line 5: the header has 6 columns, but this row has 5"),
         (CSV.replace("accept", "\"accept"), "a quoted cell has no end"),
         (logfmt() + "at_ms=9000 do=restart observed=\"acc", "a quoted value has no end"),
+        (logfmt() + "at_ms=9000 do=receive from='node a' sequence=1 stamp_ms=1", "is in single quotes"),
+        (format!("time=1 event=receive from=b sequence=1\n{}", logfmt()), "an earlier line is a record"),
     ] {
         assert_reports(&judge(&["guard"], &log), 2, cause);
     }

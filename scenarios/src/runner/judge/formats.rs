@@ -2,6 +2,7 @@
 //! row of a table.
 
 use super::diagnostics::missing_field_hint;
+use super::keywords;
 use super::mapping::{self, Mapping, Pairs};
 use super::table::Table;
 use logfmt_zerocopy::Logfmt;
@@ -10,6 +11,8 @@ use serde::de::IgnoredAny;
 
 /// A file with more text than this before its first record is probably not a log.
 const MAX_TITLE_LINES: u64 = 10;
+
+const MESSAGE_FIELDS: [&str; 3] = ["observed", "sequence", "expires_at"];
 
 pub const NOT_UTF_8: &str = "not valid UTF-8; save the log as UTF-8 or UTF-16";
 
@@ -97,8 +100,19 @@ impl<'a> LineFormats<'a> {
         } else {
             self.classify_text(line)?
         };
+        if !self.has_begun() && matches!(item, Item::Record(..)) && self.has_skipped_record() {
+            let hint = missing_field_hint(&self.names_in_titles);
+            return Err(format!("an earlier line is a record without `do` and `at_ms`{hint}"));
+        }
         self.has_records |= matches!(item, Item::Record(..));
         Ok(item)
+    }
+
+    /// Whether a line that was taken for a title has a field that only a message has.
+    fn has_skipped_record(&self) -> bool {
+        self.names_in_titles
+            .iter()
+            .any(|name| MESSAGE_FIELDS.iter().any(|field| keywords::is_same(name, field)))
     }
 
     fn classify_text(&mut self, line: Vec<u8>) -> Result<Item, String> {
@@ -158,6 +172,15 @@ impl<'a> LineFormats<'a> {
         // The parser would drop the unfinished field silently.
         if text.replace("\\\\", "").replace("\\\"", "").matches('"').count() % 2 == 1 {
             return Some(Item::Record(Record::Malformed("a quoted value has no end".to_owned()), None));
+        }
+        // Single quotes are ordinary characters in logfmt, so such a value would end at its first space.
+        if let Some((name, _)) =
+            text.logfmt().find(|(_, value)| value.starts_with('\'') && !value.ends_with('\''))
+            && !text.contains(&format!("{name}=\""))
+        {
+            let cause =
+                format!("the value of `{}` is in single quotes; use double quotes", name.escape_debug());
+            return Some(Item::Record(Record::Malformed(cause), None));
         }
         let mut pairs = Pairs::new();
         for (name, value) in text.logfmt().filter(|(_, value)| !value.is_empty()) {

@@ -3,6 +3,7 @@
 use super::diagnostics::{Diagnostics, missing_field_hint};
 use super::fields::Fields;
 use super::formats::{Item, NOT_UTF_8, Record};
+use super::keywords;
 use super::lines::{self, Line};
 use super::mapping::Mapping;
 use super::node::{JudgedNode, ready};
@@ -26,7 +27,7 @@ pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn F
     };
     recording.diagnostics.unmatched_paths =
         options.mappings.iter().map(|mapping| mapping.path.clone()).collect();
-    if let Err(cause) = recording.judge_all(&mut reader) {
+    if let Err(cause) = recording.judge_all(&mut reader).and_then(|()| recording.check_observed_path()) {
         recording.diagnostics.fatal = Some((reader.position(), cause));
     }
     recording.diagnostics.position_noun = reader.position_noun();
@@ -62,6 +63,19 @@ impl<J: Judge> Recording<'_, J> {
             if reader.may_block() {
                 self.writer.flush();
             }
+        }
+        Ok(())
+    }
+
+    /// A mistyped path for `observed` would let a log pass without any comparison.
+    fn check_observed_path(&self) -> Result<(), String> {
+        let Diagnostics { records, unmatched_paths, .. } = &self.diagnostics;
+        let is_unmatched = |mapping: &Mapping| {
+            keywords::is_same(&mapping.name, "observed") && unmatched_paths.contains(&mapping.path)
+        };
+        if *records > 0 && self.mappings.iter().any(is_unmatched) {
+            return Err("no record has the path that --field gives for `observed`, so nothing was compared"
+                .to_owned());
         }
         Ok(())
     }
