@@ -2,6 +2,7 @@
 
 use crate::samples::{coverage, failed, held, of_run, plan, scenario};
 use groundhog_reports::{Exit, Failure, Part, Report, Totals, summary};
+use groundhog_sim::figures::{Figure, Shape};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::swarm::Level;
 use serde_json::Value;
@@ -105,6 +106,8 @@ fn summaries() -> [String; 2] {
         .detail(Failure::PLAN, "a message\na crash")
         .detail("settings", "nodes 2")
         .detail(Failure::CAUSE, "a lost rename")
+        .detail(Failure::LOST, "a write")
+        .detail(Failure::STDERR, "a warning")
         .detail("first broke", "commit/release");
     let pasted = |text: &str| Some(text.to_owned());
     let failures = [Failure {
@@ -118,9 +121,12 @@ fn summaries() -> [String; 2] {
     // A burst that outlasts the plan is reported as adjusted.
     let burst = serde_json::json!({"id": 0, "at_us": 0, "node": 0, "count": 5, "every_us": plan.end_us});
     plan.actions.push(serde_json::from_value(burst).expect("it is an action"));
-    let run = of_run(&plan, &failed(7), &failures, summary);
+    let mut outcome = failed(7);
+    let no_replays = Shape::Counts([("replays", 0)].into());
+    outcome.figures.insert("tried", Figure::new("Attacks and faults tried", "times", no_replays));
+    let run = of_run(&plan, &outcome, &failures, summary);
     let mut totals = Totals::new("crash-mid-batch");
-    totals.add(Totals::of_run(&plan, &failed(7), false));
+    totals.add(Totals::of_run(&plan, &outcome, false));
     totals.add(Totals::of_run(&plan, &Outcome { cut: Some(Cut::Interrupted), ..held(8) }, false));
     let campaign = Report {
         command: "groundhog run all",
