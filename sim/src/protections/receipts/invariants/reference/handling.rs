@@ -35,10 +35,8 @@ pub struct HandlerModel {
     saturated_until: Duration,
     /// The latest time at which any started handler became ready to start. Used to detect overtaking.
     latest_ready: Duration,
-    /// When the last handler started.
-    last_start: Duration,
-    /// `latest_ready` of the handlers that started before `last_start`.
-    latest_ready_before: Duration,
+    /// How many more handlers could have run when that one started. Earlier messages may have held those turns already.
+    spare_turns: usize,
     /// The audit record that must be written next.
     abandoned: Option<(Attempt, GaveUp)>,
 }
@@ -85,15 +83,16 @@ impl HandlerModel {
         if let Some(error) = timing_error(now, job.earliest, job.latest.max(self.saturated_until)) {
             return Err(format!("started the handler of message {id} {error}"));
         }
-        // Handlers that get their turns at the same instant are separate tasks, which may run in any order.
-        if now > self.last_start {
-            self.last_start = now;
-            self.latest_ready_before = self.latest_ready;
+        if job.latest + TIMER_SLACK < self.latest_ready {
+            // Handlers that get their turns together are separate tasks, which may start in any order.
+            if self.spare_turns == 0 {
+                return Err(format!("let a later message overtake message {id} in the queue for a handler"));
+            }
+            self.spare_turns -= 1;
+        } else if job.earliest > self.latest_ready {
+            self.latest_ready = job.earliest;
+            self.spare_turns = (config.handlers as usize).saturating_sub(self.running.len() + 1);
         }
-        if job.latest + TIMER_SLACK < self.latest_ready_before {
-            return Err(format!("let a later message overtake message {id} in the queue for a handler"));
-        }
-        self.latest_ready = self.latest_ready.max(job.earliest);
         self.running.insert(copy, job);
         Ok(self.is_saturated(config).then_some(HANDLERS_BUSY))
     }
