@@ -25,7 +25,7 @@ pub struct Randomness {
     pub per_message: bool,
     /// It has faults or bursts, whose phase differs.
     has_series: bool,
-    /// Some of those are faults.
+    /// Some of those are faults, as opposed to bursts and floods.
     pub has_faults: bool,
     /// Some seeds may be much worse than most: faults can coincide, or settings are sampled.
     has_outliers: bool,
@@ -38,12 +38,14 @@ impl Randomness {
             let is_exact = ["machines.", "clocks."].iter().any(|section| path.starts_with(section));
             path.ends_with("_per_mille") && !is_exact && !matches!(draw, Draw::Fixed(0 | 1_000))
         };
+        let is_traffic =
+            |path: &str| ["load.", "adversaries."].iter().any(|section| path.starts_with(section));
         let switches = ["traffic.arrivals", "traffic.jitter_us", "network.losses"];
         Self {
             per_message: switches.iter().any(|key| largest(scenario, key) > 0)
                 || scenario.draws.iter().any(is_chance),
             has_series: !series.is_empty(),
-            has_faults: series.iter().any(|series| !series.key().path.starts_with("load.")),
+            has_faults: series.iter().any(|series| !is_traffic(series.key().path)),
             has_outliers: is_swarm
                 || word(scenario, "clocks.target").is_some_and(|target| target == "any")
                 || series.len() > 1
