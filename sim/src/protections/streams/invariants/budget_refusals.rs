@@ -1,4 +1,4 @@
-//! Part of `streams/store-bounds`: on a healthy disk, a batch fails only if it does not fit the store's byte budget.
+//! Part of `commit/cost`: on a healthy disk, a batch fails only if it does not fit the store's byte budget.
 
 use super::prelude::*;
 
@@ -23,13 +23,12 @@ impl BudgetRefusals {
         self.writes.extend(records.iter().filter_map(|&(record, length)| Some((record, length?))));
     }
 
-    pub(super) fn batch_failed(&self, node: NodeId, now: &Now<'_>, found: &mut Found) {
+    pub(super) fn batch_failed(&self, node: NodeId, now: &Now<'_>) -> Result<(), String> {
         // After an error or damage, the files no longer show how much the store believes that it holds.
         if self.has_met_error || !now.view.effects(node, now.life(node)).is_empty() {
-            return;
+            return Ok(());
         }
-        let Some(budget) = now.budget.bytes(node) else { return };
-        found.checked();
+        let Some(budget) = now.budget.bytes(node) else { return Ok(()) };
         let mut required = now.view.store_use(node).bytes;
         for &(record, length) in &self.writes {
             required += u64::from(length);
@@ -39,10 +38,38 @@ impl BudgetRefusals {
             }
         }
         if required <= budget {
-            let saw = format!(
-                "{node} failed a batch without a disk error, although it needs at most {required} of {budget} bytes"
-            );
-            found.broken(node, saw);
+            return Err(format!(
+                "failed a batch without a disk error, although it needs at most {required} of {budget} bytes"
+            ));
         }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protections::streams::invariants::cost::Cost;
+    use crate::protections::streams::invariants::fake::{Ledger, admission, receiver_record};
+    use crate::protections::streams::model::store_budget::OpenedWithBudget;
+
+    /// The violations if a batch with one new value of 100 bytes fails while the store has `free_bytes` left.
+    fn after_failed_batch(free_bytes: u64) -> Vec<String> {
+        let mut ledger = Ledger::over(Cost::ID, Ledger::plan());
+        ledger.observe(3, &OpenedWithBudget(10_000));
+        ledger.view.store_use = StoreUse { bytes: 10_000 - free_bytes, records: 5 };
+        ledger.engine(3, admission(0, 5, 1, 1));
+        ledger.stop_time();
+        let records = &[(receiver_record(1, 3), Some(100))];
+        let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
+        ledger.engine(3, Report::Commit(closed));
+        ledger.failed(3, 1, 1);
+        ledger.finish()
+    }
+
+    #[test]
+    fn a_batch_that_fits_the_budget_may_not_fail_on_a_healthy_disk() {
+        assert_eq!(after_failed_batch(99), Vec::<String>::new());
+        assert!(after_failed_batch(504)[0].contains("needs at most 10000 of 10000 bytes"));
     }
 }

@@ -105,7 +105,7 @@ invariants! {
          earliest of them expires, which takes at most its lifetime plus 7 days and 12 seconds.";
     store_limits::StoreLimits, Outcome, "streams/store-bounds",
         "A store holds at most 32,768 records and no more bytes than its budget. A record that is still needed is never removed to make \
-         room. On a healthy disk, a batch fails only if it exceeds the budget.";
+         room.";
     markers::Markers, Outcome, "store/markers",
         "Each record has a marker file, so that a lost record is noticed. The marker is created only after the record is durable, and \
          is durable itself with the next batch.",
@@ -208,7 +208,8 @@ invariants! {
     cost::Cost, Mechanism, "commit/cost",
         "A batch writes only changed records, each with one write and one flush, up to 32 at a time, and flushes the directory \
          once. It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
-         nothing. A call is refused as overloaded exactly when its batch has 65,536 entries.";
+         nothing. A call is refused as overloaded exactly when its batch has 65,536 entries. \
+         On a healthy disk, a batch fails only if it exceeds the store's budget.";
 }
 
 /// Looks up an invariant by its id.

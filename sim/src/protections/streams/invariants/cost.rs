@@ -1,5 +1,6 @@
 //! `commit/cost`: a node does only the disk work that its batches need, and does it without delay.
 
+use super::budget_refusals::BudgetRefusals;
 use super::prelude::*;
 use crate::plan::DiskOperation;
 use crate::protections::streams::model::specified::{BATCH_LIMIT, CONCURRENT_FILES, MAX_RECORD_BYTES};
@@ -48,6 +49,7 @@ pub struct NodeCost {
     concurrent_until: u64,
     last_answer: SimTime,
     was_full: bool,
+    refusals: BudgetRefusals,
 }
 
 pub type Cost = PerNode<NodeCost>;
@@ -173,6 +175,9 @@ impl NodeCost {
                 self.last_answer = now.at;
                 self.has_met_error |= error.is_some();
                 if self.is_ready {
+                    if error.is_some() {
+                        self.refusals.disk_failed();
+                    }
                     found.checked();
                     self.check_operation(number, operation)?;
                     self.is_flushed = operation == DiskOperation::FlushDirectory && error.is_none();
@@ -182,6 +187,7 @@ impl NodeCost {
             Event::Engine { event: Report::Commit(event), .. } => match event {
                 CommitEvent::BatchClosed { records, transitions, .. } => {
                     found.checked();
+                    self.refusals.batch_closed(records);
                     self.check_closed(node, records, transitions, now)?;
                 }
                 CommitEvent::BatchDurable { .. } => {
@@ -198,6 +204,7 @@ impl NodeCost {
                     self.is_flushed = false;
                     // The failed batch did not create or remove these records after all.
                     self.exists.extend(self.unsettled.iter().map(|record| (*record, false)));
+                    self.refusals.batch_failed(node, now)?;
                 }
                 _ => {}
             },

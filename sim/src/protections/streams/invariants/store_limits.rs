@@ -1,7 +1,6 @@
 //! `streams/store-bounds`: a store stays within its limits on records and bytes, and a running node removes
 //! record files only by retirement.
 
-use super::budget_refusals::BudgetRefusals;
 use super::excuses;
 use super::prelude::*;
 use crate::invariants::{Effect, FileId, FileVersion};
@@ -15,7 +14,6 @@ pub struct StoreLimits {
     /// The records that existed when the node became ready, each with whether it can ever be retired. `None`
     /// while the node is not ready.
     at_ready: PerNode<Option<Vec<(RecordName, bool)>>>,
-    refusals: PerNode<BudgetRefusals>,
 }
 
 /// Counts the files of receiver records that may be retired. Such a file is unlinked only after the batch
@@ -81,14 +79,13 @@ fn check_kept(node: NodeId, at_ready: &[(RecordName, bool)], now: &Now<'_>, foun
 }
 
 impl Monitor for StoreLimits {
-    reads!(World { Ready Died DiskAnswered } Commit { BatchClosed BatchFailed });
+    reads!(World { Ready Died });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
             Event::World(World::Ready { node, .. }) => {
                 found.checked();
                 check_size(*node, now, found);
-                *self.refusals.at(*node) = BudgetRefusals::default();
                 let can_retire = |name| {
                     let restored = now.store(*node).and_then(|store| store.open.restored.get(&name));
                     restored.is_some_and(|restored| restored.stored.table() == Table::Receiver)
@@ -98,14 +95,6 @@ impl Monitor for StoreLimits {
             }
             // A crash may lose records that were not durable. Other invariants check what it leaves.
             Event::World(World::Died { node, .. }) => *self.at_ready.at(*node) = None,
-            Event::World(World::DiskAnswered { node, error: Some(_), .. }) => {
-                self.refusals.at(*node).disk_failed()
-            }
-            Event::Engine { node, event: Report::Commit(event), .. } => match event {
-                CommitEvent::BatchClosed { records, .. } => self.refusals.at(*node).batch_closed(records),
-                CommitEvent::BatchFailed { .. } => self.refusals.at(*node).batch_failed(*node, now, found),
-                _ => {}
-            },
             _ => {}
         }
     }
@@ -127,7 +116,6 @@ mod tests {
     use crate::protections::streams::invariants::fake::{
         HONEST, Image, Ledger, record_of, sender_record, short_lived,
     };
-    use crate::protections::streams::model::store_budget::OpenedWithBudget;
     use groundhog_engine::streams::window::VerdictKind;
 
     /// The violations if the store has this size at the end of the run.
@@ -143,25 +131,6 @@ mod tests {
         assert_eq!(at_end(40 << 20, 32_768), Vec::<String>::new());
         assert!(at_end(500, 32_769)[0].contains("32769 records"));
         assert!(at_end((40 << 20) + 1, 5)[0].contains("bytes"));
-    }
-
-    /// The violations if a batch with one new value of 100 bytes fails while the store has `free_bytes` left.
-    fn after_failed_batch(free_bytes: u64) -> Vec<String> {
-        let mut ledger = Ledger::over(StoreLimits::ID, Ledger::plan());
-        ledger.restarted(3);
-        ledger.observe(3, &OpenedWithBudget(10_000));
-        ledger.view.store_use = StoreUse { bytes: 10_000 - free_bytes, records: 5 };
-        let records = &[(sender_record(3, 1), Some(100))];
-        let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
-        ledger.engine(3, Report::Commit(closed));
-        ledger.failed(3, 1, 1);
-        ledger.finish()
-    }
-
-    #[test]
-    fn a_batch_that_fits_the_budget_may_not_fail_on_a_healthy_disk() {
-        assert_eq!(after_failed_batch(99), Vec::<String>::new());
-        assert!(after_failed_batch(504)[0].contains("needs at most 10000 of 10000 bytes"));
     }
 
     /// Node 3 holds a lease, and a window that is spent after 4,000 ms. It reads `clock`, and then `record`
