@@ -54,7 +54,7 @@ pub fn main(action: &What) -> Result<Exit> {
     let names_peer = matches!(action, What::Clear(Clear { first, destination: None, .. }) if guard::has_peer(&files, first));
     let is_guard = names_peer || is_guard_store(&files);
     if !is_guard && is_unidentified(directory)? {
-        text::err(&format!("{}\n", wrapped(&guard::unidentified_note(), width(), 0)));
+        text::err(format!("{}\n", wrapped(&guard::unidentified_note(), width(), 0)));
     }
     match (action, is_guard) {
         (What::List(look), false) => list(look),
