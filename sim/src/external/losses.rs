@@ -17,7 +17,7 @@ pub fn relative(path: &DiskPath) -> &str {
     path.as_str().strip_prefix(DATA_DIRECTORY).and_then(|below| below.strip_prefix('/')).unwrap_or_default()
 }
 
-/// Whether `path` is `ancestor` or lies below it.
+/// Whether `path` is `ancestor` or is inside it.
 pub fn is_within(path: &str, ancestor: &str) -> bool {
     path.strip_prefix(ancestor).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
