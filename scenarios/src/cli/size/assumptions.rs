@@ -6,6 +6,9 @@ use super::trials::Trial;
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
 
+const STALLED_HANDLERS: &str =
+    "Each connection has its own handler, and the message that enters a stalled one counts as on time.";
+
 /// Sentences about the scenario of a trial. `None` if it has neither traffic nor faults.
 pub fn describe(trial: &Trial) -> Option<String> {
     let scenario = &trial.scenario;
@@ -40,6 +43,9 @@ pub fn describe(trial: &Trial) -> Option<String> {
             series.key().path,
             series.describe_target()
         ));
+        if series.key().path == "handlers.stalls" {
+            sentences.push(STALLED_HANDLERS.to_owned());
+        }
     }
     sentences.extend(skew(scenario));
     Some(sentences.join(" "))
