@@ -90,7 +90,6 @@ struct Met {
 }
 
 /// An observation: the name by which a program knows a message.
-#[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only an external program names messages"))]
 pub(super) struct MessageName {
     pub message: MessageId,
     pub name: String,
