@@ -58,7 +58,7 @@
 //! | Generate, store and run plans | [`plan`], [`run`], [`outcome`] |
 //!
 //! These pages are the supported API. Other public items serve Groundhog's own crates and earlier releases, and are
-//! documented in the source. `docs/architecture.md` describes the internals.
+//! documented in the source. `docs/development/architecture.md` describes the internals.
 //!
 //! # Features
 //!

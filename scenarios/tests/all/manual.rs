@@ -49,7 +49,7 @@ fn no_file_cites_an_absent_document() {
     for example in ["(seed 000, Bounds)", "Decision 15", "design section 5", "B-R12", "(N-S1)", "issue #27"] {
         assert!(citation.is_match(example), "{example}");
     }
-    let page = Regex::new(r"\bdocs/[\w-]+\.md").expect("the pattern is valid");
+    let page = Regex::new(r"\bdocs/[\w/-]+\.md").expect("the pattern is valid");
     let root = Path::new(ROOT);
     let mut found = Vec::new();
     for path in files(root, &["rs", "md", "toml", "py", "sh", "yml", "yaml"]) {

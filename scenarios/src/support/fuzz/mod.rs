@@ -1,6 +1,6 @@
 //! Seeded property tests for parsers: mutates valid samples, and checks a property on each result.
 //!
-//! The same tests serve as a fuzzer, without coverage guidance. `docs/input.md` describes the settings.
+//! The same tests serve as a fuzzer, without coverage guidance. `docs/development/testing.md` describes the settings.
 
 mod file_formats;
 mod mutate;
