@@ -289,4 +289,12 @@ fn the_list_of_metrics_describes_them_and_omits_case_counters() {
         "{text}"
     );
     assert!(!text.contains("cases-checked.guard"), "{text}");
+    for description in [
+        ". Reservations that had to extend their lease on disk.",
+        ". Writes to files.",
+        ". The p99 latency of the class `packet`.",
+        ". The most sequence numbers that one restart skipped.",
+    ] {
+        assert!(text.contains(description), "no `{description}` in {text}");
+    }
 }

@@ -25,16 +25,21 @@ const MAIN: [(&str, &str); 12] = [
     ("cpu-utilisation", "Percentage of the busiest node's core time that is used."),
 ];
 
-/// Headings of the counts that are not figures.
-const TOTALS: [(&str, &str); 3] = [
-    ("losses", "Undelivered messages, by cause"),
-    ("faults", "Faults that struck"),
-    ("deviations", "Tolerated deviations"),
+/// Metrics that are counted by kind: the id, what is counted, and the glossary categories that explain the kinds.
+const COUNTS_BY_KIND: [(&str, &str, &[&str]); 9] = [
+    ("losses", "Undelivered messages", &["cause of loss"]),
+    ("faults", "Faults", &["fault", "crash"]),
+    ("deaths", "Crashes", &["crash"]),
+    ("deviations", "Tolerated deviations", &["tolerated deviation"]),
+    ("verdicts", "Verdicts", &["verdict"]),
+    ("refusals", "Refused requests", &["refusal"]),
+    ("mail", "Mail outcomes", &["mail"]),
+    ("refused", "Refused packets (including replays)", &[]),
+    ("refused-messages", "Offered messages that were refused and never delivered", &[]),
 ];
 
-/// The glossary categories that explain a metric's name, the most specific first.
-const SENSES: [&str; 8] =
-    ["metric", "limit", "cause of loss", "refusal", "verdict", "fault", "crash", "mail"];
+/// The glossary categories that explain all other metrics, the most specific first.
+const SENSES: [&str; 3] = ["metric", "limit", "column of a table"];
 
 pub fn render(metrics: &Metrics) -> String {
     let words = names::everything();
@@ -67,19 +72,32 @@ fn value(metrics: &Metrics, name: &str) -> Option<String> {
     })
 }
 
-/// The glossary's entry for the name, or the figure's heading with the entry for the part.
+/// Describes a metric from the glossary. A third-party metric has no entry there, and gets its figure's heading.
 fn describe(metrics: &Metrics, name: &str, words: &[Named]) -> String {
-    let explain = |word: &str| {
+    let explain = |word: &str, senses: &[&str]| {
         let is_named = |named: &&Named| named.name.replace(' ', "-") == word;
-        SENSES.iter().find_map(|sense| words.iter().filter(is_named).find(|named| named.sense == *sense))
+        let find = |sense: &&str| words.iter().filter(is_named).find(|named| named.sense == *sense);
+        senses.iter().find_map(find).map(|named| named.about.clone())
     };
     let (id, part) = name.split_once('.').unwrap_or((name, ""));
-    let total = TOTALS.iter().find(|(total, _)| *total == id).map(|(_, title)| *title);
-    let title = total.or_else(|| metrics.title(id)).unwrap_or(id);
-    match explain(if part.is_empty() { id } else { part }) {
-        Some(named) if part.is_empty() => named.about.clone(),
-        Some(named) => format!("{title}. {}", named.about),
-        None if part.is_empty() => format!("{title}."),
-        None => format!("{title}: {}.", part.replace('.', " ")),
+    if let Some((_, counted, senses)) = COUNTS_BY_KIND.iter().find(|(total, ..)| *total == id) {
+        return match explain(part, senses) {
+            Some(about) => format!("{counted} of this kind. {about}"),
+            None if part.is_empty() => format!("{counted}, in total."),
+            None => format!("{counted} of the kind `{part}`."),
+        };
+    }
+    if let ("latency", Some((class, statistic))) = (id, part.rsplit_once('.')) {
+        let statistic = if statistic == "max" { "highest" } else { statistic };
+        return format!("The {statistic} latency of the class `{class}`.");
+    }
+    if let Some(about) = explain(name, &SENSES) {
+        return about;
+    }
+    let is_built_in = words.iter().any(|named| named.name == id);
+    match (explain(part, &SENSES), metrics.title(id).unwrap_or(id)) {
+        (Some(about), _) if is_built_in => about,
+        (_, title) if part.is_empty() => format!("{title}."),
+        (_, title) => format!("{title}: {}.", part.replace(['.', '-'], " ")),
     }
 }
