@@ -86,6 +86,16 @@ fn a_run_that_times_out_leaves_its_work_to_the_next_and_blames_no_commit() {
 }
 
 #[test]
+fn a_run_reports_that_it_continues_one_that_timed_out() {
+    let folder = tempfile::tempdir().unwrap();
+    let nightly = "nightly registry-flood --for 1ns --from 0";
+    let note = "note: continuing the previous run";
+    let first = assert_exit(&call(folder.path(), nightly), 3, "time ran out");
+    assert!(!first.contains(note), "{first}");
+    assert_exit(&call(folder.path(), nightly), 3, note);
+}
+
+#[test]
 fn built_in_baselines_have_the_costs_that_nightly_runs_compare() {
     let baselines =
         groundhog_reports::measured(&Path::new(env!("CARGO_MANIFEST_DIR")).join("baselines")).unwrap();

@@ -178,6 +178,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     if let Some(saved) = interrupted {
         text::err("note: resuming an interrupted nightly run\n");
         results.resume(saved, &arguments.out);
+    } else if !backlog.is_empty() {
+        text::err("note: continuing the previous run; the work that it skipped comes first\n");
     }
     results.write_so_far();
     let worker = Worker { arguments, night, time, baselines, backlog, results: &results, monitor: &monitor };
