@@ -1,5 +1,6 @@
 //! Verdicts, exit codes and the block that describes a failure.
 
+use crate::compat::detail_field;
 use crate::story::Story;
 use crate::text::{LABEL, listed, wrapped_after};
 use serde::{Deserialize, Serialize, Serializer};
@@ -112,7 +113,7 @@ fn as_object<S: Serializer>(details: &[(&'static str, String)], serializer: S) -
     if !serializer.is_human_readable() {
         return details.serialize(serializer);
     }
-    serializer.collect_map(details.iter().map(|(label, text)| (label.replace(' ', "_"), text)))
+    serializer.collect_map(details.iter().map(|(label, text)| (detail_field(label), text)))
 }
 
 impl Failure {
@@ -229,7 +230,7 @@ mod tests {
 
     fn failure(exit: Exit) -> Failure {
         let failure = Failure::new(exit, "streams/at-most-once", "twice");
-        let failure = failure.detail("smallest case", "1 action").repeat("groundhog replay out/x.json");
+        let failure = failure.detail("minimal case", "1 action").repeat("groundhog replay out/x.json");
         Failure { see: Some("out/report.html".to_owned()), ..failure }
     }
 
@@ -237,7 +238,7 @@ mod tests {
     fn the_block_has_the_form_that_tools_look_for() {
         assert_eq!(
             block(&[failure(Exit::Broken)], 80, false),
-            "FAILED   streams/at-most-once   twice\n  smallest case   1 action\n  see             out/report.html\n  repeat          groundhog replay out/x.json\n"
+            "FAILED   streams/at-most-once   twice\n  minimal case    1 action\n  see             out/report.html\n  repeat          groundhog replay out/x.json\n"
         );
         let json = serde_json::to_value(failure(Exit::Incomplete)).expect("a failure serializes to JSON");
         assert_eq!(

@@ -76,7 +76,7 @@ impl Trace {
         let what = line.description();
         match *line.event {
             Event::Booted { life, .. } => {
-                _ = self.open_slices.insert(track, (at, format!("incarnation {}", life.0)))
+                _ = self.open_slices.insert(track, (at, format!("boot {}", life.0)))
             }
             Event::Commit { event: CommitEvent::BatchClosed { batch, .. }, .. } => {
                 self.open_slices.insert(track, (at, format!("batch {}", batch.0)));

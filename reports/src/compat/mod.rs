@@ -1,4 +1,4 @@
-//! Compatibility with release 84f2efc.
+//! Compatibility with earlier releases.
 
 pub(crate) mod output_folder;
 pub(crate) mod summary_format_1;
@@ -9,6 +9,17 @@ use groundhog_sim::plan::Plan;
 
 #[doc(hidden)]
 pub use groundhog_sim::latency::{Percentile, SAMPLES_ABOVE};
+
+/// The JSON field of a failure's detail. A label that was renamed keeps its released field.
+pub(crate) fn detail_field(label: &str) -> String {
+    let released = match label {
+        "minimal case" => "smallest case",
+        "first violated" => "first broke",
+        "also violated" => "also broke",
+        other => other,
+    };
+    released.replace(' ', "_")
+}
 
 #[doc(hidden)]
 #[deprecated(note = "use `PointRate`")]

@@ -192,7 +192,7 @@ impl Rows {
             Event::DiskAnswered { .. } => self.disk_operation(line),
             Event::Booted { life: Life(0), .. } | Event::Ready { .. } | Event::Intended { .. } => None,
             Event::Booted { life, .. } => {
-                Some(Caption::new(line, Mark::Boot, format!("boots, incarnation {}", life.0)))
+                Some(Caption::new(line, Mark::Boot, format!("starts boot {}", life.0)))
             }
             Event::Died { death, during, .. } => {
                 let step = during.map_or_else(String::new, |LastStep(step, batch, _)| match batch.0 {

@@ -18,7 +18,7 @@ const REPEAT: &str = "groundhog replay out/crash-mid-batch-7/at-most-once.json";
 
 fn failure(exit: Exit) -> Failure {
     let saw = "the result of <record & name> was returned before its batch was durable";
-    Failure::new(exit, "streams/at-most-once", saw).detail("also broke", "commit/release").repeat(REPEAT)
+    Failure::new(exit, "streams/at-most-once", saw).detail("also violated", "commit/release").repeat(REPEAT)
 }
 
 fn write_run(

@@ -101,14 +101,14 @@ fn has_type(kind: &Value, value: &Value) -> bool {
 /// Summaries that together have every field.
 fn summaries() -> [String; 2] {
     let failure =
-        Failure::new(Exit::Broken, "streams/at-most-once", "twice").detail("smallest case", "1 action");
+        Failure::new(Exit::Broken, "streams/at-most-once", "twice").detail("minimal case", "1 action");
     let failure = failure
         .detail(Failure::PLAN, "a message\na crash")
         .detail("settings", "nodes 2")
         .detail(Failure::CAUSE, "a lost rename")
         .detail(Failure::LOST, "a write")
         .detail(Failure::STDERR, "a warning")
-        .detail("first broke", "commit/release");
+        .detail("first violated", "commit/release");
     let pasted = |text: &str| Some(text.to_owned());
     let failures = [Failure {
         see: pasted("report.html"),

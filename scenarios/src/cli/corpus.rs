@@ -100,7 +100,7 @@ fn listed(corpus: &Corpus) -> String {
 
 #[derive(Args)]
 pub struct Add {
-    /// The plan file, preferably a shrunk one.
+    /// The plan file, preferably a minimal case.
     plan: String,
     /// A sentence that describes the bug.
     #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]

@@ -17,6 +17,7 @@ pub struct Arguments {
     /// An invariant, another failure name, or a scenario [default: an overview]
     name: Option<String>,
     /// A metric of the scenario to show for each run, such as "latency control p99".
+    #[arg(value_name = "METRIC")]
     figure: Option<String>,
 }
 

@@ -7,6 +7,7 @@ mod compare;
 mod corpus;
 pub mod exec;
 mod explain;
+mod help;
 mod history;
 #[cfg(feature = "builtin")]
 mod judge;
@@ -33,7 +34,6 @@ use crate::runner::diagnosis;
 use crate::runner::exit::{answered, print_failures};
 use crate::runner::options;
 use crate::support::catalogue::CATALOGUE;
-use crate::support::durations::time;
 use crate::support::print::text;
 use crate::support::target::unusable;
 use crate::support::{Result, invocation};
@@ -63,7 +63,7 @@ Try this first:
 static VERSION: LazyLock<String> =
     LazyLock::new(|| format!("{} ({} executor)", env!("CARGO_PKG_VERSION"), groundhog_sim::executor::NAME));
 
-/// Deterministic simulation and chaos testing for replay protection in peer-to-peer networks.
+/// Deterministic simulation and chaos testing for replay protection.
 #[derive(Parser)]
 #[command(name = "groundhog", version = VERSION.as_str())]
 struct Cli {
@@ -87,9 +87,9 @@ enum Command {
     Corpus(corpus::Arguments),
     /// Check that every injected bug is detected.
     SelfTest(self_test::Arguments),
-    /// Run regression cases, baselines, the self-test and new seeds within a time limit.
+    /// Run all checks and new seeds within a time limit.
     Nightly(nightly::Arguments),
-    /// Run scenarios with random legal settings, and tally the results.
+    /// Run scenarios with random legal settings.
     RandomSettings(random_settings::Arguments),
     /// Merge the shards of a nightly run into one report.
     Merge(merge::Arguments),
@@ -97,19 +97,19 @@ enum Command {
     History(history::Arguments),
     /// Compare the results of two runs or baselines.
     Compare(compare::Arguments),
-    /// Check scenarios for slowdowns, or save their results as baselines.
+    /// Check for slowdowns, or save results as baselines.
     #[command(subcommand)]
     Baseline(baseline::What),
-    /// Find the load that a limit sustains, or the limit that a load needs.
+    /// Find the highest load or the lowest limit that passes.
     Size(size::Arguments),
     /// Benchmark the engine or the simulator.
     #[command(subcommand)]
     Bench(Bench),
-    /// Measure this machine's disk and CPU, and write a profile for --profile.
+    /// Measure this machine's disk and CPU for --profile.
     Calibrate(calibrate::Arguments),
     /// Print the actions and faults of one seed as JSON.
     Plan(plan::Arguments),
-    /// Run recorded traffic through a protection and print its verdicts.
+    /// Check recorded traffic against a built-in protection.
     #[cfg(feature = "builtin")]
     Judge(judge::Arguments),
     /// Inspect a real node's store, or clear one stream or peer.
@@ -144,7 +144,7 @@ fn parse_arguments() -> clap::ArgMatches {
     // Report a negative number as an invalid value, not as an unknown option.
     let cli = exec::extend(Cli::command()).mut_subcommands(|command| command.allow_negative_numbers(true));
     let cli = numeric_flags::with_units(cli);
-    command_line::parse(cli.term_width(text::width().min(100)), time)
+    command_line::parse(help::grouped(cli, text::width().min(100)))
 }
 
 pub fn main() -> ExitCode {
@@ -155,11 +155,8 @@ pub fn main() -> ExitCode {
     crate::builtin::register();
     let called = parse_arguments();
     invocation::record(Cli::command(), called.clone());
-    if let Some(limit) = command_line::shrink_time(&called) {
-        crate::runner::shrinking::set_time_limit(limit);
-    }
     let command = Cli::from_arg_matches(&called).unwrap_or_else(|error| error.exit()).command;
-    if let Err(error) = options::apply_environment().and_then(|()| exec::install(&called)) {
+    if let Err(error) = options::apply_shrink_time(&called).and_then(|()| exec::install(&called)) {
         text::err(format_args!("error: {error}\n"));
         return Exit::Wrong.code().into();
     }

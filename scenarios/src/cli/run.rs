@@ -32,6 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 #[derive(Args)]
+#[command(arg = crate::runner::options::shrink_for())]
 pub struct Arguments {
     /// A scenario name, `all`, a scenario file (.toml) or a plan (.json).
     pub target: String,

@@ -21,6 +21,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 #[derive(Args)]
+#[command(arg = crate::runner::options::shrink_for())]
 pub struct Arguments {
     /// Injected bugs to test [default: all]
     #[arg(value_parser = target::bug)]

@@ -34,7 +34,7 @@ pub struct Arguments {
     /// The invariant that must stay violated [default: the one recorded in the plan, or the first one violated]
     #[arg(long, value_name = "ID", value_parser = target::invariant)]
     invariant: Option<String>,
-    /// Real time that it may take; then the smallest plan so far is written [default: GROUNDHOG_SHRINK_TIME, or 60s]
+    /// Real-time limit, after which the best result so far is written [default: GROUNDHOG_SHRINK_TIME, or 60s]
     #[arg(long = "for", value_name = "TIME", value_parser = time)]
     for_time: Option<Duration>,
     /// The output file. Its timeline is written next to it as .txt [default: PLAN-shrunk.json]

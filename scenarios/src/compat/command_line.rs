@@ -1,32 +1,18 @@
 //! Old command and flag names. They are added only for parsing, so help, manual pages and completions omit them.
 
-use clap::{Arg, ArgMatches, Command};
+use clap::{ArgMatches, Command};
 use serde_json::{Map, Value};
 use std::ffi::OsString;
-use std::time::Duration;
 
 const RENAMED_FLAGS: [(&str, &str); 3] = [("flaw", "bug"), ("law", "invariant"), ("laws", "invariants")];
 
 const RENAMED_TOPICS: [(&str, &str); 4] =
     [("laws", "invariants"), ("flaws", "bugs"), ("marks", "coverage"), ("limits", "deviations")];
 
-const SHRINK_FOR: &str = "shrink-for";
-
 /// Parses the arguments of this process, in their current or old spelling.
-pub fn parse(command: Command, parse_time: fn(&str) -> Result<Duration, String>) -> ArgMatches {
-    let shrink_for =
-        Arg::new(SHRINK_FOR).long(SHRINK_FOR).value_name("TIME").value_parser(parse_time).hide(true);
-    let command = with_flag_aliases(command).mut_subcommands(|command| match command.get_name() {
-        "run" | "exec" | "sweep" => command.arg(&shrink_for),
-        "self-test" => command.arg(&shrink_for).alias("convict"),
-        _ => command,
-    });
+pub fn parse(command: Command) -> ArgMatches {
+    let command = with_flag_aliases(command).mut_subcommand("self-test", |command| command.alias("convict"));
     command.get_matches_from(rewritten(std::env::args_os().collect()))
-}
-
-/// The value of `--shrink-for`.
-pub fn shrink_time(matches: &ArgMatches) -> Option<Duration> {
-    matches.subcommand()?.1.try_get_one(SHRINK_FOR).ok()?.copied()
 }
 
 fn with_flag_aliases(command: Command) -> Command {

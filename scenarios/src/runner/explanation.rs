@@ -115,7 +115,7 @@ impl Explanation {
         }
         details.push((Failure::CAUSE, lines(&self.cause)));
         if let Some((invariant, saw)) = &self.first_violation {
-            details.push(("first broke", format!("{invariant}: {saw}")));
+            details.push(("first violated", format!("{invariant}: {saw}")));
         }
         details.extend(failure.details);
         Failure { saw: self.saw.clone(), details, story: Some(self.timeline.story().clone()), ..failure }

@@ -6,7 +6,7 @@ use crate::support::catalogue::scenario_of;
 use crate::support::durations::time;
 use crate::support::scenario_file::{Setting, profile};
 use crate::support::target::{self, Target};
-use clap::Args;
+use clap::{Arg, ArgMatches, Args};
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::run::POLL_BUDGET;
 
@@ -29,9 +29,22 @@ impl Jobs {
     }
 }
 
-/// Applies the settings that come from environment variables.
-pub fn apply_environment() -> Result<()> {
+const SHRINK_FOR: &str = "shrink-for";
+
+/// The `--shrink-for` option. The limit applies to the whole process, so [`apply_shrink_time`] reads it for every command.
+pub fn shrink_for() -> Arg {
+    let help = "Real-time limit for shrinking one failure [default: GROUNDHOG_SHRINK_TIME, or 60s]";
+    Arg::new(SHRINK_FOR).long(SHRINK_FOR).value_name("TIME").value_parser(time).help(help)
+}
+
+/// Sets the time limit for shrinking from `--shrink-for`, or else from the environment.
+pub fn apply_shrink_time(called: &ArgMatches) -> Result<()> {
     const SHRINK_TIME: &str = "GROUNDHOG_SHRINK_TIME";
+    if let Some((_, arguments)) = called.subcommand()
+        && let Ok(Some(limit)) = arguments.try_get_one(SHRINK_FOR)
+    {
+        shrinking::set_time_limit(*limit);
+    }
     if let Some(value) = std::env::var_os(SHRINK_TIME) {
         let limit = time(&value.to_string_lossy()).map_err(|error| format!("{SHRINK_TIME}: {error}"))?;
         shrinking::set_time_limit(limit);

@@ -160,7 +160,7 @@ fn the_printed_repeat_command_reproduces_the_failure() {
     );
     assert_eq!(first.status.code(), Some(1), "{}", out(&first));
     let text = out(&first);
-    assert!(!text.contains("smallest case"), "{text}");
+    assert!(!text.contains("minimal case"), "{text}");
     let failed = block(&text).into_iter().rfind(|line| line.starts_with("FAILED   "));
     let invariant =
         failed.and_then(|line| line.split_whitespace().nth(1)).unwrap_or_else(|| panic!("{text}"));

@@ -40,7 +40,7 @@ fn a_divergence_that_uses_no_random_number_is_located_by_event_node_and_task() {
         assert!(labelled(&block, "time").contains(" s"), "{block:#?}");
         let node = labelled(&block, "node");
         assert!(
-            node.starts_with(|digit: char| digit.is_ascii_digit()) && node.contains(", incarnation "),
+            node.starts_with(|digit: char| digit.is_ascii_digit()) && node.contains(", boot "),
             "{block:#?}"
         );
         assert!(labelled(&block, "task").starts_with("sender of "), "{plant}: {block:#?}");
@@ -106,8 +106,7 @@ fn an_endless_task_is_stopped_by_the_poll_limit_and_named() {
     let block = block(&text);
     assert!(block[0].starts_with("INCOMPLETE   livelock   crash-mid-batch: 4,000,000 polls"), "{block:#?}");
     assert!(
-        labelled(&block, "node").contains(", incarnation ")
-            && labelled(&block, "task").starts_with("sender of ")
+        labelled(&block, "node").contains(", boot ") && labelled(&block, "task").starts_with("sender of ")
     );
     let budget = small(&["--plant", "task-without-end", "--max-polls", "50000", "--check"]);
     let text = out(&budget);

@@ -120,7 +120,7 @@ fn rows_show_the_charges_and_certificates_on_which_a_refusal_depends() {
 #[test]
 fn the_first_violated_invariant_is_not_listed_again() {
     let text = replayed_case("seen-without-sender");
-    assert!(text.contains("first broke") && !text.contains("also broke"), "{text}");
+    assert!(text.contains("first violated") && !text.contains("also violated"), "{text}");
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn one_bug_gives_one_block_in_a_campaign_and_in_a_sweep() {
     ] {
         let (_folder, text) = failing(arguments);
         assert_eq!(text.matches("\n  repeat ").count(), 1, "{text}");
-        for label in ["  cause ", "  also broke "] {
+        for label in ["  cause ", "  also violated "] {
             assert!(block(&text).iter().any(|line| line.starts_with(label)), "{text}");
         }
     }

@@ -21,6 +21,7 @@ mod glossary;
 mod golden;
 mod guarantees;
 mod guard_scenarios;
+mod help;
 mod hostile_peers;
 mod imports;
 mod input;

@@ -34,6 +34,17 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
+/// The text of the README and the pages for users, except for the page that lists deprecated spellings.
+pub fn user_pages() -> Vec<String> {
+    let root = Path::new(ROOT);
+    let mut pages = files(&root.join("docs"), &["md"]);
+    pages.retain(|page| {
+        !page.starts_with(root.join("docs/development")) && !page.ends_with("compatibility.md")
+    });
+    pages.push(root.join("README.md"));
+    pages.iter().map(|page| read(page)).collect()
+}
+
 /// Whether a Markdown page has a heading with this GitHub-style anchor.
 fn has_anchor(page: &str, anchor: &str) -> bool {
     page.lines().filter(|line| line.starts_with('#')).any(|heading| {

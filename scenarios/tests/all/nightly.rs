@@ -58,7 +58,7 @@ fn an_injected_bug_is_found_and_shrunk_but_not_offered_for_the_corpus() {
     });
     assert_verdict(folder.path(), &output, 1, "FAILED");
     let text = out(&output);
-    assert!(text.contains("\n  smallest case   "), "{text}");
+    assert!(text.contains("\n  minimal case    "), "{text}");
     assert!(text.contains("\nreport   out/nightly/report.html\n"), "{text}");
     assert!(!text.contains("corpus add"), "an injected bug must not be offered for the corpus: {text}");
     let line = repeat(&text);

@@ -46,7 +46,7 @@ fn a_failure_shrinks_to_a_small_plan_that_the_repeat_command_reproduces() {
     let block = block(&text);
     assert_eq!(block.iter().filter(|line| line.starts_with("FAILED")).count(), 1, "one cause: {text}");
     let invariant = block[0].split_whitespace().nth(1).expect("an invariant");
-    assert!(labelled(&block, "smallest case").contains(" (from "), "{text}");
+    assert!(labelled(&block, "minimal case").contains(" (from "), "{text}");
     assert_eq!(output.stderr, b"", "no progress without a terminal");
     let written = folder.path().join("out/crash-mid-batch-0");
     assert!(items(&plan_of(&written.join("plan.json"))) > 20, "the original plan must be saved too");
@@ -69,7 +69,7 @@ fn a_failure_shrinks_to_a_small_plan_that_the_repeat_command_reproduces() {
     assert_eq!(head(&again), head(&text));
     // Running a minimal case neither shrinks it again nor archives its folder.
     let run = groundhog_in(folder.path(), &["run", last.split_whitespace().next_back().expect("a path")]);
-    assert_eq!((run.status.code(), out(&run).contains("smallest case")), (Some(1), false), "{}", out(&run));
+    assert_eq!((run.status.code(), out(&run).contains("minimal case")), (Some(1), false), "{}", out(&run));
     assert!(!written.join("earlier").exists());
 }
 
@@ -79,7 +79,7 @@ fn no_shrink_disables_shrinking() {
     let output = groundhog_in(folder.path(), &[&["run"], FAILING, &["--no-shrink"]].concat());
     assert_eq!(output.status.code(), Some(1));
     let text = out(&output);
-    assert!(!text.contains("smallest case") && repeat(&text).ends_with("--no-shrink"), "{text}");
+    assert!(!text.contains("minimal case") && repeat(&text).ends_with("--no-shrink"), "{text}");
 }
 
 #[test]

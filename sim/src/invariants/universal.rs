@@ -53,7 +53,7 @@ impl Invariant for NoPanic {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, broken: &mut Vec<Violation>) {
         if let Event::Panicked { node, life, message } = event {
-            let saw = format!("a task of {node} panicked in incarnation {}: {message}", life.0);
+            let saw = format!("a task of {node} panicked in boot {}: {message}", life.0);
             broken.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
         }
     }
@@ -80,8 +80,7 @@ impl Invariant for NoThread {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, broken: &mut Vec<Violation>) {
         if let Event::ThreadStarted { node, life, task } = event {
-            let saw =
-                format!("an operating-system thread was started by task `{task}`, in incarnation {}", life.0);
+            let saw = format!("an operating-system thread was started by task `{task}`, in boot {}", life.0);
             broken.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
         }
     }

@@ -224,10 +224,7 @@ fn a_thread_started_by_a_task_is_refused_and_reported() {
     let outcome = run_with_nondeterminism(Plant::ThreadInside);
     let [broken] = &outcome.violations[..] else { panic!("{:?}", outcome.violations) };
     assert_eq!((broken.invariant, broken.node), ("engine/no-thread", Some(NodeId(0))));
-    assert_eq!(
-        broken.saw,
-        "an operating-system thread was started by task `sender of control`, in incarnation 0"
-    );
+    assert_eq!(broken.saw, "an operating-system thread was started by task `sender of control`, in boot 0");
     assert_eq!(outcome.cut, None);
     assert!(
         run_with_nondeterminism(Plant::ThreadInside) == outcome,

@@ -40,6 +40,7 @@ const LIMITS: Limits = Limits { run_time: Duration::from_secs(300), memory_bytes
 const POINTS_PER_THREAD: u64 = 4;
 
 #[derive(Args)]
+#[command(arg = crate::runner::options::shrink_for())]
 pub struct Arguments {
     /// A scenario name, a scenario file (.toml), a plan file (.json), or a built-in plan such as `group-commit`,
     /// `retirement-batch` or `custody-take`.
@@ -68,10 +69,10 @@ pub struct Arguments {
     #[arg(long, value_name = "US", hide = true, default_value_t = sweep::DOWN_US, value_parser = clap::value_parser!(u64).range(..=3_600_000_000))]
     down_us: u64,
     /// Maximum number of disk images to run for one crash.
-    #[arg(long, value_name = "N", hide = true, default_value_t = sweep::MOST_IMAGES as u32, value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
+    #[arg(long, value_name = "N", default_value_t = sweep::MOST_IMAGES as u32, value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
     most_images: u32,
     /// Pass even if some crashes have more disk images than were run.
-    #[arg(long, hide = true)]
+    #[arg(long)]
     allow_sampling: bool,
     /// Stop at the first violation.
     #[arg(long)]

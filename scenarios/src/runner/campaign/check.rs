@@ -260,7 +260,7 @@ pub fn of_event(run_name: &str, Divergence { index, left, right }: &Divergence) 
     let time =
         |event: &RecordedEvent| format!("{}.{:09} s", event.at.0 / 1_000_000_000, event.at.0 % 1_000_000_000);
     let node = |event: &RecordedEvent| match (event.node, event.life) {
-        (Some(node), Some(life)) => format!("{}, incarnation {}", node.0, life.0),
+        (Some(node), Some(life)) => format!("{}, boot {}", node.0, life.0),
         (Some(node), None) => node.0.to_string(),
         (None, _) => "none".to_owned(),
     };
@@ -324,8 +324,7 @@ mod tests {
     #[test]
     fn a_divergence_reports_shared_details_once() {
         let one = recorded(412_345_678, "send  one", &[1, 2]);
-        let same =
-            [("time", "0.412345678 s"), ("node", "3, incarnation 1"), ("task", "sender of application")];
+        let same = [("time", "0.412345678 s"), ("node", "3, boot 1"), ("task", "sender of application")];
         let other = recorded(412_345_678, "send  other", &[1, 3]);
         let sides = [("here", "send  one"), ("there", "send  other")];
         assert_eq!(details_of(Some(one.clone()), Some(other)), expected(&[&same[..], &sides].concat()));
@@ -338,7 +337,7 @@ mod tests {
             expected(&[
                 ("time", "0.412345678 s"),
                 ("time there", "0.500000000 s"),
-                ("node", "3, incarnation 1"),
+                ("node", "3, boot 1"),
                 ("task", "sender of application"),
                 ("task there", "reader of control from node 2"),
                 ("here", "send  one"),

@@ -22,7 +22,7 @@ pub fn of_violation(violation: &Violation, repeat: impl Into<String>) -> Failure
 pub fn also_broke(failure: Failure, also: &[&str], explanation: Option<&Explanation>) -> Failure {
     let named = explanation.and_then(Explanation::first_invariant);
     let also: Vec<&str> = also.iter().copied().filter(|invariant| Some(*invariant) != named).collect();
-    if also.is_empty() { failure } else { failure.detail("also broke", text::first_of(&also, 2)) }
+    if also.is_empty() { failure } else { failure.detail("also violated", text::first_of(&also, 2)) }
 }
 
 /// The failures of one target other than violations: plans that cannot be run, nondeterminism, and runs that
@@ -49,7 +49,7 @@ pub fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
     };
     let failure = Failure::new(Exit::Incomplete, what, format!("{scenario}: {saw}"));
     let Some(LastPoll { node, life, task }) = last else { return failure };
-    failure.detail("node", format!("{}, incarnation {}", node.0, life.0)).detail("task", task)
+    failure.detail("node", format!("{}, boot {}", node.0, life.0)).detail("task", task)
 }
 
 /// The failure for runs that violated no invariant but delivered no message.
@@ -128,7 +128,7 @@ impl Smallest {
     pub fn add_to(&self, failure: Failure, is_new: bool) -> Failure {
         match self {
             Self::Case { words, violation, path, explanation } => {
-                let mut failure = Failure { saw: saw(violation), ..failure }.detail("smallest case", words);
+                let mut failure = Failure { saw: saw(violation), ..failure }.detail("minimal case", words);
                 if let Some(explanation) = explanation {
                     failure = explanation.add_to(failure);
                 }
@@ -143,7 +143,7 @@ impl Smallest {
                 }
                 failure
             }
-            Self::No(why) => failure.detail("smallest case", format!("none: {why}")),
+            Self::No(why) => failure.detail("minimal case", format!("none: {why}")),
             Self::Flaky(_) => failure,
         }
     }

@@ -23,7 +23,7 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
     let seed = plan.seed;
     let (plan, violation, size) = match shrink_within(test.shrink_time, plan, violation.invariant)? {
         Some(Shrunk { plan, violation, from, to, one_minimal, .. }) => {
-            let title = if one_minimal { "minimal" } else { "smallest within the time limit" };
+            let title = if one_minimal { "minimal" } else { "shrunk until the time limit" };
             (plan, violation, format!("{title}: {}", shrinking::sizes(from, to)))
         }
         None => (plan.clone(), violation.clone(), "not shrunk".to_owned()),

@@ -32,7 +32,7 @@ fn help_omits_the_old_spellings() {
     for command in [&["--help"][..], &["run", "--help"], &["sweep", "--help"]] {
         let help = out(&groundhog(command));
         assert!(help.contains("Usage"), "{help}");
-        for old in ["convict", "--flaw", "--law", "--shrink-for", "--down-us"] {
+        for old in ["convict", "--flaw", "--law", "--down-us"] {
             assert!(!help.contains(old), "{old} in {help}");
         }
     }

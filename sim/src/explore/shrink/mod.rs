@@ -118,7 +118,7 @@ impl Flaky {
     /// Describes one of the runs.
     fn describe_run(&self, fingerprint: [u8; 32], broke: bool) -> String {
         let hex: String = fingerprint.iter().map(|byte| format!("{byte:02x}")).collect();
-        format!("{hex} and {} {}", if broke { "broke" } else { "did not break" }, self.invariant)
+        format!("{hex} and {} {}", if broke { "violated" } else { "did not violate" }, self.invariant)
     }
 }
 

@@ -48,7 +48,7 @@ impl fmt::Display for SweptDeath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (node, Life(life)) = self.life();
         let death = self.death.id().replace('-', " ");
-        write!(f, "{death} of {node} in incarnation {life} ")?;
+        write!(f, "{death} of {node} in boot {life} ")?;
         match self.at {
             When::Operation { operation, phase, .. } => {
                 let phase = match phase {

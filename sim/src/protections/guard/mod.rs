@@ -34,7 +34,7 @@ crate::section! {
         again_ms = 2_000, 1..=604_800_000;
         /// Maximum difference between any two clocks, in milliseconds.
         clock_tolerance_ms = 1_000, TOLERANCE_MS;
-        /// Maximum number of incarnations in which a node runs a legacy release, whose counter restarts at each boot.
+        /// Maximum number of boots in which a node runs a legacy release, whose counter restarts at each boot.
         earlier_lives = 0, 0..=10;
         /// If 1, connections advertise whether the sender's counter is durable, and guards check it.
         asks_for_counter = 0, 0..=1;

@@ -96,7 +96,7 @@ impl Judge for WaitEnds {
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         const COLUMNS: &[&str] = &["senders served", "messages refused before", "longest until served"];
         let rows = std::mem::take(&mut self.rows);
-        let note = "For each incarnation (life) of a receiver: the senders that it accepted, the new messages that it refused \
+        let note = "For each boot of a receiver: the senders that it accepted, the new messages that it refused \
                     first, and the longest such outage.";
         let figure = Figure::new("After a start", "life", Shape::Table { columns: COLUMNS, rows });
         vec![("starts", Figure { note, ..figure })]

@@ -32,10 +32,10 @@ mod tests {
     fn panics_and_threads_violate_their_invariants_but_a_crash_does_not() {
         let task = Task::Program { does: "sender", of: "control", peer: None };
         for (id, saw) in [
-            ("engine/no-panic", "a task of node 2 panicked in incarnation 1: a window with no top"),
+            ("engine/no-panic", "a task of node 2 panicked in boot 1: a window with no top"),
             (
                 "engine/no-thread",
-                "an operating-system thread was started by task `sender of control`, in incarnation 1",
+                "an operating-system thread was started by task `sender of control`, in boot 1",
             ),
         ] {
             let mut ledger = Ledger::over(id, Ledger::plan());

@@ -58,7 +58,7 @@ pub struct Arguments {
     /// Test crash recovery with SIGKILL instead of measuring speed.
     ///
     /// A worker process signs and admits transactions, and is repeatedly killed and restarted on the same store. Each
-    /// incarnation receives earlier transactions again, and the last receives all of them. The test fails if a
+    /// new worker receives earlier transactions again, and the last receives all of them. The test fails if a
     /// transaction is admitted twice or a sequence number is signed twice. To test power loss, use `groundhog run`.
     #[arg(long, conflicts_with_all = MEASUREMENT_OPTIONS)]
     kill: bool,

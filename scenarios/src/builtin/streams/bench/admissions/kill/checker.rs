@@ -86,7 +86,7 @@ impl KillChecker {
                 let name = format!("{stream}#{sequence}");
                 let before = self.sequences.insert((stream.clone(), sequence), digest);
                 if before.is_some_and(|before| before != digest) {
-                    let saw = format!("{name} was signed with a second digest in incarnation {incarnation}");
+                    let saw = format!("{name} was signed with a second digest in boot {incarnation}");
                     self.record_violation(OneDigest::ID, saw);
                 }
                 self.check_skipped(stream, sequence);
@@ -102,10 +102,8 @@ impl KillChecker {
                 let seen = &mut self.seen[self.indices[&digest]];
                 match seen.admitted_in.replace(incarnation) {
                     Some(before) => {
-                        let saw = format!(
-                            "{} was admitted twice (incarnations {before} and {incarnation})",
-                            seen.name
-                        );
+                        let saw =
+                            format!("{} was admitted twice (boots {before} and {incarnation})", seen.name);
                         self.record_violation(AtMostOnce::ID, saw);
                     }
                     None if seen.exposed_in == incarnation => self.admitted += 1,

@@ -128,12 +128,8 @@ fn run_worker(
     }
     let status = worker.wait()?;
     let exited_as_expected = status.signal() == kill.map(|_| SIGKILL) && status.success() == kill.is_none();
-    let other = || {
-        Error::other(format!(
-            "the worker exited unexpectedly in incarnation {} ({status})",
-            checker.incarnation
-        ))
-    };
+    let other =
+        || Error::other(format!("the worker exited unexpectedly in boot {} ({status})", checker.incarnation));
     if exited_as_expected { Ok(()) } else { Err(other().into()) }
 }
 

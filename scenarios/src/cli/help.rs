@@ -1,0 +1,35 @@
+//! The top-level `--help`, which lists the commands by job. clap can only list them under one heading.
+
+use crate::support::invocation;
+use clap::Command;
+use groundhog_reports::labelled;
+
+/// The column at which the descriptions start.
+const LABEL_WIDTH: usize = 19;
+
+/// Every visible command must be in one group. A build may lack some of them.
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("Reproduce a bug from a seed", &["run", "replay", "shrink", "sweep", "plan", "corpus"]),
+    ("Catch regressions nightly", &["nightly", "merge", "history", "compare", "baseline", "random-settings"]),
+    ("Size capacity limits", &["size", "calibrate"]),
+    ("Test your own code", &["exec", "judge"]),
+    ("Look up names and terms", &["list", "explain"]),
+    ("Maintenance", &["store", "self-test", "bench", "completions", "man"]),
+];
+
+/// Replaces the flat list of commands in the help of `cli`, and wraps all help to `width` columns.
+pub fn grouped(cli: Command, width: usize) -> Command {
+    let header = cli.get_styles().get_header();
+    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n\n".to_owned();
+    for (heading, names) in GROUPS {
+        template += &format!("{header}{heading}:{header:#}\n");
+        for command in names.iter().filter_map(|name| cli.find_subcommand(name)) {
+            let about = command.get_about().expect("every command has a description").to_string();
+            template += &labelled(command.get_name(), &about, LABEL_WIDTH, width);
+        }
+        template.push('\n');
+    }
+    template += &format!("{header}Options:{header:#}\n{{options}}{{after-help}}");
+    let hint = format!("`{} help COMMAND` lists the options of a command.", invocation::program());
+    cli.help_template(template).after_help(hint).term_width(width)
+}
